@@ -192,7 +192,7 @@ func (m *Manager) Run(ctx context.Context) error {
 	background.Go(m.RunViews)
 	background.Go(m.RunRebuilds)
 	background.Go(m.RunHistory)
-	background.Go(m.cleaner.RunStrays)
+	background.Go(m.cleaner.RunOrphanScan)
 	m.runner.Run(ctx, m.reconcile)
 	return nil
 }

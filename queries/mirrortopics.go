@@ -20,8 +20,8 @@ type MirrorSources interface {
 	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
 }
 
-// timestampSearchTime limits one search for a timestamp.
-const timestampSearchTime = 5 * time.Second
+// timestampSearchTimeout limits one search for a timestamp.
+const timestampSearchTimeout = 5 * time.Second
 
 // mirrorTopics is a log in which the times of mirrors are those of their brokers.
 type mirrorTopics struct {
@@ -37,7 +37,7 @@ func (m *Manager) wireMirrors() {
 		return
 	}
 	m.mirrors = mirrors.NewReader(mirrors.Config{
-		Topics: c.Topics, Docs: c.Docs, Now: c.Clock.Now, Origins: m.mirrorsBehind, Locate: c.MirrorSources.Locate,
+		Topics: c.Topics, Docs: c.Docs, Now: c.Clock.Now, Origins: m.upstreamMirrors, Locate: c.MirrorSources.Locate,
 	})
 	c.Topics = mirrorTopics{c.Topics, m.mirrors, c.MirrorSources}
 }
@@ -56,7 +56,7 @@ func (t mirrorTopics) OffsetAtTime(name string, p int32, ms int64) (log.Offset, 
 	if err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), timestampSearchTime)
+	ctx, cancel := context.WithTimeout(context.Background(), timestampSearchTimeout)
 	defer cancel()
 	found, err := t.sources.OffsetAtTimestamp(ctx, name, p, max(0, ms))
 	if found.Offset < 0 {
@@ -65,8 +65,8 @@ func (t mirrorTopics) OffsetAtTime(name string, p int32, ms int64) (log.Offset, 
 	return found.Offset, err
 }
 
-// mirrorsBehind implements mirrors.Config.Origins.
-func (m *Manager) mirrorsBehind(name string) (found []bus.Topic, _ error) {
+// upstreamMirrors implements mirrors.Config.Origins.
+func (m *Manager) upstreamMirrors(name string) (found []bus.Topic, _ error) {
 	for names, i := []string{name}, 0; i < len(names); i++ {
 		if topic, _ := m.config.Topics.Topic(names[i]); topic.Mirrored {
 			found = append(found, topic)

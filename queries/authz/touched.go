@@ -20,15 +20,15 @@ import (
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
 	Subjects []string // of the registered schemas that it reads and writes with
-	// Queries is set by TouchedBySpec if a spec reads other queries or has "sql". What it reads by these is checked later, see
-	// WithAccess.
+	// Queries is set by TouchedBySpec if a spec reads other queries or has "sql". What it reads by these is checked later,
+	// see WithAccess.
 	Queries bool
 	// Table means that this is not a query, but a topic, a namespace or a view that SQL names.
 	Table bool
 }
 
-// TouchedBySpec returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects that
-// are known only after schemas have been resolved.
+// TouchedBySpec returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects
+// that are known only after schemas have been resolved.
 func TouchedBySpec(body []byte, kinds sink.Kinds) Touched {
 	names := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}, SinkKinds: kinds}
 	q, _ := names.Parse(body)

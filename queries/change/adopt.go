@@ -12,8 +12,8 @@ import (
 	"leat/queries/spec"
 )
 
-// errOtherState refuses to adopt a change.
-var errOtherState = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
+// errStateMismatch refuses to adopt a change.
+var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
 
 // adoptTables lets the newest version of a query and its readers continue with their state after a change of its
 // tables. old is its plan. If they cannot, the error is one for which isRefusal holds.
@@ -35,7 +35,7 @@ func (tf *tableFollower) adoptTables(
 		return err
 	}
 	if !tf.compiler.continuesWidened(p, old) || p.ChangeOfTables(present, false).Effect != tablechange.Unaffected {
-		return errOtherState
+		return errStateMismatch
 	}
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := tf.catalogue.Find(q.Name)

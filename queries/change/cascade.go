@@ -35,11 +35,11 @@ type cascade struct {
 	repeated bool // the change is already stored, so that only its rebuilds may be missing
 
 	held map[string]bool // the queries that a lenient change leaves as they are
-	round
+	pass
 }
 
-// round is one walk over the dependents. A lenient change makes another one after it has held queries back.
-type round struct {
+// pass is one walk over the dependents. A lenient change makes another one after it has held queries back.
+type pass struct {
 	future    *forecast
 	rerun     map[string]bool // the queries that have another version in the forecast
 	caused    map[string]bool // those of them that get it because of the change
@@ -89,7 +89,7 @@ func (c *cascade) run() error {
 
 // affected returns the queries that depend on the changed object, each after those that it reads.
 func (c *cascade) affected() ([]*catalogue.Query, error) {
-	names := append(c.directory.QueriesNaming(c.change.Name), c.queriesSpelling(c.change.Name)...)
+	names := append(c.directory.QueriesNaming(c.change.Name), c.queriesWithCaseMismatch(c.change.Name)...)
 	switch {
 	case c.root != nil:
 		names = []string{c.root.Name}
@@ -109,7 +109,7 @@ func (c *cascade) affected() ([]*catalogue.Query, error) {
 
 // walk makes a round.
 func (c *cascade) walk(affected []*catalogue.Query) error {
-	c.round = round{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
+	c.pass = pass{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
 	if err := c.future.apply(c.ctx, *c.txn); err != nil {
 		return err
 	}
@@ -219,7 +219,7 @@ func (c *cascade) readsErased(v *catalogue.Query) bool {
 func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue.Entry, ok bool) {
 	v := newest(q)
 	next := v.Version
-	next.SQL = pins.WithNewNames(c.meansQuery)
+	next.SQL = pins.WithNewNames(c.resolvesToQuery)
 	old, errOld := c.catalogue.Compile(c.ctx, v)
 	p, err := c.catalogue.Compile(c.ctx, q.WithVersion(next, v.Role))
 	if errOld != nil || err != nil || !p.ComputesLike(old) {
@@ -244,17 +244,17 @@ func (c *cascade) replan(
 ) (*catalogue.Version, *plan.Plan, error) {
 	v, ctx := newest(q), authz.Unrestricted(c.ctx)
 	next := successor(v, c.ids.Next())
-	p, misfit, err := c.future.planAgain(ctx, v, pins, next)
+	p, compileErr, err := c.future.recompile(ctx, v, pins, next)
 	if p != nil && q != c.root {
-		if misfit = checkMeaning(v, p); misfit != nil {
+		if compileErr = checkMeaning(v, p); compileErr != nil {
 			p = nil
 		}
 	}
-	if misfit != nil && err == nil && c.change.Erase != nil { // it is outdated, and still has to lose the rows
-		p, misfit, err = c.future.planAgain(ctx, v, v.SQL, next)
+	if compileErr != nil && err == nil && c.change.Erase != nil { // it is outdated, and still has to lose the rows
+		p, compileErr, err = c.future.recompile(ctx, v, v.SQL, next)
 	}
-	if misfit != nil && err == nil {
-		err = c.noteBroken(q, misfit)
+	if compileErr != nil && err == nil {
+		err = c.addBroken(q, compileErr)
 	}
 	if p == nil || err != nil {
 		return nil, nil, err
@@ -266,20 +266,20 @@ func (c *cascade) replan(
 	return next, p, nil
 }
 
-// noteBroken adds the obstacle for a query that does not compile in the forecast.
-func (c *cascade) noteBroken(q *catalogue.Query, misfit error) error {
+// addBroken adds the obstacle for a query that does not compile in the forecast.
+func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	v := newest(q)
 	pins, _, err := c.compiler.tables.Redeclared(v)
 	if err != nil {
 		return err
 	}
-	present, before, err := c.compiler.planAgain(authz.Unrestricted(c.ctx), v, pins, successor(v, v.ID))
+	present, before, err := c.compiler.recompile(authz.Unrestricted(c.ctx), v, pins, successor(v, v.ID))
 	if present != nil {
 		before = checkMeaning(v, present)
 	}
-	o := c.foreign(q)
-	if c.covers(q) {
-		o = c.broken(fmt.Sprintf("materialized view %q", q.Name), misfit)
+	o := c.forbiddenQuery(q)
+	if c.isAuthorized(q) {
+		o = c.brokenObstacle(fmt.Sprintf("materialized view %q", q.Name), compileErr)
 		o.query, o.warning = q.Name, o.warning+"; it keeps running with the earlier one"
 	}
 	if before != nil && q != c.root {
@@ -291,8 +291,8 @@ func (c *cascade) noteBroken(q *catalogue.Query, misfit error) error {
 
 // rebuild makes a version the one of its query in the forecast, unless there is an obstacle.
 func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
-	if caused && !c.covers(q) {
-		c.obstacles = append(c.obstacles, c.foreign(q))
+	if caused && !c.isAuthorized(q) {
+		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
 		return nil
 	}
 	if caused {
@@ -301,7 +301,7 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 		case c.change.AllowLoss:
 			c.accepted = append(c.accepted, sweep.Warning(q.Name, loss))
 		default:
-			c.obstacles = append(c.obstacles, c.losing(q, loss))
+			c.obstacles = append(c.obstacles, c.lossObstacle(q, loss))
 			return nil
 		}
 	}
@@ -314,16 +314,16 @@ func (c *cascade) checkViews(names []string) error {
 	views, err := c.future.tables.ViewsMentioning(names...)
 	all := authz.Unrestricted(c.ctx)
 	for _, view := range views {
-		misfit := c.checkFutureView(all, view)
-		if misfit == nil {
+		compileErr := c.checkFutureView(all, view)
+		if compileErr == nil {
 			continue
 		}
-		if fault.Retryable(misfit) || c.ctx.Err() != nil {
-			return cmp.Or(c.ctx.Err(), misfit)
+		if fault.Retryable(compileErr) || c.ctx.Err() != nil {
+			return cmp.Or(c.ctx.Err(), compileErr)
 		}
-		o := c.broken(fmt.Sprintf("view %q", view), misfit)
+		o := c.brokenObstacle(fmt.Sprintf("view %q", view), compileErr)
 		if fault.KindOf(c.future.checkView(c.ctx, view)) == fault.Forbidden {
-			o = c.foreignObstacle("a view", "no longer works")
+			o = c.forbiddenObstacle("a view", "no longer works")
 		}
 		if c.compiler.checkView(all, view) == nil {
 			c.obstacles = append(c.obstacles, o)
@@ -333,7 +333,7 @@ func (c *cascade) checkViews(names []string) error {
 	return err
 }
 
-func (c *cascade) covers(q *catalogue.Query) bool {
+func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 	return authz.CheckQuery(c.ctx, q) == nil
 }
 
@@ -346,7 +346,7 @@ func (c *cascade) hold(affected []*catalogue.Query, name string) {
 			continue
 		}
 		c.hold(affected, writer)
-		if q, err := c.catalogue.Find(writer); err == nil && c.covers(q) {
+		if q, err := c.catalogue.Find(writer); err == nil && c.isAuthorized(q) {
 			c.warn(fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because a view that reads it "+
 				"cannot be rebuilt", writer, c.change.Name))
 		}
@@ -361,7 +361,7 @@ func (c *cascade) warn(text string) {
 
 // report adds a query to the result.
 func (c *cascade) report(q *catalogue.Query) {
-	if !c.rerun[q.Name] || !c.covers(q) {
+	if !c.rerun[q.Name] || !c.isAuthorized(q) {
 		return
 	}
 	if c.caused[q.Name] {
@@ -394,8 +394,8 @@ func (c *cascade) store() (err error) {
 	return nil
 }
 
-// queriesSpelling returns the queries whose SQL has a name that has been taken for a table with another case.
-func (c *cascade) queriesSpelling(name string) (names []string) {
+// queriesWithCaseMismatch returns the queries whose SQL has a name that has been taken for a table with another case.
+func (c *cascade) queriesWithCaseMismatch(name string) (names []string) {
 	all, _ := c.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
 	for _, q := range all {
 		if pins := newest(q).SQL; pins != nil && pins.Tables[name] != nil && pins.Tables[name].Name != name {

@@ -28,7 +28,7 @@ type Documents interface {
 
 // Statuses reports the status of versions, as status.Reader does.
 type Statuses interface {
-	StatusOf(v *catalogue.Query, ages bool) (status.Status, error)
+	StatusOf(v *catalogue.Query, withAges bool) (status.Status, error)
 	HasFailed(v *catalogue.Query) bool
 }
 
@@ -100,7 +100,7 @@ func New(c Config) *Service {
 	}
 	s.rebuilder.follower = &tableFollower{
 		logger: c.Node.Logger, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, runs: c.Runs,
-		readerGuard: readers, rebuildAgain: s.rebuilder.rebuildAgain,
+		readerGuard: readers, startRebuild: s.rebuilder.startRebuild,
 	}
 	return s
 }
@@ -109,4 +109,4 @@ func New(c Config) *Service {
 func (s *Service) RunRebuilds(ctx context.Context) { s.rebuilder.runRebuilds(ctx) }
 
 // PlanNames returns the names with which a spec or a statement reads the present queries and tables.
-func (s *Service) PlanNames(ctx context.Context) plan.Names { return s.compiler.presentNames(ctx) }
+func (s *Service) PlanNames(ctx context.Context) plan.Names { return s.compiler.currentNames(ctx) }

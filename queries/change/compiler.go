@@ -43,26 +43,28 @@ type compiler struct {
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
-		Tables: c.presentTables(ctx), History: formatHistory{c.topics, c.catalogue}, Brokers: c.brokers,
+		Tables: c.currentTables(ctx), History: formatHistory{c.topics, c.catalogue}, Brokers: c.brokers,
 	}
 }
 
-// presentTables returns the tables of sources as they are now.
-func (c *compiler) presentTables(ctx context.Context) spec.SourceTables {
+// currentTables returns the tables of sources as they are now.
+func (c *compiler) currentTables(ctx context.Context) spec.SourceTables {
 	present := c.catalogue.SourceTables(ctx)
 	if len(c.planned) > 0 {
-		return tablesOfTrial{c.planned, present}
+		return dryRunTables{c.planned, present}
 	}
 	return present
 }
 
-// others returns the queries that a spec may read.
-func (c *compiler) others(ctx context.Context) others { return others{c.topics, c.catalogue, ctx} }
+// resolver returns the queries that a spec may read.
+func (c *compiler) resolver(ctx context.Context) queryResolver {
+	return queryResolver{c.topics, c.catalogue, ctx}
+}
 
-// presentNames returns the names with which a spec or a statement reads the present queries and tables.
-func (c *compiler) presentNames(ctx context.Context) plan.Names {
+// currentNames returns the names with which a spec or a statement reads the present queries and tables.
+func (c *compiler) currentNames(ctx context.Context) plan.Names {
 	names := c.names(ctx, nil, authz.SchemasOf(ctx))
-	names.Others, names.PresentRows = c.others(ctx), c.catalogue
+	names.Others, names.PresentRows = c.resolver(ctx), c.catalogue
 	names.SQLTables = c.tables.Resolver(ctx, names)
 	return names
 }
@@ -73,7 +75,7 @@ const planner05 = 1
 // newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
 // that the spec does not mean what its author intends.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
-	names := c.presentNames(ctx)
+	names := c.currentNames(ctx)
 	version := c.version.Get()
 	names.Joins06 = !version.Has(feature.PairsOnArrival)
 	if !version.Has(feature.ExactRecords) {
@@ -158,10 +160,10 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	return v, err
 }
 
-// compileAgain compiles a spec that reads other queries or declarations once more, as a part of a change of the
+// revalidate compiles a spec that reads other queries or declarations once more, as a part of a change of the
 // catalogue. That change then conflicts with any other that deletes or changes one of them. p is the plan from before
 // the change, and sequence is catalogue.Catalogue.Sequence from before p was made.
-func (c *compiler) compileAgain(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
+func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
 	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
 		return p, nil
 	}

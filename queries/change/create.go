@@ -57,14 +57,14 @@ func (ed *editor) Create(
 	sequence := ed.catalogue.Sequence()
 	plan, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return ed.sentAgain(ctx, resendCreate, body, err)
+		return ed.handleResend(ctx, resendCreate, body, err)
 	}
-	var stays spec.Warnings
+	var notMoved spec.Warnings
 	err = ed.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
-		there, err := ed.catalogue.Find(plan.Name)
+		stored, err := ed.catalogue.Find(plan.Name)
 		if err == nil {
-			existing, stays = true, ed.placer.staysWarning(ctx, there)
-			if differences := spec.Differences(there.Spec, text); differences != nil {
+			existing, notMoved = true, ed.placer.notMovedWarning(ctx, stored)
+			if differences := spec.Differences(stored.Spec, text); differences != nil {
 				existing, err = false, errAnotherSpec(plan.Name, differences)
 			}
 			return true, err
@@ -90,22 +90,22 @@ func (ed *editor) Create(
 	if !existing {
 		ed.openSinks(ctx, plan)
 	}
-	return plan.Name, append(warnings, stays...), existing, nil
+	return plan.Name, append(warnings, notMoved...), existing, nil
 }
 
 // newVersion returns the version for a new spec, without its ID and shard, and its plan. It has to be called within a
-// change of the catalogue. p, text and sequence are from before that, see compiler.compileAgain.
+// change of the catalogue. p, text and sequence are from before that, see compiler.revalidate.
 func (ed *editor) newVersion(
 	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
 ) (v catalogue.Version, _ *plan.Plan, err error) {
-	if p, err = ed.compiler.compileAgain(ctx, p, body, sequence); err == nil {
+	if p, err = ed.compiler.revalidate(ctx, p, body, sequence); err == nil {
 		v, err = ed.compiler.versionOf(ctx, p, text)
 	}
 	if err == nil {
 		err = ed.compiler.brokers.prepare(ctx, p)
 	}
 	if err == nil {
-		v.Text = writtenText(body)
+		v.Text = originalText(body)
 		v.Formats, err = p.Pins(ctx)
 	}
 	return v, p, err
@@ -133,8 +133,8 @@ func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 	}
 }
 
-// writtenText returns catalogue.Version.Text for a spec that was sent as body.
-func writtenText(body []byte) string {
+// originalText returns catalogue.Version.Text for a spec that was sent as body.
+func originalText(body []byte) string {
 	if text := bytes.TrimSpace(body); !bytes.ContainsRune(text, '\n') && bytes.Equal(text, usertext.PlainJSON(text)) {
 		return ""
 	}
@@ -161,7 +161,7 @@ func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 	if len(problems) > 0 {
 		f := *problems.Fault()
 		f.Code = spec.CodeInvalid
-		_, warnings, _, err := ed.sentAgain(ctx, resendCreate, body, &f)
+		_, warnings, _, err := ed.handleResend(ctx, resendCreate, body, &f)
 		return warnings, err
 	}
 	return append(warnings, ed.catalogue.Warnings04(ctx, p)...), nil

@@ -29,7 +29,7 @@ func (ed *editor) Edit(
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return ed.sentAgain(ctx, resendEdit, body, err)
+		return ed.handleResend(ctx, resendEdit, body, err)
 	}
 	ended, oldRows := false, spec.Warnings(nil)
 	err = ed.catalogue.Alter(ctx, "edit", next.Name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
@@ -45,7 +45,7 @@ func (ed *editor) Edit(
 				return true, err
 			}
 		}
-		e.Text = writtenText(body)
+		e.Text = originalText(body)
 		ended, oldRows = q.Rebuild != nil, oldRowsWarning(q, catalogue.Parse(e, ed.kinds))
 		return false, catalogue.Put(t, e)
 	})
@@ -60,7 +60,7 @@ func (ed *editor) Edit(
 
 // oldRowsWarning returns a warning if the view keeps rows that lack members of the edited query.
 func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
-	added := membersThatOldRowsLack(old, edited)
+	added := fieldsMissingInOldRows(old, edited)
 	if added == nil {
 		return nil
 	}
@@ -68,9 +68,9 @@ func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
 }
 
-// membersThatOldRowsLack returns the members that an edit adds to a view whose rows are not all written again. Only
+// fieldsMissingInOldRows returns the members that an edit adds to a view whose rows are not all written again. Only
 // groups that never end are.
-func membersThatOldRowsLack(old, edited *catalogue.Query) (added []string) {
+func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
 		edited.Parsed.Groups().Endless() {
 		return nil
@@ -92,7 +92,7 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 		next := *e.Rebuild
 		e.Rebuild, of = &next, &next
 	}
-	text := writtenText(body)
+	text := originalText(body)
 	if text == of.Text {
 		return true, nil
 	}
@@ -118,7 +118,7 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	// The query continues to use the schemas that it was created with.
 	names := ed.compiler.names(ctx, q.Formats, q.SchemasOf)
 	names.Zones, names.Columns, names.Semantics = q.Zones, old.Columns(), q.Semantics()
-	names.Others = editedReads{q.Reads, ed.compiler.others(ctx)}
+	names.Others = pinnedResolver{q.Reads, ed.compiler.resolver(ctx)}
 	names.Tables = tablechange.Edited{Pinned: q.Tables, Present: names.Tables}
 	names.SQLTables = ed.compiler.editedTables(ctx, names, q, text)
 	next, _, problems := names.Compile(ctx, text)

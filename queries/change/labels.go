@@ -10,7 +10,7 @@ import (
 
 // labelsSeen returns catalogue.Version.LabelsSeen for a spec that the user sends now.
 func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
-	present, err := p.PresentTables(c.presentTables(ctx))
+	present, err := p.PresentTables(c.currentTables(ctx))
 	for _, t := range present {
 		if len(t.LabelChanges) == 0 {
 			continue
@@ -28,7 +28,7 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {
-	present, err := old.PresentTables(c.presentTables(ctx))
+	present, err := old.PresentTables(c.currentTables(ctx))
 	if err != nil || slices.Equal(old.Strings(), next.Strings()) || old.LabelsKeptBy(next, present) != "" {
 		return v.LabelsSeen, err
 	}
@@ -42,7 +42,7 @@ func (c *compiler) formerLabels(ctx context.Context, v *catalogue.Query, next *p
 	if err != nil {
 		return nil
 	}
-	present, _ := old.PresentTables(c.presentTables(ctx)) // after an error there is nothing to compare
+	present, _ := old.PresentTables(c.currentTables(ctx)) // after an error there is nothing to compare
 	if kept := old.LabelsKeptBy(next, present); kept != "" {
 		return []string{kept + ", but the spec has not been adapted to that"}
 	}

@@ -134,7 +134,7 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 		e := q.Entry
 		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
-		if err := lc.compiler.pinAgain(ctx, q, &e.Version); err != nil {
+		if err := lc.compiler.repin(ctx, q, &e.Version); err != nil {
 			return true, err
 		}
 		e.RestartSemantics()

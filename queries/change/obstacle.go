@@ -25,8 +25,8 @@ type obstacle struct {
 	warning string
 }
 
-func (c *cascade) broken(dependent string, misfit error) obstacle {
-	reason := reasonOf(misfit)
+func (c *cascade) brokenObstacle(dependent string, compileErr error) obstacle {
+	reason := errorMessage(compileErr)
 	return obstacle{
 		err: sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
 			c.change.Name, dependent, reason).WithHint("First change %s so that it fits both definitions, or drop it.", dependent),
@@ -34,15 +34,15 @@ func (c *cascade) broken(dependent string, misfit error) obstacle {
 	}
 }
 
-// reasonOf returns the message of an error of a statement or a spec.
-func reasonOf(misfit error) string {
-	if e := sqlstate.As(sqltable.ErrorOf(misfit)); e != nil {
+// errorMessage returns the message of an error of a statement or a spec.
+func errorMessage(compileErr error) string {
+	if e := sqlstate.As(sqltable.ErrorOf(compileErr)); e != nil {
 		return e.Message
 	}
-	return misfit.Error()
+	return compileErr.Error()
 }
 
-func (c *cascade) losing(q *catalogue.Query, loss string) obstacle {
+func (c *cascade) lossObstacle(q *catalogue.Query, loss string) obstacle {
 	alternative := ""
 	switch {
 	case c.rootEditable:
@@ -60,13 +60,13 @@ func (c *cascade) losing(q *catalogue.Query, loss string) obstacle {
 	}
 }
 
-func (c *cascade) foreign(q *catalogue.Query) obstacle {
-	o := c.foreignObstacle("a materialized view", "keeps the earlier definition")
+func (c *cascade) forbiddenQuery(q *catalogue.Query) obstacle {
+	o := c.forbiddenObstacle("a materialized view", "keeps the earlier definition")
 	o.query = q.Name
 	return o
 }
 
-func (c *cascade) foreignObstacle(dependent, outcome string) obstacle {
+func (c *cascade) forbiddenObstacle(dependent, outcome string) obstacle {
 	const problem = "%s that the token does not cover depends on %q"
 	return obstacle{
 		err: fault.New(fault.Forbidden, "forbidden", problem+": ask an administrator to make the change", dependent,
@@ -87,11 +87,11 @@ func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spe
 		return nil
 	}
 	for _, view := range views {
-		misfit := future.checkView(authz.Unrestricted(ctx), view)
-		if misfit == nil || fault.Retryable(misfit) || ctx.Err() != nil {
+		compileErr := future.checkView(authz.Unrestricted(ctx), view)
+		if compileErr == nil || fault.Retryable(compileErr) || ctx.Err() != nil {
 			continue
 		}
-		text := fmt.Sprintf("view %q no longer works: %s; replace it or drop it", view, reasonOf(misfit))
+		text := fmt.Sprintf("view %q no longer works: %s; replace it or drop it", view, errorMessage(compileErr))
 		if fault.KindOf(future.checkView(ctx, view)) == fault.Forbidden {
 			text = "a view that the token does not cover no longer works"
 		}

@@ -28,15 +28,15 @@ func OnNode(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, nodeKey{}, name)
 }
 
-// namedNode returns the name set by OnNode, "" for none.
-func namedNode(ctx context.Context) string {
+// requestedNode returns the name set by OnNode, "" for none.
+func requestedNode(ctx context.Context) string {
 	name, _ := ctx.Value(nodeKey{}).(string)
 	return name
 }
 
-// figuresLife is how long a placer uses the figures of the running queries. Reading them takes time in proportion to
+// loadCacheTTL is how long a placer uses the figures of the running queries. Reading them takes time in proportion to
 // their number, which a script that creates a thousand queries would pay each time.
-const figuresLife = 2 * time.Second
+const loadCacheTTL = 2 * time.Second
 
 // placer chooses the shards of queries, see package placement. It is safe for concurrent use.
 type placer struct {
@@ -47,13 +47,13 @@ type placer struct {
 	nodeOf     func(shard uint64) string // Config.NodeOf
 	stateBytes int64                     // Config.StateBytes; the other nodes are taken to have the same
 
-	mu       iolock.Mutex          // held while the checkpoints of other nodes are read
-	figures  map[string]jobFigures // by the ID of a version
+	mu       iolock.Mutex       // held while the checkpoints of other nodes are read
+	loads    map[string]jobLoad // by the ID of a version
 	measured time.Time
 }
 
-// jobFigures is what the checkpoint of a version says about its job.
-type jobFigures struct {
+// jobLoad is what the checkpoint of a version says about its job.
+type jobLoad struct {
 	busy, memory float64 // see placement.Job
 	completed    bool
 }
@@ -63,7 +63,7 @@ type jobFigures struct {
 func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 	var shards []placement.Shard
 	var leaders []string
-	named := namedNode(ctx)
+	named := requestedNode(ctx)
 	for _, id := range p.docs.UsableShards() {
 		leader := p.nodeOf(id)
 		if named == "" || leader == named {
@@ -88,7 +88,7 @@ func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 // shardOfRebuild returns the shard for a new version beside the current one. That is the shard of the query, unless the
 // caller has named another node.
 func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64, error) {
-	if p.fits(ctx, q) {
+	if p.onRequestedNode(ctx, q) {
 		return q.Shard, nil
 	}
 	shard, err := p.shardFor(ctx, "")
@@ -98,32 +98,32 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 	return shard, err
 }
 
-// fits reports whether a version is on the node that the caller has named, if any.
-func (p *placer) fits(ctx context.Context, v *catalogue.Query) bool {
-	return namedNode(ctx) == "" || namedNode(ctx) == p.nodeOf(v.Shard)
+// onRequestedNode reports whether a version is on the node that the caller has named, if any.
+func (p *placer) onRequestedNode(ctx context.Context, v *catalogue.Query) bool {
+	return requestedNode(ctx) == "" || requestedNode(ctx) == p.nodeOf(v.Shard)
 }
 
-// staysWarning returns a warning if a query that exists already is not on the node that the caller has named.
-func (p *placer) staysWarning(ctx context.Context, q *catalogue.Query) spec.Warnings {
-	if p.fits(ctx, q) {
+// notMovedWarning returns a warning if a query that exists already is not on the node that the caller has named.
+func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.Warnings {
+	if p.onRequestedNode(ctx, q) {
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: %s moves it`,
-		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, namedNode(ctx)))}
+		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 
 // jobs describes the jobs of all queries but one.
 func (p *placer) jobs(without string) (jobs []placement.Job) {
 	list, _ := p.catalogue.All() // a query that cannot be read has no job
 	now := p.clock.Now()
-	figures := p.figuresAt(now)
+	loads := p.loadsAt(now)
 	for _, q := range list {
 		if q.Name == without {
 			continue
 		}
 		for _, v := range q.Jobs() {
 			job := placement.Job{Shard: v.Shard}
-			if f, started := figures[v.ID]; !q.Paused && !f.completed {
+			if f, started := loads[v.ID]; !q.Paused && !f.completed {
 				job.Busy, job.Memory = f.busy, f.memory
 				job.Unmeasured = !started || now.Sub(time.UnixMilli(max(q.CreatedMs, q.ChangedMs))) < placement.MeasuringTime
 			}
@@ -133,27 +133,27 @@ func (p *placer) jobs(without string) (jobs []placement.Job) {
 	return jobs
 }
 
-// figuresAt returns the figures of the versions that have a checkpoint. The result must not be changed.
-func (p *placer) figuresAt(now time.Time) map[string]jobFigures {
+// loadsAt returns the figures of the versions that have a checkpoint. The result must not be changed.
+func (p *placer) loadsAt(now time.Time) map[string]jobLoad {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.figures != nil && now.Sub(p.measured) < figuresLife {
-		return p.figures
+	if p.loads != nil && now.Sub(p.measured) < loadCacheTTL {
+		return p.loads
 	}
-	p.figures, p.measured = map[string]jobFigures{}, now
+	p.loads, p.measured = map[string]jobLoad{}, now
 	for _, shard := range p.docs.UsableShards() {
 		docs, _ := p.docs.Docs(shard, checkpoint.Key("")) // after an error, its jobs count as unmeasured
 		for _, doc := range docs {
 			if c, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err == nil {
-				p.figures[strings.TrimPrefix(doc.Key, checkpoint.Key(""))] = p.figuresOf(&c, now)
+				p.loads[strings.TrimPrefix(doc.Key, checkpoint.Key(""))] = p.loadOf(&c, now)
 			}
 		}
 	}
-	return p.figures
+	return p.loads
 }
 
-func (p *placer) figuresOf(c *checkpoint.Checkpoint, now time.Time) jobFigures {
-	f := jobFigures{busy: c.BusyAt(now), completed: c.Completed}
+func (p *placer) loadOf(c *checkpoint.Checkpoint, now time.Time) jobLoad {
+	f := jobLoad{busy: c.BusyAt(now), completed: c.Completed}
 	if p.stateBytes > 0 { // state that continues on disk counts in full, because it would be faster in memory
 		f.memory = min(1, float64(c.StateBytes)/float64(p.stateBytes))
 	}

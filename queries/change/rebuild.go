@@ -43,7 +43,7 @@ func (ed *editor) Rebuild(
 	sequence := ed.catalogue.Sequence()
 	next, text, warnings, err := ed.compiler.compileLatest(ctx, body)
 	if err != nil {
-		return ed.sentAgain(ctx, resendRebuild, body, err)
+		return ed.handleResend(ctx, resendRebuild, body, err)
 	}
 	name = next.Name
 	var losses spec.Warnings
@@ -53,7 +53,7 @@ func (ed *editor) Rebuild(
 			return spec.Differences(v.Spec, text) == nil && !ed.isOutdated(ctx, v, next)
 		}
 		building := ed.rebuildOf(q)
-		builds := building != nil && isNext(building) && ed.placer.fits(ctx, building) && !corrects04(ctx, next, building)
+		builds := building != nil && isNext(building) && ed.placer.onRequestedNode(ctx, building) && !corrects04(ctx, next, building)
 		if existing = builds && !ed.statuses.HasFailed(building); existing {
 			return putText(t, q, body)
 		}
@@ -63,7 +63,7 @@ func (ed *editor) Rebuild(
 		}
 		e := ed.withoutRebuild(t, q)
 		if q.Rebuild != nil && spec.Differences(q.Rebuild.Spec, text) != nil && isNext(q) && shard == q.Shard {
-			e.Text, losses = writtenText(body), spec.Warnings{rebuildCancelled}
+			e.Text, losses = originalText(body), spec.Warnings{rebuildCancelled}
 		} else {
 			v, next, err := ed.newVersion(ctx, next, text, body, sequence)
 			if err != nil {
@@ -77,7 +77,7 @@ func (ed *editor) Rebuild(
 			if warning := ed.reasonToKeep(ctx, q, built, next); warning != "" {
 				e.Rebuild, losses, existing = nil, spec.Warnings{warning}, true
 				if spec.Differences(q.Spec, text) == nil {
-					e.Text = writtenText(body)
+					e.Text = originalText(body)
 				}
 				return q.Rebuild == nil && e.Text == q.Text, catalogue.Put(t, e)
 			}
@@ -142,7 +142,7 @@ func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 
 // tablesHaveChanged reports whether a migration has changed keys, types or labels that a plan relies on.
 func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
-	present, _ := p.PresentTables(ed.compiler.presentTables(ctx)) // after an error there is nothing to compare with
+	present, _ := p.PresentTables(ed.compiler.currentTables(ctx)) // after an error there is nothing to compare with
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 

@@ -32,8 +32,8 @@ type rebuilder struct {
 	catalogue     *catalogue.Catalogue
 }
 
-// rebuildEvery is the interval between two checks whether a rebuild has caught up.
-const rebuildEvery = 250 * time.Millisecond
+// rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
+const rebuildPollInterval = 250 * time.Millisecond
 
 // stepTimeout limits how long one rebuild may delay the others if its shard has no quorum.
 const stepTimeout = 5 * time.Second
@@ -42,13 +42,13 @@ const stepTimeout = 5 * time.Second
 func (rb *rebuilder) runRebuilds(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed, moved := rb.catalogue.Changed(), rb.node.LeadersChanged()
-		var again <-chan time.Time
+		var poll <-chan time.Time
 		list, _ := rb.catalogue.All() // reconcile reports queries that cannot be read
 		for _, q := range list {
 			if !rb.node.Leads(newest(q).Shard) {
 				if rb.node.Leads(q.Shard) { // another node builds the new version; this only adds advice to the status
 					_, _ = rb.follower.followTables(ctx, q)
-					again = rb.node.Clock.After(rebuildEvery)
+					poll = rb.node.Clock.After(rebuildPollInterval)
 				}
 				continue
 			}
@@ -57,7 +57,7 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 				rb.node.Logger.Warn("queries: a rebuild is tried again", "query", q.Name, "err", err)
 			}
 			if !done || err != nil {
-				again = rb.node.Clock.After(rebuildEvery)
+				poll = rb.node.Clock.After(rebuildPollInterval)
 			}
 		}
 		select {
@@ -65,7 +65,7 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 		case <-changed:
 		case <-moved:
 		case <-rb.tablesChanged:
-		case <-again:
+		case <-poll:
 		}
 	}
 }
@@ -90,7 +90,7 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	if changed, err := rb.follower.followTables(ctx, q); changed || err != nil {
 		return false, err
 	}
-	if q.Rebuild == nil || q.Paused || rb.follower.heldBy(q.Rebuild) != nil {
+	if q.Rebuild == nil || q.Paused || rb.follower.blockedMonitor(q.Rebuild) != nil {
 		return true, nil
 	}
 	ready, err := rb.rebuildHasCaughtUp(q)
@@ -178,11 +178,11 @@ func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (sta
 	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
 		return false, err
 	}
-	return true, rb.rebuildAgain(ctx, q)
+	return true, rb.startRebuild(ctx, q)
 }
 
-// rebuildAgain starts a rebuild with the newest spec of a query, and with its present writers and tables.
-func (rb *rebuilder) rebuildAgain(ctx context.Context, q *catalogue.Query) error {
+// startRebuild starts a rebuild with the newest spec of a query, and with its present writers and tables.
+func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error {
 	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
 		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
@@ -190,7 +190,7 @@ func (rb *rebuilder) rebuildAgain(ctx context.Context, q *catalogue.Query) error
 		}
 		v := newest(now)
 		next := successor(v, ids.Next())
-		if err := rb.compiler.pinAgain(ctx, v, next); err != nil {
+		if err := rb.compiler.repin(ctx, v, next); err != nil {
 			return true, err
 		}
 		e := now.Entry

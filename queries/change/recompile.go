@@ -17,7 +17,7 @@ import (
 
 // This file compiles the spec of a stored version again, after its tables or the queries that it reads have changed.
 
-// successor returns a version that computes the results of another one again. It lacks what pinAgain adds.
+// successor returns a version that computes the results of another one again. It lacks what repin adds.
 func successor(v *catalogue.Query, id string) *catalogue.Version {
 	next := &catalogue.Version{
 		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
@@ -26,17 +26,17 @@ func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return next
 }
 
-// pinAgain gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
+// repin gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
 // nodes. The last three are nil if the query no longer compiles; its job reports that. The version gets the present
 // declarations, unless it does not fit them.
-func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
+func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
 	pins, changed, err := c.tables.Redeclared(q)
 	if err != nil {
 		return err
 	}
-	p, misfit, err := c.planAgain(ctx, q, pins, next)
-	if misfit != nil && changed != nil {
-		p, _, err = c.planAgain(ctx, q, q.SQL, next)
+	p, compileErr, err := c.recompile(ctx, q, pins, next)
+	if compileErr != nil && changed != nil {
+		p, _, err = c.recompile(ctx, q, q.SQL, next)
 	}
 	if p != nil {
 		next.Formats, err = p.Pins(ctx)
@@ -44,18 +44,18 @@ func (c *compiler) pinAgain(ctx context.Context, q *catalogue.Query, next *catal
 	return err
 }
 
-// planAgain is like pinAgain with given declarations, but leaves the formats nil, because pinning them may register a
+// recompile is like repin with given declarations, but leaves the formats nil, because pinning them may register a
 // schema. It returns either a plan, or the reason why the spec does not compile, or an error that may pass.
-func (c *compiler) planAgain(
+func (c *compiler) recompile(
 	ctx context.Context, q *catalogue.Query, pins *sqltable.Pins, next *catalogue.Version,
-) (_ *plan.Plan, misfit, err error) {
+) (_ *plan.Plan, compileErr, err error) {
 	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
 		return nil, nil, err
 	}
 	names := c.names(ctx, nil, q.SchemasOf)
 	names.Existing, names.Semantics, names.Others = true, next.Semantics(), next.Reads
 	if pins != q.SQL { // a view that has been replaced may read other queries
-		names.Others = editedReads{next.Reads, c.others(ctx)}
+		names.Others = pinnedResolver{next.Reads, c.resolver(ctx)}
 	}
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
 	names.SQLTables = pins.Renewed(c.tables.Resolver(ctx, names))
@@ -77,8 +77,8 @@ func (c *compiler) planAgain(
 	}
 	if pins != q.SQL && q.SchemasOf != nil {
 		parsed, _ := names.Parse(q.Spec) // it has just been compiled
-		if misfit := authz.CheckCreatorMayRead(q, parsed); misfit != nil {
-			return nil, misfit, nil
+		if compileErr := authz.CheckCreatorMayRead(q, parsed); compileErr != nil {
+			return nil, compileErr, nil
 		}
 	}
 	next.Zones, next.Tables, next.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
@@ -88,7 +88,7 @@ func (c *compiler) planAgain(
 
 // checkView returns the error that a SELECT from a view would get while it is bound.
 func (c *compiler) checkView(ctx context.Context, name string) error {
-	return c.tables.CheckView(ctx, c.presentNames(ctx), name)
+	return c.tables.CheckView(ctx, c.currentNames(ctx), name)
 }
 
 // currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
@@ -155,8 +155,8 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 		}
 		return fmt.Sprintf("its spec has a problem at %q: %s", problems[0].Pointer, problems[0].Message), nil
 	}
-	if misfit := checkMeaning(v, next); misfit != nil {
-		return reasonOf(misfit), nil
+	if compileErr := checkMeaning(v, next); compileErr != nil {
+		return errorMessage(compileErr), nil
 	}
 	if text := next.LostKey(old); text != "" {
 		return text, nil

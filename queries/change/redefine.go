@@ -83,7 +83,7 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 				err = c.declare(declared, basis == nil)
 			}
 		case change.Spec != nil:
-			err = c.respecify()
+			err = c.replaceSpec()
 		default:
 			if err = c.run(); err == nil {
 				erased, err = true, change.Erase()
@@ -95,7 +95,7 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	if change.Erase != nil {
 		if err = r.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
 			err = sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "records of %q may have been deleted, but its "+
-				"materialized views may still have their rows: %s", change.Name, reasonOf(err)).WithHint("Repeat the statement.")
+				"materialized views may still have their rows: %s", change.Name, errorMessage(err)).WithHint("Repeat the statement.")
 		}
 		return result, err
 	}
@@ -136,7 +136,7 @@ func (r *redefiner) declare(
 	if err := r.compiler.version.Get().Require(next.Features()...); err != nil {
 		return present, nil, err
 	}
-	next, err = r.compiler.tables.Prepare(ctx, r.compiler.presentNames(ctx), next, change.Replace)
+	next, err = r.compiler.tables.Prepare(ctx, r.compiler.currentNames(ctx), next, change.Replace)
 	return present, next, err
 }
 
@@ -151,14 +151,14 @@ func (c *cascade) declare(d *sqltable.Definition, isNew bool) error {
 		return err
 	}
 	_, isTopic := c.compiler.topics.Topic(d.Name)
-	if isNew && (!isTopic || d.MadeTopic != 0) && c.queriesSpelling(d.Name) == nil {
+	if isNew && (!isTopic || d.MadeTopic != 0) && c.queriesWithCaseMismatch(d.Name) == nil {
 		return nil // the name has meant nothing so far
 	}
 	return c.run()
 }
 
-// respecify gives a query another spec, and makes its dependents follow.
-func (c *cascade) respecify() error {
+// replaceSpec gives a query another spec, and makes its dependents follow.
+func (c *cascade) replaceSpec() error {
 	body := c.change.Spec
 	q, err := c.catalogue.Find(c.change.Name)
 	if err != nil {
@@ -177,7 +177,7 @@ func (c *cascade) respecify() error {
 	if err != nil {
 		return err
 	}
-	cmp.Or(e.Rebuild, &e.Version).Text = writtenText(body)
+	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
 	if e.Resumes != q.Resumes { // it has been edited, together with its readers
 		return catalogue.Put(c.txn, e)
 	}

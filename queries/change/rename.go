@@ -109,7 +109,7 @@ func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Ent
 		return e, false
 	}
 	e = q.Entry
-	e.Spec, e.SQL = text, q.SQL.WithNewNames(c.meansQuery)
+	e.Spec, e.SQL = text, q.SQL.WithNewNames(c.resolvesToQuery)
 	old, errOld := c.catalogue.Compile(c.ctx, q)
 	p, err := c.catalogue.Compile(c.ctx, q.WithEntry(e))
 	if errOld != nil || err != nil || !p.ComputesLike(old) {
@@ -119,8 +119,8 @@ func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Ent
 	return e, true
 }
 
-// meansQuery reports whether name means a query in SQL.
-func (c *cascade) meansQuery(name string) bool {
+// resolvesToQuery reports whether name means a query in SQL.
+func (c *cascade) resolvesToQuery(name string) bool {
 	q, err := c.catalogue.Find(name)
 	topic, isTopic := c.compiler.topics.Topic(name)
 	return err == nil && !c.compiler.tables.IsDeclared(name) && (!isTopic || q.WinsName(topic))

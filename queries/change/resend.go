@@ -25,9 +25,9 @@ const (
 	resendRebuild               // like resendEdit, but a rebuild with this spec continues; it cannot start one
 )
 
-// sentAgain finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and the
-// reasons for the refusal become warnings. Otherwise it returns refusal.
-func (ed *editor) sentAgain(
+// handleResend finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and
+// the reasons for the refusal become warnings. Otherwise it returns refusal.
+func (ed *editor) handleResend(
 	ctx context.Context, call resend, body []byte, refusal error,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
 	text := usertext.PlainJSON(body)
@@ -58,7 +58,7 @@ func (ed *editor) sentAgain(
 		}
 		outcome = rebuildCancelled
 		e := ed.withoutRebuild(t, q)
-		e.Text = writtenText(body)
+		e.Text = originalText(body)
 		return false, catalogue.Put(t, e)
 	})
 	switch {

@@ -30,7 +30,7 @@ func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 		if err != nil || q.Paused {
 			return false
 		}
-		present, err := p.PresentTables(s.compiler.presentTables(ctx))
+		present, err := p.PresentTables(s.compiler.currentTables(ctx))
 		return err == nil && p.ChangeOfTables(present, false).Effect != tablechange.Unaffected
 	})
 }

@@ -16,7 +16,7 @@ import (
 // query that is paused or has been deleted does not count. If a rebuild has failed, the error has the state
 // ObjectNotInPrerequisiteState.
 func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
-	list, err := r.inOrder(names)
+	list, err := r.inDependencyOrder(names)
 	if err != nil {
 		return nil, err
 	}
@@ -62,8 +62,8 @@ func (r *redefiner) WithWriters(name string) []string {
 	return names
 }
 
-// inOrder returns those of some queries that exist, each after those that it reads.
-func (r *redefiner) inOrder(names []string) ([]*catalogue.Query, error) {
+// inDependencyOrder returns those of some queries that exist, each after those that it reads.
+func (r *redefiner) inDependencyOrder(names []string) ([]*catalogue.Query, error) {
 	wanted := map[string]bool{}
 	for _, name := range names {
 		wanted[name] = true

@@ -51,13 +51,13 @@ type Cleaner struct {
 	Logs *semaphore.Weighted
 }
 
-// logsOf returns the topics of all logs that a version may have.
-func logsOf(id string) []string {
+// logTopics returns the topics of all logs that a version may have.
+func logTopics(id string) []string {
 	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id))
 }
 
-// cleanupTime limits how long cleaning up may delay other queries if a shard has no quorum.
-const cleanupTime = 5 * time.Second
+// cleanupTimeout limits how long cleaning up may delay other queries if a shard has no quorum.
+const cleanupTimeout = 5 * time.Second
 
 // CleanUp deletes what remains of deleted queries. list has the existing ones, as of a sequence of the catalogue. If
 // the catalogue changes, CleanUp returns early, so that jobs start and stop first; that change leads to another call.
@@ -68,7 +68,7 @@ func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequenc
 			wanted[v.ID] = true
 		}
 	}
-	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	ctx, stop := context.WithTimeout(ctx, cleanupTimeout)
 	defer stop()
 	left, failed := cl.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	for _, doc := range left {
@@ -101,7 +101,7 @@ func (cl *Cleaner) CleanUpDiscarded(ctx context.Context, list []*catalogue.Query
 	if unused == nil {
 		return nil
 	}
-	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	ctx, stop := context.WithTimeout(ctx, cleanupTimeout)
 	defer stop()
 	return cl.deleteLogs(ctx, unused)
 }
@@ -132,7 +132,7 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	if !cl.Node.Leads(left.Shard) {
 		return nil
 	}
-	if err := cl.deleteLogs(ctx, logsOf(left.ID)); err != nil {
+	if err := cl.deleteLogs(ctx, logTopics(left.ID)); err != nil {
 		return err
 	}
 	if err := topic.DeletePositions(ctx, cl.Docs, left.Shard, left.ID); err != nil {

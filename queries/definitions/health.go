@@ -22,9 +22,9 @@ func (t *trial) warnOfMisfits(ctx context.Context, steps []*step) {
 		switch kind := s.identity().kind; {
 		case s.file == nil || s.unchecked || t.actionOn(s.identity()) == Create:
 		case kind == Table:
-			reason = t.site.trial.DeclarationMisfit(ctx, s.name)
+			reason = t.site.trial.DeclarationProblem(ctx, s.name)
 		case kind == Query:
-			reason = t.site.trial.QueryMisfit(ctx, s.name)
+			reason = t.site.trial.QueryProblem(ctx, s.name)
 		}
 		if reason != "" {
 			t.warn(audience.Text(fmt.Sprintf("%s %q in %s no longer fits what it reads: %s", s.kind, s.name, s.file.Path,

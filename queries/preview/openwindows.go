@@ -55,7 +55,7 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 			return OpenRows{}, fault.New(fault.Unprocessable, "state_too_large",
 				"query %q has %d bytes of state, too many to look into its open windows", name, at.StateBytes)
 		}
-		rows, err := pv.closeAll(ctx, q, compiled, &at, limit)
+		rows, err := pv.flushWindows(ctx, q, compiled, &at, limit)
 		if err == nil {
 			return OpenRows{Rows: rows.rows, Truncated: rows.full, Watermark: at.Advanced}, nil
 		}
@@ -86,8 +86,8 @@ func hasWindows(q *catalogue.Query) bool {
 // errEnoughRows ends a run whose further rows are not needed.
 var errEnoughRows = errors.New("enough rows")
 
-// closeAll continues from a checkpoint as if all sources ended there, and returns the rows.
-func (pv *Previewer) closeAll(
+// flushWindows continues from a checkpoint as if all sources ended there, and returns the rows.
+func (pv *Previewer) flushWindows(
 	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *checkpoint.Checkpoint, limit int,
 ) (rows *previewRows, err error) {
 	ended := *at
@@ -105,8 +105,8 @@ func (pv *Previewer) closeAll(
 	defer pv.node.Recover(fmt.Sprintf("query %q", q.Name), &err)
 	options := pv.config.Options
 	options.FixedEpochs = true
-	config := pv.counted(ctx, engine.Config{
-		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: untilEnd(compiled),
+	config := pv.withMemoryLimits(ctx, engine.Config{
+		ID: q.ID, Owner: "copy", Shard: q.Shard, StateNumbers: q.StateNumbers, Plan: boundedPlan(compiled),
 		Topics: copied, Docs: copied, Values: pv.config.Values(ctx), Clock: pv.node.Clock,
 		Options: options, Transient: true,
 	})

@@ -118,8 +118,8 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	if err != nil {
 		return Result{}, err
 	}
-	mistakes := pv.mistakes(ctx, names, compiled)
-	bounded := untilEnd(compiled)
+	mistakes := pv.specWarnings(ctx, names, compiled)
+	bounded := boundedPlan(compiled)
 	bounded.PairsOnArrival = false // so that each preview has the same order
 	var gaps []string
 	for i := range bounded.Sources {
@@ -138,7 +138,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	late, dead := &previewRows{limit: maxPreviewFailures}, &previewRows{limit: maxPreviewFailures}
 	options := pv.config.Options
 	options.FixedEpochs, options.StateLimit = true, cmp.Or(options.StateLimit, maxPreviewState)
-	config := pv.counted(ctx, engine.Config{
+	config := pv.withMemoryLimits(ctx, engine.Config{
 		Plan: bounded, Values: pv.config.Values(ctx), Clock: pv.node.Clock, Options: options,
 	})
 	last, err := engine.RunScratch(ctx, config, topics,
@@ -160,8 +160,9 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	}, nil
 }
 
-// counted makes the memory of a job count for the task of ctx. Without a task, it counts like the state of a query.
-func (pv *Previewer) counted(ctx context.Context, c engine.Config) engine.Config {
+// withMemoryLimits makes the memory of a job count for the task of ctx. Without a task, it counts like the state of a
+// query.
+func (pv *Previewer) withMemoryLimits(ctx context.Context, c engine.Config) engine.Config {
 	if account := workload.NewAccount(ctx); account != nil {
 		c.Meter = account.Set
 		c.Options.StateLimit = min(cmp.Or(c.Options.StateLimit, pv.config.StateBytes), pv.config.StateBytes)
@@ -174,14 +175,15 @@ func (pv *Previewer) counted(ctx context.Context, c engine.Config) engine.Config
 	return c
 }
 
-// mistakes returns the warnings for Result.Mistakes.
-func (pv *Previewer) mistakes(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
+// specWarnings returns the warnings for Result.Mistakes.
+func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
 	names.Records = pv.topics
 	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
 }
 
 // CompileRun returns the plan that runs a spec once over all records, and warnings about likely mistakes. The spec
-// needs no name and no bound on its state. The limits of authz.WithAccess and authz.WithSchemasOf apply. Errors are faults.
+// needs no name and no bound on its state. The limits of authz.WithAccess and authz.WithSchemasOf apply. Errors are
+// faults.
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
 	names := pv.config.Names(ctx)
 	names.Limited = true
@@ -197,7 +199,7 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 			}
 		}
 	}
-	warnings := pv.mistakes(ctx, names, compiled)
+	warnings := pv.specWarnings(ctx, names, compiled)
 	if slices.ContainsFunc(compiled.Sources, func(s plan.Source) bool { return s.Start.Kind != spec.StartEarliest }) {
 		warnings = append(warnings, `"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)
 	}
@@ -277,9 +279,9 @@ func (pv *Previewer) isIncomplete(s *plan.Source) bool {
 	return err == nil && (!part.Whole || s.ReadsAny(part.PendingColumns))
 }
 
-// untilEnd returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no
+// boundedPlan returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no
 // limit on its memory, because such a run cannot continue on disk as the query does.
-func untilEnd(p *plan.Plan) *plan.Plan {
+func boundedPlan(p *plan.Plan) *plan.Plan {
 	bounded := *p
 	bounded.Changes, bounded.MaxStateBytes = false, 0
 	bounded.Sources = slices.Clone(p.Sources)

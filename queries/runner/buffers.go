@@ -26,11 +26,11 @@ type buffers struct {
 
 // newBuffers also bounds the buffers by the limit for state, because a node with a low one is meant to be small.
 func newBuffers(c *Config) buffers {
-	pool, most := c.Memory.Pool(memory.QueryBuffers), max(cmp.Or(c.StateBytes, memory.Unlimited), minBufferBytes)
+	pool, limit := c.Memory.Pool(memory.QueryBuffers), max(cmp.Or(c.StateBytes, memory.Unlimited), minBufferBytes)
 	return buffers{
 		pool:  pool,
-		jobs:  admission.NewController(pool, jobShare, most, c.Node.Clock),
-		sinks: admission.NewController(pool, sinkShare, most/2, c.Node.Clock),
-		feeds: feeds.New(min(most/8, maxFeedBytes), pool, c.Node.Clock),
+		jobs:  admission.NewController(pool, jobShare, limit, c.Node.Clock),
+		sinks: admission.NewController(pool, sinkShare, limit/2, c.Node.Clock),
+		feeds: feeds.New(min(limit/8, maxFeedBytes), pool, c.Node.Clock),
 	}
 }

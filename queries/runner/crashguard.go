@@ -43,13 +43,13 @@ const (
 )
 
 const (
-	// settleTime is how often runs are checked, and how long a node has to survive after one has caught up.
-	settleTime = 250 * time.Millisecond
-	// trustAfter is the time after which a run is removed from the list although it is still behind.
-	trustAfter = 10 * time.Minute
-	// turnTime is the longest that an isolated query waits after the start of another one. It doubles with each
+	// settleInterval is how often runs are checked, and how long a node has to survive after one has caught up.
+	settleInterval = 250 * time.Millisecond
+	// maxCatchUpTime is the time after which a run is removed from the list although it is still behind.
+	maxCatchUpTime = 10 * time.Minute
+	// isolationWait is the longest that an isolated query waits after the start of another one. It doubles with each
 	// further crash.
-	turnTime = 30 * time.Second
+	isolationWait = 30 * time.Second
 )
 
 // isolated reports whether a version has to start alone. c may be nil.
@@ -86,9 +86,9 @@ type crashGuard struct {
 	suspects  []string      // IDs of the versions that were listed when the previous process crashed
 	counted   chan struct{} // closed once that crash is in the catalogue
 
-	mu        sync.Mutex
-	listed    []string // IDs, in the order in which their runs started
-	lastStart time.Time
+	mu         sync.Mutex
+	catchingUp []string // IDs, in the order in which their runs started
+	lastStart  time.Time
 }
 
 func newCrashGuard(c *Config) *crashGuard {
@@ -108,7 +108,7 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 		return
 	}
 	counted := g.retry(ctx, func() error {
-		if err := g.catalogue.Change(ctx, g.blame); err != nil {
+		if err := g.catalogue.Change(ctx, g.addCrash); err != nil {
 			return err
 		}
 		return g.topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
@@ -147,8 +147,8 @@ func (g *crashGuard) suspectedQueries() []*catalogue.Query {
 	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return !slices.ContainsFunc(g.suspects, q.Has) })
 }
 
-// blame adds the crash of the previous process to the entries of the suspects.
-func (g *crashGuard) blame(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) {
+// addCrash adds the crash of the previous process to the entries of the suspects.
+func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) {
 	t.Frees = true // a full disk must not keep the suspects from starting
 	suspected := g.suspectedQueries()
 	for _, q := range suspected {
@@ -188,16 +188,16 @@ func (g *crashGuard) watch(r *Run) {
 	close(r.admitted)
 	began := g.node.Clock.Now()
 	for caughtUp := false; !caughtUp; {
-		caughtUp = r.monitor.HasCaughtUp() || g.node.Clock.Now().Sub(began) >= trustAfter
-		if !g.node.Sleep(r.Context(), settleTime) {
+		caughtUp = r.monitor.HasCaughtUp() || g.node.Clock.Now().Sub(began) >= maxCatchUpTime
+		if !g.node.Sleep(r.Context(), settleInterval) {
 			return
 		}
 	}
-	g.unlist(r)
+	g.unregister(r)
 	for {
 		select {
-		case <-r.blamed: // possibly for an old crash, which another node has counted only now
-			g.retry(r.Context(), func() error { return g.acquit(r) })
+		case <-r.crashCounted: // possibly for an old crash, which another node has counted only now
+			g.retry(r.Context(), func() error { return g.clearCrashes(r) })
 		case <-r.Context().Done():
 			return
 		}
@@ -221,49 +221,49 @@ func (g *crashGuard) admit(r *Run) bool {
 		}
 	}
 	if !isolated(c, id) {
-		return g.list(id, 0)
+		return g.register(id, 0)
 	}
-	wait := 2 * settleTime // lets the other queries go first
+	wait := 2 * settleInterval // lets the other queries go first
 	if c.Last {
-		wait = settleTime
+		wait = settleInterval
 	}
-	for ; g.node.Sleep(r.Context(), wait); wait = settleTime {
-		if g.list(id, turnTime<<min(c.Count-isolateAfter, 4)) {
+	for ; g.node.Sleep(r.Context(), wait); wait = settleInterval {
+		if g.register(id, isolationWait<<min(c.Count-isolateAfter, 4)) {
 			return true
 		}
-		if !c.Last && !g.node.Sleep(r.Context(), settleTime) {
+		if !c.Last && !g.node.Sleep(r.Context(), settleInterval) {
 			break
 		}
 	}
 	return false
 }
 
-// list adds a run to the list. It returns false instead if other runs are listed and the last one started less than
+// register adds a run to the list. It returns false instead if other runs are listed and the last one started less than
 // patience ago.
-func (g *crashGuard) list(id string, patience time.Duration) bool {
+func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	now := g.node.Clock.Now()
-	if patience > 0 && len(g.listed) > 0 && now.Sub(g.lastStart) < patience {
+	if maxWait > 0 && len(g.catchingUp) > 0 && now.Sub(g.lastStart) < maxWait {
 		return false
 	}
-	g.listed, g.lastStart = append(g.listed, id), now
-	g.crashes.Set(slices.Clone(g.listed))
+	g.catchingUp, g.lastStart = append(g.catchingUp, id), now
+	g.crashes.Set(slices.Clone(g.catchingUp))
 	return true
 }
 
-// unlist removes a run from the list, if it is there.
-func (g *crashGuard) unlist(r *Run) {
+// unregister removes a run from the list, if it is there.
+func (g *crashGuard) unregister(r *Run) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if at := slices.Index(g.listed, r.query.ID); at >= 0 {
-		g.listed = slices.Delete(g.listed, at, at+1)
-		g.crashes.Set(slices.Clone(g.listed))
+	if at := slices.Index(g.catchingUp, r.query.ID); at >= 0 {
+		g.catchingUp = slices.Delete(g.catchingUp, at, at+1)
+		g.crashes.Set(slices.Clone(g.catchingUp))
 	}
 }
 
-// acquit clears the count of crashes of a run that has caught up.
-func (g *crashGuard) acquit(r *Run) error {
+// clearCrashes clears the count of crashes of a run that has caught up.
+func (g *crashGuard) clearCrashes(r *Run) error {
 	change := func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if q.Paused || q.Crashes == nil || q.Crashes.ID != r.query.ID {
 			return true, nil

@@ -49,7 +49,7 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 // permanent error makes the query fail, unless it concerns an earlier version.
 func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	v, to := s.Version, s.To
-	end, ok := u.endOf(r, s)
+	end, ok := u.awaitLogEnd(r, s)
 	if !ok || end == 0 {
 		return
 	}
@@ -64,7 +64,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 	u.addSweep(&config, r, v)
 	if to.Log == output.Results {
-		config.Rounds, config.Tables = rounds{u.docs, v}, tablesOf(v)
+		config.Rounds, config.Tables = rounds{u.docs, v}, tablesFingerprint(v)
 		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v)
 	}
 	for _, s := range v.Parsed.Topics() {
@@ -86,7 +86,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 		// now.
 		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
 		Failed: func(err error, backoff time.Duration) time.Duration {
-			if isTrouble(err, backoff) {
+			if shouldReport(err, backoff) {
 				u.node.Logger.Warn("queries: a sink is tried again", "query", v.Name, "sink", to.String(), "err", err)
 				r.monitor.SinkWaits(to, err)
 			}
@@ -116,9 +116,9 @@ func (r rounds) Whole() (*log.Offset, error) {
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
 
-// endOf waits until the end of an earlier version's log is known. The log of the current version has none. ok is false
-// if the query is stopped first.
-func (u *Runner) endOf(r *Run, s catalogue.Sink) (end log.Offset, ok bool) {
+// awaitLogEnd waits until the end of an earlier version's log is known. The log of the current version has none. ok is
+// false if the query is stopped first.
+func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (end log.Offset, ok bool) {
 	if s.Version.Role != catalogue.Replaced {
 		return math.MaxInt64, true
 	}

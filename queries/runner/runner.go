@@ -148,9 +148,9 @@ func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
 			r.Go(func(context.Context) { u.publish(r) })
 			return r
 		},
-		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.hasOldNames(q) },
+		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.isRenamed(q) },
 		Update:   func(r *Run) { u.update(r, q) },
-		Stopped:  u.guard.unlist,
+		Stopped:  u.guard.unregister,
 	}
 }
 
@@ -164,14 +164,14 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {
 		select {
-		case r.blamed <- struct{}{}:
+		case r.crashCounted <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// publishEvery is how often the report of a run is compared with its document.
-const publishEvery = 2 * time.Second
+// publishInterval is how often the report of a run is compared with its document.
+const publishInterval = 2 * time.Second
 
 // publish shares the report of a run with the other nodes until the run is stopped. Meanwhile, a query with an urgent
 // sink counts as watched.
@@ -179,7 +179,7 @@ func (u *Runner) publish(r *Run) {
 	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
 	node := u.node
 	node.Logger = node.Logger.With("query", r.query.Name)
-	node.Repeat(r.Context(), publishEvery, slog.LevelDebug, "queries: a report could not be stored", func() error {
+	node.Repeat(r.Context(), publishInterval, slog.LevelDebug, "queries: a report could not be stored", func() error {
 		if slices.ContainsFunc(r.query.Sinks, func(s sink.Sink) bool { return s.Urgent }) {
 			u.Watch(r.Context(), r.query)
 		}
@@ -200,15 +200,15 @@ func (u *Runner) supervise(r *Run) {
 		Try: func() (progressed bool, err error) {
 			began := u.node.Clock.Now()
 			attempt++
-			err = u.unlessOutdated(r, u.runJob(r, attempt))
+			err = u.ignoreIfOutdated(r, u.runJob(r, attempt))
 			return u.node.Clock.Now().Sub(began) > time.Minute, err
 		},
-		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.overtaken(err) },
+		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.shouldReclaim(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			if errors.Is(err, engine.ErrTablesChanged) { // the job has waited until the change was undone
 				return 0
 			}
-			if isTrouble(err, backoff) {
+			if shouldReport(err, backoff) {
 				u.node.Logger.Warn("queries: a query is tried again", "query", r.query.Name, "err", err)
 				r.monitor.JobFailed(err)
 			}
@@ -230,15 +230,15 @@ func (u *Runner) supervise(r *Run) {
 	}
 }
 
-// isTrouble reports whether a retried error is logged and shown in the status. Errors are expected while the
+// shouldReport reports whether a retried error is logged and shown in the status. Errors are expected while the
 // query moves to another shard, so those are only reported once the backoff has reached its maximum.
-func isTrouble(err error, delay time.Duration) bool {
+func shouldReport(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }
 
-// overtaken reports whether another node has claimed a query that should run here. This node claims it again, unless
-// the other node is now responsible; then the query is stopped here.
-func (u *Runner) overtaken(err error) bool {
+// shouldReclaim reports whether another node has claimed a query that should run here. This node claims it again,
+// unless the other node is now responsible; then the query is stopped here.
+func (u *Runner) shouldReclaim(err error) bool {
 	return u.node.Leaders != nil && bus.IsFenced(err)
 }
 
@@ -284,7 +284,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
-		Tables: tablesOf(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
+		Tables: tablesFingerprint(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
 		Options: u.config.Options, Version: u.config.Version, Mirrors: u.config.Mirrors,
 		Budget: u.config.Budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.config.Moments,
 	}

@@ -62,11 +62,11 @@ func (f sinkQuery) Identity(ctx context.Context) (*sink.Identity, error) {
 	return p.Sinks[at].Identity, nil
 }
 
-// sampleTime limits how long a sample delays the first files.
-const sampleTime = 10 * time.Second
+// sampleTimeout limits how long a sample delays the first files.
+const sampleTimeout = 10 * time.Second
 
 func (f sinkQuery) Sample(ctx context.Context) []json.RawMessage {
-	ctx, stop := context.WithTimeout(ctx, sampleTime)
+	ctx, stop := context.WithTimeout(ctx, sampleTimeout)
 	defer stop()
 	rows, err := f.runner.config.Sample(ctx, f.Version.Spec)
 	if err != nil {

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// watchSpan is how long a query counts as watched after a call of Watch. Subscribers repeat that call at least
+	// watchDuration is how long a query counts as watched after a call of Watch. Subscribers repeat that call at least
 	// with each of their heartbeats.
-	watchSpan = 30 * time.Second
-	// watchAgain is the time after which Watch tells the job of a query again.
-	watchAgain = 2 * time.Second
-	// wakeTime limits how long a node waits for another one to wake a job. A distant one gets the hint later.
-	wakeTime = 5 * time.Millisecond
+	watchDuration = 30 * time.Second
+	// watchRenewInterval is the time after which Watch tells the job of a query again.
+	watchRenewInterval = 2 * time.Second
+	// wakeTimeout limits how long a node waits for another one to wake a job. A distant one gets the hint later.
+	wakeTimeout = 5 * time.Millisecond
 )
 
 // Nodes are the other nodes of a cluster.
@@ -33,9 +33,9 @@ type waker struct {
 	catalogue *catalogue.Catalogue
 
 	mu sync.Mutex
-	// told has the IDs of the versions whose jobs have been told since toldSince that they are watched.
-	told      map[string]bool
-	toldSince time.Time
+	// told has the IDs of the versions whose jobs have been told since notifiedSince that they are watched.
+	notified      map[string]bool
+	notifiedSince time.Time
 }
 
 // WakeJob wakes the job of a version if it runs on this node. If watch is not 0, the job instead counts as watched for
@@ -53,23 +53,23 @@ func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 }
 
 // Wake makes the job of a version process and commit what has arrived.
-func (w *waker) Wake(ctx context.Context, id string, shard uint64) { w.tell(ctx, id, shard, 0) }
+func (w *waker) Wake(ctx context.Context, id string, shard uint64) { w.notifyJob(ctx, id, shard, 0) }
 
-func (w *waker) tell(ctx context.Context, id string, shard uint64, watch time.Duration) {
+func (w *waker) notifyJob(ctx context.Context, id string, shard uint64, watch time.Duration) {
 	if w.WakeJob(id, watch) || w.nodes == nil {
 		return
 	}
-	ctx, stop := context.WithTimeout(ctx, wakeTime)
+	ctx, stop := context.WithTimeout(ctx, wakeTimeout)
 	defer stop()
 	w.nodes.WakeJobAt(ctx, shard, id, watch)
 }
 
 // Watch says that somebody follows the results of a version. That also holds for the queries that it reads.
 func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
-	if !w.isDue(v.ID) {
+	if !w.needsRenewal(v.ID) {
 		return
 	}
-	w.tell(ctx, v.ID, v.Shard, watchSpan)
+	w.notifyJob(ctx, v.ID, v.Shard, watchDuration)
 	for i := range v.Reads {
 		if writer, err := w.catalogue.Find(v.Reads[i].Name); err == nil {
 			w.Watch(ctx, writer)
@@ -77,14 +77,15 @@ func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
 	}
 }
 
-// isDue reports whether it is time to tell the job of a version that it is watched, and records that this happens.
-func (w *waker) isDue(id string) bool {
+// needsRenewal reports whether it is time to tell the job of a version that it is watched, and records that this
+// happens.
+func (w *waker) needsRenewal(id string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if now := w.clock.Now(); w.told == nil || now.Sub(w.toldSince) >= watchAgain {
-		w.told, w.toldSince = map[string]bool{}, now
+	if now := w.clock.Now(); w.notified == nil || now.Sub(w.notifiedSince) >= watchRenewInterval {
+		w.notified, w.notifiedSince = map[string]bool{}, now
 	}
-	due := !w.told[id]
-	w.told[id] = true
+	due := !w.notified[id]
+	w.notified[id] = true
 	return due
 }

@@ -47,7 +47,7 @@ func TestAudienceOfAStatus(t *testing.T) {
 	t.Parallel()
 	for prefix, want := range map[string]bool{"shop.": true, "pay.": false} {
 		hold := &bus.Hold{ID: prefix + `"writer"`}
-		wait := *heldInput{topic: prefix + "in", query: prefix + "copy", Hold: hold}.wait()
+		wait := *blockingTxn{topic: prefix + "in", query: prefix + "copy", Hold: hold}.wait()
 		s := Status{
 			Readers: []string{prefix + "reader"}, Partitions: []PartitionStatus{{HeldBy: hold}}, Error: wait.Message,
 			Waiting: []monitor.Wait{wait}, Warnings: []string{wait.Message},

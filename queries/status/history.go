@@ -14,8 +14,8 @@ import (
 
 // The history of a query covers the last hour.
 const (
-	sampleEvery = 15 * time.Second
-	maxSamples  = int(time.Hour / sampleEvery)
+	sampleInterval = 15 * time.Second
+	maxSamples     = int(time.Hour / sampleInterval)
 )
 
 // Sample has the counters of a query at one time. They are those of checkpoint.RowCounts.
@@ -32,7 +32,7 @@ type Sample struct {
 // history keeps samples of all queries in memory. Each node has its own, which begins when the node starts.
 type history struct {
 	catalogue *catalogue.Catalogue
-	status    func(q *catalogue.Query, ages bool) (Status, error)
+	status    func(q *catalogue.Query, withAges bool) (Status, error)
 	node      supervisor.Node
 
 	mu      sync.Mutex
@@ -73,7 +73,7 @@ func (h *history) sample(q *catalogue.Query) (Sample, error) {
 
 // RunHistory periodically takes a sample of every query until ctx ends. It skips queries that cannot be read.
 func (h *history) RunHistory(ctx context.Context) {
-	h.node.Repeat(ctx, sampleEvery, slog.LevelDebug, "queries: the history of a query has a gap", func() error {
+	h.node.Repeat(ctx, sampleInterval, slog.LevelDebug, "queries: the history of a query has a gap", func() error {
 		list, failed := h.catalogue.All()
 		next := make(map[string][]Sample, len(list))
 		for _, q := range list {

@@ -104,7 +104,7 @@ func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monito
 		}
 		part := monitor.Partition{Source: &compiled.Sources[source], Number: p.Partition, Offset: p.Offset, Lag: p.Lag,
 			LagMs: p.LagMs, Watermark: dataflow.MinTime, Idle: p.Idle, Guided: p.guided}
-		part.Transaction = heldInput{topic: p.Topic, Hold: p.HeldBy}.wait()
+		part.Transaction = blockingTxn{topic: p.Topic, Hold: p.HeldBy}.wait()
 		if p.Watermark != nil {
 			part.Watermark = dataflow.Time(*p.Watermark)
 		}

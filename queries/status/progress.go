@@ -21,15 +21,15 @@ import (
 
 // progressReader adds to the status of a query what its checkpoint and the logs say.
 type progressReader struct {
-	topics Topics
-	clock  engine.Clock
-	began  time.Time // when this node started
+	topics    Topics
+	clock     engine.Clock
+	startedAt time.Time // when this node started
 	// buffers has values of *[]byte. The age of a record takes a read of its whole frame, and clients poll the status.
 	buffers sync.Pool
 }
 
 // addCheckpoint adds the information from the checkpoint.
-func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *checkpoint.Checkpoint, ages bool) {
+func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *checkpoint.Checkpoint, withAges bool) {
 	if saved.Completed && s.State != runner.StateFailed {
 		s.State = runner.StateCompleted
 	}
@@ -51,12 +51,12 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 		s.Checkpoint.StateFrom += int64(k.From)
 		s.Checkpoint.StateLogBytes += k.LogBytes
 	}
-	s.Partitions = r.partitions(plan.SourcesOf(q.Parsed), saved, ages)
+	s.Partitions = r.partitions(plan.SourcesOf(q.Parsed), saved, withAges)
 	if q.Paused && !saved.Completed {
-		s.Warnings = append(slices.Clip(s.Warnings), r.deleted(s.Partitions)...)
+		s.Warnings = append(slices.Clip(s.Warnings), r.deletedRecordWarnings(s.Partitions)...)
 	}
 	if q.Parsed.MayCombineRows() && !saved.Completed {
-		s.Warnings = append(slices.Clip(s.Warnings), r.ahead(q, s.Partitions)...)
+		s.Warnings = append(slices.Clip(s.Warnings), r.futureWatermarkWarnings(q, s.Partitions)...)
 	}
 }
 
@@ -80,7 +80,7 @@ func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 // before this node started does not count, because the whole cluster may have been down.
 func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
-	since := max(saved.MeasuredMs, s.CreatedMs, r.began.UnixMilli())
+	since := max(saved.MeasuredMs, s.CreatedMs, r.startedAt.UnixMilli())
 	return r.clock.Now().UnixMilli()-since > limit && (saved.Generation == 0 ||
 		slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.LagMs > limit }))
 }
@@ -95,8 +95,8 @@ func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int6
 	return bytes
 }
 
-// deleted warns of records that have been deleted while a paused query had yet to read them.
-func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Warnings) {
+// deletedRecordWarnings warns of records that have been deleted while a paused query had yet to read them.
+func (r *progressReader) deletedRecordWarnings(partitions []PartitionStatus) (warnings spec.Warnings) {
 	for _, p := range partitions {
 		now, err := r.topics.Partition(p.Topic, p.Partition)
 		lost := now.Deleted(log.Offset(p.Offset))
@@ -109,9 +109,9 @@ func (r *progressReader) deleted(partitions []PartitionStatus) (warnings spec.Wa
 	return warnings
 }
 
-// ahead warns of watermarks that are more than a day ahead of the log, because rows with correct
+// futureWatermarkWarnings warns of watermarks that are more than a day ahead of the log, because rows with correct
 // event times are then late.
-func (r *progressReader) ahead(q *catalogue.Query, partitions []PartitionStatus) (warnings spec.Warnings) {
+func (r *progressReader) futureWatermarkWarnings(q *catalogue.Query, partitions []PartitionStatus) (warnings spec.Warnings) {
 	limit := r.clock.Now().UnixMilli() + (24 * time.Hour).Milliseconds()
 	for _, p := range partitions {
 		if p.Watermark != nil && *p.Watermark > limit && len(warnings) < engine.MaxWarnings {
@@ -126,7 +126,7 @@ func (r *progressReader) ahead(q *catalogue.Query, partitions []PartitionStatus)
 
 // partitions returns the status of all source partitions. A partition holds back the watermark if its own is the
 // lowest. An idle one does so only if no active one is as low, as when its marker waits for a confirmation from Kafka.
-func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, ages bool) []PartitionStatus {
+func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool) []PartitionStatus {
 	list := []PartitionStatus{}
 	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
 	lowest, active := dataflow.MaxTime, dataflow.MaxTime
@@ -138,7 +138,7 @@ func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Che
 			if w := sources[i].Writer; w != nil {
 				s.Query = w.Name
 			}
-			if s.Lag, s.HeldBy = r.lag(topic, s.Partition, p); ages && s.Lag > 0 {
+			if s.Lag, s.HeldBy = r.lag(topic, s.Partition, p); withAges && s.Lag > 0 {
 				s.LagMs = r.age(topic, s.Partition, p.Offset)
 			}
 			s.guided, s.FollowsLogTime = p.Guided, saved.Sources[i].LogTime

@@ -65,7 +65,7 @@ type Reader struct {
 func NewReader(c Config) *Reader {
 	sr := &Reader{
 		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,
-		progress: progressReader{topics: c.Topics, clock: c.Node.Clock, began: c.Node.Clock.Now()},
+		progress: progressReader{topics: c.Topics, clock: c.Node.Clock, startedAt: c.Node.Clock.Now()},
 	}
 	sr.history = &history{catalogue: c.Catalogue, status: sr.StatusOf, node: c.Node}
 	sr.ageReader = &ageReader{

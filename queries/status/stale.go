@@ -39,7 +39,7 @@ import (
 
 // age is the age of one result.
 type age struct {
-	follows bool  // the query has an age; if not, the other fields are zero
+	tracked bool  // the query has an age; if not, the other fields are zero
 	first   bool  // the query has no result yet
 	asOfMs  int64 // see monitor.Stale
 	// cause is zero if the result is fresh. query names the other query that it is about, if it is about one.
@@ -89,19 +89,19 @@ type ageReader struct {
 	sourceProgress func(name string) (source.Progress, error) // nil if no result is reported as stale
 	health         Health                                     // may be nil
 	mirrors        *mirrors.Reader
-	views          viewAges
+	cache          ageCache
 }
 
-// ages computes the ages of results at one moment. It reads each source and each query once.
-type ages struct {
+// ageCalculator computes the ages of results at one moment. It reads each source and each query once.
+type ageCalculator struct {
 	*ageReader
 	now     time.Time
 	queries map[string]*age // by the ID of the version
 	sources map[string]*source.Progress
 }
 
-func (ar *ageReader) newAges() *ages {
-	return &ages{
+func (ar *ageReader) newAgeCalculator() *ageCalculator {
+	return &ageCalculator{
 		ageReader: ar, now: ar.node.Clock.Now(), queries: map[string]*age{}, sources: map[string]*source.Progress{},
 	}
 }
@@ -116,13 +116,13 @@ func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
 }
 
 // of returns the age of the result of a query.
-func (g *ages) of(q *catalogue.Query) *age {
+func (g *ageCalculator) of(q *catalogue.Query) *age {
 	if a := g.queries[q.ID]; a != nil {
 		return a
 	}
 	a := &age{}
 	g.queries[q.ID] = a
-	held := heldInputOf(g.topics, q)
+	held := blockingTxnOf(g.topics, q)
 	if !held.isOld(g.now) && !g.mayFollowSource(q) {
 		return a
 	}
@@ -136,18 +136,18 @@ func (g *ages) of(q *catalogue.Query) *age {
 	for i := range min(len(sources), len(saved.Sources)) {
 		in := input{Source: &sources[i], query: q, saved: &saved, read: &saved.Sources[i]}
 		ms, err := g.addInput(a, &in)
-		if err != nil && (a.follows || saved.FollowsSource()) {
-			a.follows, a.asOfMs = true, min(a.asOfMs, saved.MeasuredMs)
+		if err != nil && (a.tracked || saved.FollowsSource()) {
+			a.tracked, a.asOfMs = true, min(a.asOfMs, saved.MeasuredMs)
 			a.addCause(monitor.UnreadableCause(err), "")
 		} else if ms != 0 {
 			unappliedMs = min(unappliedMs, ms)
 		}
 	}
 	if held.isOld(g.now) {
-		a.follows, a.asOfMs = true, min(a.asOfMs, held.StartedMs)
+		a.tracked, a.asOfMs = true, min(a.asOfMs, held.StartedMs)
 		a.addCause(monitor.TransactionCause(held.topic, held.Hold), "")
 	}
-	if !a.follows {
+	if !a.tracked {
 		*a = age{}
 		return a
 	}
@@ -158,7 +158,7 @@ func (g *ages) of(q *catalogue.Query) *age {
 
 // ownCause says why a query does not apply the changes of its inputs, or returns the zero Wait. behind is the age of
 // the first change that it has not applied.
-func (g *ages) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
+func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
@@ -203,10 +203,10 @@ func (in *input) applied() log.Offset {
 
 // addInput adds the age of an input, and the cause if that is stale. It returns the time of the first change of the
 // input that the query has not applied, or 0 if there is none.
-func (g *ages) addInput(a *age, in *input) (unappliedMs int64, err error) {
+func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
 	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
-		a.follows = true
+		a.tracked = true
 		return g.addMirror(a, in, topic)
 	}
 	if len(in.read.Partitions) != 1 || in.read.Partitions[0].Finished() {
@@ -219,14 +219,14 @@ func (g *ages) addInput(a *age, in *input) (unappliedMs int64, err error) {
 		if !topic.Owned {
 			return 0, nil
 		}
-		a.follows = true
+		a.tracked = true
 		return g.addTable(a, in, topic)
 	}
 	if !slices.ContainsFunc(in.query.Tables, func(t spec.SourceTable) bool { return t.Topic == in.Topic }) {
 		return 0, nil
 	}
 	// The topic has been deleted, together with its source or because its table was removed. The query fails then.
-	a.follows, a.asOfMs = true, min(a.asOfMs, in.saved.MeasuredMs)
+	a.tracked, a.asOfMs = true, min(a.asOfMs, in.saved.MeasuredMs)
 	name := (&bus.Topic{Name: in.Topic, Owned: true}).Source()
 	p, err := g.source(name)
 	if err == nil {
@@ -235,7 +235,7 @@ func (g *ages) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	return 0, err
 }
 
-func (g *ages) source(name string) (*source.Progress, error) {
+func (g *ageCalculator) source(name string) (*source.Progress, error) {
 	if p := g.sources[name]; p != nil {
 		return p, nil
 	}
@@ -251,7 +251,7 @@ func (g *ages) source(name string) (*source.Progress, error) {
 }
 
 // addTable is addInput for the topic of a source.
-func (g *ages) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	name := topic.Source()
 	p, err := g.source(name)
 	if err != nil {
@@ -302,7 +302,7 @@ func (g *ages) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, 
 }
 
 // addMirror is addInput for the topic of a Kafka source.
-func (g *ages) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	p, err := g.source(topic.Source())
 	if err != nil {
 		return 0, err
@@ -324,7 +324,7 @@ func (g *ages) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64,
 }
 
 // addWriter is addInput for the results of another query.
-func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
+func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 	writer, err := g.catalogue.Find(in.Writer.Name)
 	if err != nil {
 		return 0, err
@@ -334,21 +334,21 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 		if err != nil || len(in.Writer.Sources) == 0 {
 			return 0, err
 		}
-		a.follows, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
+		a.tracked, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
 		if problem := failure.Reason(g.docs, in.query.Rebuild); problem != "" {
-			a.addCause(misfitCause(g.topics, g.docs, in.query, writer, problem), "")
+			a.addCause(failedRebuildCause(g.topics, g.docs, in.query, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
 		}
 		return 0, nil
 	}
-	theirs := g.of(writer)
-	if !theirs.follows {
+	upstream := g.of(writer)
+	if !upstream.tracked {
 		return 0, nil
 	}
-	a.follows, a.asOfMs, a.stalled = true, min(a.asOfMs, theirs.asOfMs), a.stalled || theirs.stalled
-	a.reportCause(theirs.cause, cmp.Or(theirs.query, writer.Name))
-	a.addCause(theirs.source, cmp.Or(theirs.query, writer.Name))
+	a.tracked, a.asOfMs, a.stalled = true, min(a.asOfMs, upstream.asOfMs), a.stalled || upstream.stalled
+	a.reportCause(upstream.cause, cmp.Or(upstream.query, writer.Name))
+	a.addCause(upstream.source, cmp.Or(upstream.query, writer.Name))
 	if in.followsCuts() {
 		whole, err := checkpoint.LoadWhole(g.docs, writer.Shard, writer.ID)
 		if whole == nil || in.applied() >= *whole {
@@ -362,7 +362,7 @@ func (g *ages) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 }
 
 // firstUnapplied returns the record at in.applied(). ok is false if there is none, or if it cannot be read.
-func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
+func (g *ageCalculator) firstUnapplied(in *input) (first log.Record, ok bool) {
 	from := in.applied()
 	frames, err := g.topics.Read(in.Topic, 0, from, 1, nil)
 	if err != nil {
@@ -375,7 +375,7 @@ func (g *ages) firstUnapplied(in *input) (first log.Record, ok bool) {
 
 // addStale adds the age of a stale result to a status. A cause in a source is also a reason for the query to wait.
 func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
-	g := ar.newAges()
+	g := ar.newAgeCalculator()
 	a := g.of(q)
 	s.Stale = withOutage(a.stale(g.now), ar.Outage(q.Name))
 	if s.State != runner.StateRunning {
@@ -387,8 +387,8 @@ func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	}
 }
 
-// misfitCause describes a reader that cannot be rebuilt for the new version of its writer.
-func misfitCause(topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string) monitor.Wait {
+// failedRebuildCause describes a reader that cannot be rebuilt for the new version of its writer.
+func failedRebuildCause(topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {
 		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)

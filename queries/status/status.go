@@ -227,7 +227,7 @@ func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
 
 // StatusOf returns the status of a query. LagMs and Stale are only set if ages is true, because they require reading
 // records.
-func (sr *Reader) StatusOf(q *catalogue.Query, ages bool) (Status, error) {
+func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
 		Table:   q.Parsed != nil && q.Parsed.Rows.OverTables(),
@@ -253,7 +253,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, ages bool) (Status, error) {
 	if sr.config.DescribeCopy != nil {
 		s.StateCopy = sr.config.DescribeCopy(q.ID)
 	}
-	if err := sr.addVersions(&s, q, ages); err != nil {
+	if err := sr.addVersions(&s, q, withAges); err != nil {
 		return s, err
 	}
 	if q.Unreadable != nil {
@@ -274,7 +274,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, ages bool) (Status, error) {
 		}
 	}
 	if version > 0 {
-		sr.progress.addCheckpoint(&s, q, &saved, ages)
+		sr.progress.addCheckpoint(&s, q, &saved, withAges)
 	}
 	if err := sr.addWaits(&s, q, r, &saved); err != nil {
 		return s, err
@@ -286,8 +286,8 @@ func (sr *Reader) StatusOf(q *catalogue.Query, ages bool) (Status, error) {
 	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
-	err = sr.addReads(&s, q)
-	if ages && q.Role == catalogue.Current {
+	err = sr.addDependencies(&s, q)
+	if withAges && q.Role == catalogue.Current {
 		sr.addStale(&s, q)
 		sr.addDefinitions(&s, q)
 		s.Warnings = append(slices.Clip(s.Warnings), sr.config.Tables.TextWarnings(q)...)
@@ -369,7 +369,7 @@ func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
 }
 
 // addVersions adds the status of a rebuild, and the offset at which the results of the current version begin.
-func (sr *Reader) addVersions(s *Status, q *catalogue.Query, ages bool) error {
+func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) error {
 	parts, err := results.PartsOf(sr.docs, q, output.Results)
 	if err != nil {
 		return err
@@ -382,7 +382,7 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, ages bool) error {
 	if replacing == nil {
 		return nil
 	}
-	next, err := sr.StatusOf(replacing, ages)
+	next, err := sr.StatusOf(replacing, withAges)
 	s.Rebuild = &next
 	return err
 }

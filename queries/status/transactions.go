@@ -10,27 +10,27 @@ import (
 	"leat/queries/runner"
 )
 
-// heldInput is the oldest of the open transactions that withhold records from a query. Hold is nil if there is none.
-type heldInput struct {
+// blockingTxn is the oldest of the open transactions that withhold records from a query. Hold is nil if there is none.
+type blockingTxn struct {
 	topic string
 	query string // the earlier query of a chain that reads the topic; "" if this query does
 	*bus.Hold
 }
 
 // add takes another partition into account. h may be nil.
-func (in *heldInput) add(topic string, h *bus.Hold) {
+func (in *blockingTxn) add(topic string, h *bus.Hold) {
 	if h != nil && (in.Hold == nil || h.StartedMs < in.StartedMs) {
-		*in = heldInput{topic: topic, Hold: h}
+		*in = blockingTxn{topic: topic, Hold: h}
 	}
 }
 
 // isOld reports whether the transaction is worth a warning. A healthy producer nearly always has a young one.
-func (in heldInput) isOld(now time.Time) bool {
+func (in blockingTxn) isOld(now time.Time) bool {
 	return in.Hold != nil && now.Sub(time.UnixMilli(in.StartedMs)) >= monitor.StaleAfter
 }
 
 // wait describes the transaction. It returns nil if there is none.
-func (in heldInput) wait() *monitor.Wait {
+func (in blockingTxn) wait() *monitor.Wait {
 	if in.Hold == nil {
 		return nil
 	}
@@ -43,7 +43,7 @@ func (in heldInput) wait() *monitor.Wait {
 
 // awaitedTransaction returns the oldest transaction that a query waits for. That may also be one in the input of an
 // earlier query, whose results or sink it reads.
-func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInput) {
+func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blockingTxn) {
 	if s.State != runner.StateRunning {
 		return in
 	}
@@ -57,9 +57,9 @@ func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in heldInpu
 			continue
 		}
 		seen[writer.Name], todo = true, append(todo, sr.writersOf(writer)...)
-		theirs := heldInputOf(sr.topics, writer)
-		in.add(theirs.topic, theirs.Hold)
-		if in.Hold == theirs.Hold {
+		upstream := blockingTxnOf(sr.topics, writer)
+		in.add(upstream.topic, upstream.Hold)
+		if in.Hold == upstream.Hold {
 			in.query = writer.Name
 		}
 	}
@@ -87,8 +87,8 @@ func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	return list
 }
 
-// heldInputOf returns the oldest transaction in the topics that a query follows without end.
-func heldInputOf(topics Topics, q *catalogue.Query) (in heldInput) {
+// blockingTxnOf returns the oldest transaction in the topics that a query follows without end.
+func blockingTxnOf(topics Topics, q *catalogue.Query) (in blockingTxn) {
 	if q.Parsed == nil {
 		return in
 	}

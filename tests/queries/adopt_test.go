@@ -81,8 +81,8 @@ func (s *itemScene) wait() {
 
 const salesTable = `"tables":{"sales":{"columns":{"item":"integer","at":"timestamptz"},"event_time":"at"}}`
 
-// createWay creates the query q, and w if it reads that. Each is SQL or the members of a spec, and " | " separates them.
-func (s *itemScene) createWay(way, suffix string) {
+// createVariant creates the query q, and w if it reads that. Each is SQL or the members of a spec, and " | " separates them.
+func (s *itemScene) createVariant(way, suffix string) {
 	s.t.Helper()
 	parts := strings.Split(way, " | ")
 	for i, text := range parts {
@@ -124,7 +124,7 @@ func (s *itemScene) result(name string) string {
 // wantCurrent checks that a query has the rows of a new one with the same spec, and that nothing is wrong with it.
 func (s *itemScene) wantCurrent(way, part string) {
 	s.t.Helper()
-	s.createWay(way, "2")
+	s.createVariant(way, "2")
 	if got, want := s.result("q"), s.result("q2"); got != want || !strings.Contains(got, part) {
 		s.t.Errorf("the query has\n%s\nwant\n%s\nwith %s", got, want, part)
 	}
@@ -153,8 +153,8 @@ const (
 		"right":{"topic":"shop.t","table":{"ttl":"36500d"}}},"select":{"v":"right.v"}`
 )
 
-// waysOfStreams read the column v in all records of the table.
-var waysOfStreams = map[string]string{
+// streamVariants read the column v in all records of the table.
+var streamVariants = map[string]string{
 	"as_of":             "SELECT item, v FROM " + asOf,
 	"as_of in groups":   "SELECT v, count(*) AS n FROM " + asOf + " GROUP BY v",
 	"as_of with reader": "SELECT item, v FROM " + asOf + " | SELECT v, count(*) AS n FROM w GROUP BY v",
@@ -167,8 +167,8 @@ var waysOfStreams = map[string]string{
 	"stream in SQL": `"tables":{"shop.t":{"table":false}},"sql":"SELECT v FROM shop.t"`,
 }
 
-// waysOfTables read the column v at cuts. Those with sales cannot be rebuilt.
-var waysOfTables = map[string]string{
+// tableVariants read the column v at cuts. Those with sales cannot be rebuilt.
+var tableVariants = map[string]string{
 	"table":           "SELECT * FROM shop.t",
 	"join":            "SELECT item, v FROM " + withSale,
 	"groups":          "SELECT v, count(*) AS n FROM " + withSale + " GROUP BY v",
@@ -244,8 +244,8 @@ func TestWiderTypes(t *testing.T) {
 		"integers":  {array(integer("integer")), array(integer("bigint")), "[7]", "[7]", "[6000000000]"},
 		"numerics":  {array(numeric(8, 2)), array(numeric(10, 4)), "[1.50]", "[1.5000]", "[1.2345]"},
 	} {
-		ways := []map[string]string{waysOfStreams, maps.Clone(waysOfTables)}
-		if name == "numerics" { // see TestStateThatDoesNotFit
+		ways := []map[string]string{streamVariants, maps.Clone(tableVariants)}
+		if name == "numerics" { // see TestMigrationWithIncompatibleState
 			delete(ways[1], "extremes")
 		}
 		if !c.from.Array && (c.from.Type == store.Int || c.from.Type == store.Decimal) {
@@ -253,7 +253,7 @@ func TestWiderTypes(t *testing.T) {
 		}
 		eachWay(t, name, func(t *testing.T, way string) {
 			s := newItemScene(t, c.from, c.old, c.old)
-			s.createWay(way, "")
+			s.createVariant(way, "")
 			s.sell(1, 2)
 			s.migrate(func(d *store.Table) { d.Columns[1], d.Columns[1].Name = c.to, "v" }, c.again, c.again)
 			s.put(c.again, c.again, c.wide)
@@ -277,7 +277,7 @@ func TestMoreDecimalPlaces(t *testing.T) {
 	cents := store.Column{Type: store.Decimal, Declared: "numeric(8,2)", Precision: 8, Scale: 2}
 	eachWay(t, "sums", func(t *testing.T, way string) {
 		s := newItemScene(t, cents, "7.00", "8.00")
-		s.createWay(way, "")
+		s.createVariant(way, "")
 		s.sell(1, 1, 1, 2, 2)
 		s.migrate(func(d *store.Table) { d.Columns[1] = finer }, "1.2345", "8.0000")
 		s.sell(2)
@@ -287,7 +287,7 @@ func TestMoreDecimalPlaces(t *testing.T) {
 	finest := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(30,22)", Precision: 30, Scale: 22}
 	eachWay(t, "quotients", func(t *testing.T, way string) {
 		s := newItemScene(t, cents, "1.50")
-		s.createWay(way, "")
+		s.createVariant(way, "")
 		s.sell(1, 1)
 		s.migrate(func(d *store.Table) { d.Columns[1] = finest }, "3.5000000000000000000000")
 		s.wantCurrent(way, "0.5")
@@ -300,17 +300,17 @@ func TestWiderKey(t *testing.T) {
 	t.Parallel()
 	eachWay(t, "bigint", func(t *testing.T, way string) {
 		s := newItemScene(t, store.Column{Type: store.Text, Declared: "text"}, `"a"`, `"b"`)
-		s.createWay(way, "")
+		s.createVariant(way, "")
 		s.sell(1, 2)
 		s.migrate(func(d *store.Table) { d.Columns[0].Declared = "bigint" }, `"a"`, `"b"`)
 		s.put(`"c"`)
 		s.sell(1)
 		s.wantCurrent(way, `"c"`)
-	}, waysOfStreams, waysOfTables)
+	}, streamVariants, tableVariants)
 }
 
-// TestStateThatDoesNotFit: a query that can neither be rebuilt nor continue with its state stops.
-func TestStateThatDoesNotFit(t *testing.T) {
+// TestMigrationWithIncompatibleState: a query that can neither be rebuilt nor continue with its state stops.
+func TestMigrationWithIncompatibleState(t *testing.T) {
 	t.Parallel()
 	cents := store.Column{Type: store.Decimal, Declared: "numeric(8,2)", Precision: 8, Scale: 2}
 	finer := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(10,4)", Precision: 10, Scale: 4}
@@ -329,7 +329,7 @@ func TestStateThatDoesNotFit(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newItemScene(t, c.from, "7")
-			s.createWay(c.statement, "")
+			s.createVariant(c.statement, "")
 			s.sell(1)
 			before := s.result("q")
 			s.migrate(func(d *store.Table) { d.Columns[1] = c.to }, "9")
@@ -357,7 +357,7 @@ func TestStreamsOverRenamedColumns(t *testing.T) {
 	}
 	begin := func(t *testing.T, way string) *itemScene {
 		s := newItemScene(t, store.Column{Type: store.Text, Declared: "text"}, `"a"`)
-		s.createWay(way, "")
+		s.createVariant(way, "")
 		s.sell(1)
 		s.migrate(rename("title", "v"), `"b"`)
 		s.sell(1)
@@ -376,7 +376,7 @@ func TestStreamsOverRenamedColumns(t *testing.T) {
 		if got := s.result("q"); !strings.Contains(got, `"d"`) {
 			t.Errorf("after the table has been swapped, the query has %s", got)
 		}
-	}, waysOfStreams)
+	}, streamVariants)
 	eachWay(t, "swapped", func(t *testing.T, way string) {
 		s := begin(t, way)
 		s.migrate(rename("title"), `"c"`)
@@ -384,7 +384,7 @@ func TestStreamsOverRenamedColumns(t *testing.T) {
 		if got := s.result("q"); !strings.Contains(got, `"c"`) {
 			t.Errorf("after the table has been swapped, the query has %s", got)
 		}
-	}, waysOfStreams)
+	}, streamVariants)
 	for reason, change := range map[string]func(*store.Table){
 		"no longer has the column v": rename("other"),
 		"another column has its name": func(d *store.Table) {
@@ -397,7 +397,7 @@ func TestStreamsOverRenamedColumns(t *testing.T) {
 			s.migrate(change, `"c"`)
 			s.sell(1)
 			s.wantStopped(before, reason)
-		}, waysOfStreams)
+		}, streamVariants)
 	}
 }
 
@@ -406,7 +406,7 @@ func TestStreamWithoutState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newItemScene(t, store.Column{Type: store.Int}, "7")
-		s.createWay(waysOfStreams["stream"], "")
+		s.createVariant(streamVariants["stream"], "")
 		s.migrate(func(d *store.Table) { d.Columns[1].Type = store.Text }, `"seven"`)
 		s.wantRows("q", `{"v":7}`, `{"v":"seven"}`)
 	})
@@ -448,7 +448,7 @@ func TestRenamedLabels(t *testing.T) {
 		quoted := func(label string) string { return `"` + label + `"` }
 		eachWay(t, name, func(t *testing.T, way string) {
 			s := newItemScene(t, enum, `"paid"`, `"open"`)
-			s.createWay(way, "")
+			s.createVariant(way, "")
 			s.sell(1, 2)
 			before := s.result("q")
 			stop := func() {
@@ -471,12 +471,12 @@ func TestRenamedLabels(t *testing.T) {
 		}, ways)
 	}
 
-	others := maps.Clone(waysOfTables)
+	others := maps.Clone(tableVariants)
 	others["other label"] = "SELECT v FROM shop.t WHERE v <> 'open' AND v <> 'unpaid'"
 	eachWay(t, "not named", func(t *testing.T, way string) {
 		s := newItemScene(t, enum, `"paid"`, `"open"`)
-		s.createWay(way, "")
-		s.createWay("SELECT id FROM shop.t | SELECT id, 'paid' AS word FROM w", "3")
+		s.createVariant(way, "")
+		s.createVariant("SELECT id FROM shop.t | SELECT id, 'paid' AS word FROM w", "3")
 		s.sell(1, 2)
 		s.migrate(relabel("paid", "settled"), `"settled"`, `"open"`)
 		s.wantCurrent(way, "settled")
@@ -492,7 +492,7 @@ func TestLabelsOfOldRecords(t *testing.T) {
 	t.Parallel()
 	eachWay(t, "undone", func(t *testing.T, way string) {
 		s := newItemScene(t, store.Column{Type: store.Text, Declared: "state"}, `"paid"`)
-		s.createWay(way, "")
+		s.createVariant(way, "")
 		s.sell(1)
 		before := s.result("q")
 		s.migrate(relabel("paid", "settled"), `"settled"`)

@@ -17,8 +17,8 @@ import (
 
 // The tests in this file make a mistake, take the remedy from the message, and check the rows that follow from it.
 
-// said returns the refusal or the warnings for a spec. It checks that a preview has the same warnings.
-func (m *managed) said(text string) string {
+// diagnostics returns the refusal or the warnings for a spec. It checks that a preview has the same warnings.
+func (m *managed) diagnostics(text string) string {
 	m.t.Helper()
 	warnings, err := m.Validate(m.t.Context(), []byte(text))
 	if err != nil {
@@ -42,12 +42,12 @@ func remedyIn(t *testing.T, message, pattern string) []string {
 	return found[1:]
 }
 
-// wantQuiet creates the query q, which has to have no warning, and checks its rows.
-func (m *managed) wantQuiet(members string, want ...string) {
+// wantRowsWithoutWarnings creates the query q, which has to have no warning, and checks its rows.
+func (m *managed) wantRowsWithoutWarnings(members string, want ...string) {
 	m.t.Helper()
 	text := named("q", members)
-	if said := m.said(text); said != "" {
-		m.t.Errorf("%s gets %q", members, said)
+	if diagnostics := m.diagnostics(text); diagnostics != "" {
+		m.t.Errorf("%s gets %q", members, diagnostics)
 	}
 	m.create(text)
 	got := m.rowsOf("q")
@@ -85,13 +85,13 @@ func TestAdviceForFormulasInAggregates(t *testing.T) {
 			"coalesce(sum(z), 7)": "7", "max(avg(x), 2)": "2", "count() > 1 ? max(y) - min(y) : 0": "2",
 			"len(collect(x))": "2", "sum(x * y) / sum(x + 1) + sum(x * y)": "19.2", "int(percentile(y, 100))": "6",
 		} {
-			parts := remedyIn(t, m.said(named("q", groups+`{"v":"`+formula+`"}`)), `write (.*) in "aggregate", and (.*) in "select"`)
-			m.wantQuiet(groups+parts[0]+`,"select":{"v":`+parts[1]+`}`, `{"v":`+want+`}`)
+			parts := remedyIn(t, m.diagnostics(named("q", groups+`{"v":"`+formula+`"}`)), `write (.*) in "aggregate", and (.*) in "select"`)
+			m.wantRowsWithoutWarnings(groups+parts[0]+`,"select":{"v":`+parts[1]+`}`, `{"v":`+want+`}`)
 		}
 		for _, aggregate := range []string{`{"v":"round(x)"}`, `[{"fn":"round","field":"x"}]`} {
-			remedyIn(t, m.said(named("q", groups+aggregate)), `round\(\) is a function .* "select"`)
+			remedyIn(t, m.diagnostics(named("q", groups+aggregate)), `round\(\) is a function .* "select"`)
 		}
-		m.wantQuiet(groups+`{"v":"(sum(round(x)))","w":"max(min(x, y))"},"select":{"v":"v + w"}`, `{"v":5}`)
+		m.wantRowsWithoutWarnings(groups+`{"v":"(sum(round(x)))","w":"max(min(x, y))"},"select":{"v":"v + w"}`, `{"v":5}`)
 	})
 }
 
@@ -119,7 +119,7 @@ func TestAdviceForTimesInText(t *testing.T) {
 				`"select":{"v":"<left.b> - <right.a>"}`: "90000",
 		} {
 			text := named("q", strings.NewReplacer("<", "", ">", "").Replace(members))
-			message := m.said(text)
+			message := m.diagnostics(text)
 			if message == "" {
 				m.create(text)
 				settle()
@@ -130,10 +130,10 @@ func TestAdviceForTimesInText(t *testing.T) {
 			if strings.Contains(message, `"time_zone"`) {
 				members = strings.Replace(members, `"until"`, `"time_zone":"UTC","until"`, 1)
 			}
-			m.wantQuiet(members, `{"v":`+want+`}`)
+			m.wantRowsWithoutWarnings(members, `{"v":`+want+`}`)
 		}
-		instead := remedyIn(t, m.said(named("q", selects("date(b) - 1"))), `; (.*) is the day`)[0]
-		m.wantQuiet(selects(strings.ReplaceAll(instead, `"`, "'")+" - 1"), `{"v":-1}`)
+		instead := remedyIn(t, m.diagnostics(named("q", selects("date(b) - 1"))), `; (.*) is the day`)[0]
+		m.wantRowsWithoutWarnings(selects(strings.ReplaceAll(instead, `"`, "'")+" - 1"), `{"v":-1}`)
 	})
 }
 
@@ -170,17 +170,17 @@ func TestAdviceForChangesWithoutTable(t *testing.T) {
 			`"source":{"topic":"changes","envelope":"debezium"@}` + count:                "1",
 			`"source":{"topic":"changes","envelope":"debezium"@}` + limited:              "1",
 		} {
-			message := s.said(named("q", strings.NewReplacer("@", "", "<", "", ">", "").Replace(members)))
+			message := s.diagnostics(named("q", strings.NewReplacer("@", "", "<", "", ">", "").Replace(members)))
 			remedy := remedyIn(t, message, `present rows .*? ("table": (?:true|\{.*?\}))`)[0]
 			members = regexp.MustCompile("<.*?>").ReplaceAllString(strings.ReplaceAll(members, "@", ","+remedy), "")
-			s.wantQuiet(members, `{"n":`+want+`}`)
+			s.wantRowsWithoutWarnings(members, `{"n":`+want+`}`)
 		}
 		stream := strings.Replace(table, "@", "", 1)
-		s.wantQuiet(`"source":`+strings.Replace(table, "@", `,"table":false`, 1)+limited, `{"n":4}`)
-		s.wantQuiet(`"source":`+stream+`,"filter":"header('op') != 'copy' or true"`+limited, `{"n":4}`)
-		s.wantQuiet(`"source":`+stream+`,"distinct":{"by":["id"],"within":"1d"}`+limited, `{"n":2}`)
-		s.wantQuiet(`"source":`+stream+`,"filter":"v > 3"`, `{"id":1,"v":9}`)
-		s.wantQuiet(`"source":{"topic":"changes","envelope":"debezium"},"filter":"operation() == 'u'"`+limited, `{"n":1}`)
+		s.wantRowsWithoutWarnings(`"source":`+strings.Replace(table, "@", `,"table":false`, 1)+limited, `{"n":4}`)
+		s.wantRowsWithoutWarnings(`"source":`+stream+`,"filter":"header('op') != 'copy' or true"`+limited, `{"n":4}`)
+		s.wantRowsWithoutWarnings(`"source":`+stream+`,"distinct":{"by":["id"],"within":"1d"}`+limited, `{"n":2}`)
+		s.wantRowsWithoutWarnings(`"source":`+stream+`,"filter":"v > 3"`, `{"id":1,"v":9}`)
+		s.wantRowsWithoutWarnings(`"source":{"topic":"changes","envelope":"debezium"},"filter":"operation() == 'u'"`+limited, `{"n":1}`)
 	})
 }
 
@@ -226,7 +226,7 @@ func TestAdviceForTablesAtOtherTimes(t *testing.T) {
 
 			with := func(members string) string { return strings.Replace(c.members, "@", members, 1) }
 			text := named("q", with(`"table":{"ttl":"`+c.ttl+`"}`))
-			warning := s.said(text)
+			warning := s.diagnostics(text)
 			parts := remedyIn(t, warning, `(?:("event_time": ".*?") and )?("table": (?:true|\{.*?\}))`)
 			s.create(text)
 			s.wantWarnings("q", warning)
@@ -234,8 +234,8 @@ func TestAdviceForTablesAtOtherTimes(t *testing.T) {
 				t.Errorf("%s: a reader is told %+v", text, w)
 			}
 			s.must(s.Delete)
-			s.wantQuiet(with(strings.Trim(parts[0]+","+parts[1], ",")), `{"v":7}`, `{"v":7}`)
-			s.wantQuiet(strings.Replace(on+clicks, "clicks", "later", 1)+
+			s.wantRowsWithoutWarnings(with(strings.Trim(parts[0]+","+parts[1], ",")), `{"v":7}`, `{"v":7}`)
+			s.wantRowsWithoutWarnings(strings.Replace(on+clicks, "clicks", "later", 1)+
 				strings.Replace(table("shop.t"), "@", `"table":{"ttl":"2d"}`, 1)+v, `{"v":7}`)
 		})
 	}
@@ -269,18 +269,18 @@ func TestAdviceForPlainRowsInAnEnvelope(t *testing.T) {
 			querytest.Append(t, m.bus, 0, record)
 			if !plain {
 				querytest.Append(t, m.bus, 0, change)
-				m.wantQuiet(specs[0], `{"id":2}`)
-				m.wantQuiet(specs[1], `{"id":2}`)
+				m.wantRowsWithoutWarnings(specs[0], `{"id":2}`)
+				m.wantRowsWithoutWarnings(specs[1], `{"id":2}`)
 				return
 			}
 			for i, members := range specs {
-				warning := m.said(named("q", members))
+				warning := m.diagnostics(named("q", members))
 				remedyIn(t, warning, `leave "envelope" out`)
 				settle()
 				if !slices.Contains(m.status(fmt.Sprint("q", i)).Warnings, warning) {
 					t.Errorf("%s, %s: the status has %q", record, members, m.status(fmt.Sprint("q", i)).Warnings)
 				}
-				m.wantQuiet(strings.Replace(members, envelope, "", 1), record)
+				m.wantRowsWithoutWarnings(strings.Replace(members, envelope, "", 1), record)
 			}
 		})
 	}
@@ -302,17 +302,17 @@ func TestNoNeedlessWarnings(t *testing.T) {
 			"@at in [1772704800000, 5]", "@day in ['2026-03-05', '2026-03-06']", "@at == @ms",
 		} {
 			plain, joined := strings.ReplaceAll(filter, "@", ""), strings.ReplaceAll(filter, "@", "right.")
-			s.wantQuiet(followed+`,"filter":"`+plain+`"`+count, `{"n":1}`)
-			s.wantQuiet(`"source":{"topic":"shop.t","table":true,"filter":"`+plain+`"}`+count, `{"n":1}`)
-			s.wantQuiet(`"join":{"on":[["id","id"]],"left":`+side+`,"right":`+side+`,"filter":"`+joined+`"}`+count, `{"n":1}`)
+			s.wantRowsWithoutWarnings(followed+`,"filter":"`+plain+`"`+count, `{"n":1}`)
+			s.wantRowsWithoutWarnings(`"source":{"topic":"shop.t","table":true,"filter":"`+plain+`"}`+count, `{"n":1}`)
+			s.wantRowsWithoutWarnings(`"join":{"on":[["id","id"]],"left":`+side+`,"right":`+side+`,"filter":"`+joined+`"}`+count, `{"n":1}`)
 		}
-		remedyIn(t, s.said(named("q", followed+`,"filter":"note > '2026-03-05 09:00'"`)), "compares texts")
+		remedyIn(t, s.diagnostics(named("q", followed+`,"filter":"note > '2026-03-05 09:00'"`)), "compares texts")
 
 		s.fill("in", `{"k":"a","list":["b"]}`, `{"k":"a","list":["a"]}`)
 		const in = `"source":{"topic":"in","until":"end"},"select":{"k":"k"},`
-		s.wantQuiet(in+`"unnest":{"path":"list","as":"e"},"filter":"k == e"`, `{"k":"a"}`)
-		s.wantQuiet(in+`"lag":{"by":["k"],"values":{"previous":"k"},"within":"1d"},"filter":"k == previous"`, `{"k":"a"}`)
-		remedyIn(t, s.said(named("q", in+`"filter":"k == a"`)), "text is written 'a'")
+		s.wantRowsWithoutWarnings(in+`"unnest":{"path":"list","as":"e"},"filter":"k == e"`, `{"k":"a"}`)
+		s.wantRowsWithoutWarnings(in+`"lag":{"by":["k"],"values":{"previous":"k"},"within":"1d"},"filter":"k == previous"`, `{"k":"a"}`)
+		remedyIn(t, s.diagnostics(named("q", in+`"filter":"k == a"`)), "text is written 'a'")
 	})
 }
 
@@ -360,7 +360,7 @@ func TestOnlyTheCauseIsReported(t *testing.T) {
 		}
 		wantOnly(named("q", chain(table, 66)), "more than 64: make some of them a query of their own")
 		m.create(named("w", chain(table, 3)))
-		m.wantQuiet(chain(`{"query":"w"}`, 64), `{"id":1}`)
+		m.wantRowsWithoutWarnings(chain(`{"query":"w"}`, 64), `{"id":1}`)
 	})
 }
 
@@ -378,7 +378,7 @@ func TestAdviceForSQL(t *testing.T) {
 			`{"sql":` + statement + `}`, named("q", `"query":`+statement), named("q", `"source":`+statement),
 			named("q", `"source":{"query":`+statement+`}`), named("q", `"with":{"w":`+statement+`},`+fromW),
 		} {
-			example = remedyIn(t, m.said(text), `SQL once, .*? like (\{.*)`)[0]
+			example = remedyIn(t, m.diagnostics(text), `SQL once, .*? like (\{.*)`)[0]
 		}
 		if !json.Valid([]byte(example)) {
 			t.Fatalf("the example is %s", example)
@@ -389,8 +389,8 @@ func TestAdviceForSQL(t *testing.T) {
 		}
 		querytest.WantRows(t, "the example", preview.Rows, `{"customer":"ada","total":25}`)
 		for _, text := range []string{"selection", "name: q", `{"name":`, "without"} {
-			if said := m.said(text); strings.Contains(said, "SQL") {
-				t.Errorf("%s gets %s", text, said)
+			if diagnostics := m.diagnostics(text); strings.Contains(diagnostics, "SQL") {
+				t.Errorf("%s gets %s", text, diagnostics)
 			}
 		}
 	})

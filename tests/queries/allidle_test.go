@@ -98,8 +98,8 @@ func testAllIdle(t *testing.T, text, remedy string) {
 	}
 }
 
-// TestLullIsNoWarning: a pause between records is ordinary while the clock has not passed the open window.
-func TestLullIsNoWarning(t *testing.T) {
+// TestShortGapIsNoWarning: a pause between records is ordinary while the clock has not passed the open window.
+func TestShortGapIsNoWarning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const hour = 3_600_000
@@ -119,8 +119,8 @@ func TestLullIsNoWarning(t *testing.T) {
 	})
 }
 
-// TestEditOfPace: the members that only decide how the watermark moves can be added, changed and removed, on any side.
-func TestEditOfPace(t *testing.T) {
+// TestEditOfWatermarkOptions: the members that only decide how the watermark moves can be added, changed and removed, on any side.
+func TestEditOfWatermarkOptions(t *testing.T) {
 	t.Parallel()
 	const side = `{"topic":"in","event_time":"t"%s}`
 	for _, text := range []string{
@@ -145,9 +145,9 @@ func TestEditOfPace(t *testing.T) {
 	}
 }
 
-// TestOnlyFastClocks: a partition whose records are all beyond "max_ahead" follows their append times, also if the query
+// TestAllRecordsBeyondMaxAhead: a partition whose records are all beyond "max_ahead" follows their append times, also if the query
 // is started again in between.
-func TestOnlyFastClocks(t *testing.T) {
+func TestAllRecordsBeyondMaxAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)

@@ -8,8 +8,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestNamesThatAreDifferences: the last records tell when host-name is likely a field.
-func TestNamesThatAreDifferences(t *testing.T) {
+// TestHyphenatedFieldNames: the last records tell when host-name is likely a field.
+func TestHyphenatedFieldNames(t *testing.T) {
 	t.Parallel()
 	m := previewManager(querytest.Bus(t, []string{`{"host-name":"web","host":5,"name":3,"a":{"x-y":1},"Date Time":"x","items":[{"sku":1}]}`}))
 	for text, want := range map[string]string{

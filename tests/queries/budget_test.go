@@ -41,8 +41,8 @@ func TestSemantics04Budget(t *testing.T) {
 	})
 }
 
-// TestRebuildYieldsMemory: a rebuild fails when the query that it is to replace needs the memory.
-func TestRebuildYieldsMemory(t *testing.T) {
+// TestRebuildFailsBeforeTheCurrentVersion: a rebuild fails when the query that it is to replace needs the memory.
+func TestRebuildFailsBeforeTheCurrentVersion(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)

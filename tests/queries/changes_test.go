@@ -131,8 +131,8 @@ func TestSemantics04MaxStateBytesOfJoin(t *testing.T) {
 	})
 }
 
-// TestChangesOfWhatIsSelected: a record that changes nothing of the row gives none.
-func TestChangesOfWhatIsSelected(t *testing.T) {
+// TestChangesOnlyOfSelectedFields: a record that changes nothing of the row gives none.
+func TestChangesOnlyOfSelectedFields(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a","v":5}`})

@@ -72,7 +72,7 @@ func TestSinkKeyKeepsTheRulesOfCitext(t *testing.T) {
 		t.Run(statement, func(t *testing.T) {
 			withStaff(t, func(s *sourceScene) {
 				withSinks := func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() }
-				s.startAgain(withSinks)
+				s.restartManager(withSinks)
 				s.create(sqlSpec("plain", statement))
 				s.create(named("q", `"sql":"`+statement+`","sink":{"topic":"out","key":"email"}`))
 				settle()
@@ -90,7 +90,7 @@ func TestSinkKeyKeepsTheRulesOfCitext(t *testing.T) {
 					s.wantTable("q", want...)
 					s.wantTable("sunk", want...)
 					s.wantWarnings("q")
-					s.startAgain(withSinks)
+					s.restartManager(withSinks)
 				}
 			})
 		})

@@ -80,9 +80,9 @@ func TestEditAfterACrashInABacklog(t *testing.T) {
 	})
 }
 
-// TestDeferredStateFromOutside: the records since the last save are protected while the query does not run,
+// TestDeferredStateProtectsRecords: the records since the last save are protected while the query does not run,
 // and the open windows are those of that save. A query that has caught up has saved its state, and stops at once.
-func TestDeferredStateFromOutside(t *testing.T) {
+func TestDeferredStateProtectsRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		m, restart := crashedInBacklog(t)

@@ -117,8 +117,8 @@ func TestNestedEvolution(t *testing.T) {
 	})
 }
 
-// TestRegistryAway: while nobody can say whether a schema is registered the rows wait.
-func TestRegistryAway(t *testing.T) {
+// TestRegistryUnavailable: while nobody can say whether a schema is registered the rows wait.
+func TestRegistryUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		registry := formatstest.New()
@@ -171,8 +171,8 @@ func (f *silentFormats) Source(ctx context.Context, spec codecs.FormatSpec) (cod
 	return f.Formats.Source(ctx, spec)
 }
 
-// TestPlanEndsWithItsCall: a plan waits for schemas no longer than who asks for it.
-func TestPlanEndsWithItsCall(t *testing.T) {
+// TestPlanningHonoursTheContext: a plan waits for schemas no longer than who asks for it.
+func TestPlanningHonoursTheContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})

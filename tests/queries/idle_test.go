@@ -192,7 +192,7 @@ func TestSemantics01MarkerInBetween(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &lateQuiet{Bus: querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":35,"k":"a"}`}, []string{`{"t":2,"k":"a"}`}, []string{`{"t":3,"k":"a"}`, `{"t":12,"k":"b"}`})}
-		config := trialConfig(b.Bus, querytest.Plan(t, b.Bus, idleSpec), engine.Options{EpochBytes: 1, Workers: 3})
+		config := boundedRunConfig(b.Bus, querytest.Plan(t, b.Bus, idleSpec), engine.Options{EpochBytes: 1, Workers: 3})
 		config.Topics, config.Clock = b, &leapClock{}
 		ctx, stop := context.WithCancel(t.Context())
 		done := make(chan error)

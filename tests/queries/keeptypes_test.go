@@ -71,7 +71,7 @@ func TestKeepTypesThroughSteps(t *testing.T) {
 			})
 		}
 		spec := `{"name":"q",` + query + `,"sink":{"topic":"out.d","format":"avro","keep_types":true}}`
-		text, problems := made(t, names, registry, spec)
+		text, problems := generatedSchema(t, names, registry, spec)
 		schema, err := avrocodec.ParseSchema(text, nil)
 		if err != nil {
 			t.Errorf("%s: %v, %v", query, problems, err)

@@ -104,9 +104,9 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 	})
 }
 
-// TestOvertakenQueryIsClaimedBack: a node that took itself for the leader for a moment
+// TestFencedQueryIsReclaimed: a node that took itself for the leader for a moment
 // and claimed the query does not stop it on the one that leads.
-func TestOvertakenQueryIsClaimedBack(t *testing.T) {
+func TestFencedQueryIsReclaimed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
@@ -224,12 +224,12 @@ func claimElsewhere(t *testing.T, b *fakebus.Bus, m *managed, owner string) {
 	}
 }
 
-// parted leads nothing but the queries, or all the rest.
-type parted struct{ queries bool }
+// splitLeadership leads nothing but the queries, or all the rest.
+type splitLeadership struct{ queries bool }
 
-func (p parted) Leads(shard uint64) bool         { return (shard == fakebus.DataShard) == p.queries }
-func (p parted) HasLeader(uint64) bool           { return true }
-func (p parted) LeadersChanged() <-chan struct{} { return nil }
+func (p splitLeadership) Leads(shard uint64) bool         { return (shard == fakebus.DataShard) == p.queries }
+func (p splitLeadership) HasLeader(uint64) bool           { return true }
+func (p splitLeadership) LeadersChanged() <-chan struct{} { return nil }
 
 // slowBus takes its time to make a log, whatever becomes of who asked.
 type slowBus struct {
@@ -246,15 +246,15 @@ func (b *slowBus) CreateInternal(ctx context.Context, name string, shard uint64)
 	return b.Bus.CreateInternal(ctx, name, shard)
 }
 
-// TestCleanedUpByWhoRanIt: nothing is left of a query that is deleted while the node that
+// TestCleanupByTheNodeThatRanTheQuery: nothing is left of a query that is deleted while the node that
 // runs it makes its logs, though another one leads the metadata.
-func TestCleanedUpByWhoRanIt(t *testing.T) {
+func TestCleanupByTheNodeThatRanTheQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 		slow := &slowBus{Bus: b, log: output.Late.Topic("1"), asked: make(chan struct{}), granted: make(chan struct{})}
-		one := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Leaders = parted{} })
-		two := startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Leaders, c.Topics = parted{queries: true}, slow })
+		one := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Leaders = splitLeadership{} })
+		two := startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Leaders, c.Topics = splitLeadership{queries: true}, slow })
 		one.create(liveSpec)
 		<-slow.asked
 		if err := one.Delete(t.Context(), "q"); err != nil {

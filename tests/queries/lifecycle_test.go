@@ -63,7 +63,7 @@ func TestPause(t *testing.T) {
 	})
 }
 
-func TestRestartBeginsAnew(t *testing.T) {
+func TestRestartResetsState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
@@ -91,8 +91,8 @@ func TestRestartBeginsAnew(t *testing.T) {
 	})
 }
 
-// TestPauseTriesAgain: a query that has failed for good has another chance.
-func TestPauseTriesAgain(t *testing.T) {
+// TestPauseAndResumeRetryAFailedQuery: a query that has failed for good has another chance.
+func TestPauseAndResumeRetryAFailedQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
@@ -302,8 +302,8 @@ func TestResumeAloneSkipsNoRecords(t *testing.T) {
 		for _, node := range []*managed{m, m, other} {
 			node.must(node.Resume)
 			settle()
-			if s, said := m.status("q"), node.ResumeWarnings("q"); s.State != stateFailed || len(said) != 1 {
-				t.Fatalf("the query is %s, with the warnings %q", s.State, said)
+			if s, diagnostics := m.status("q"), node.ResumeWarnings("q"); s.State != stateFailed || len(diagnostics) != 1 {
+				t.Fatalf("the query is %s, with the warnings %q", s.State, diagnostics)
 			}
 		}
 		m.must(m.Pause)

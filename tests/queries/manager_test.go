@@ -309,7 +309,7 @@ func TestManagerFailsWithItsSource(t *testing.T) {
 	})
 }
 
-func TestManagerTriesAgain(t *testing.T) {
+func TestManagerRetries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
@@ -414,9 +414,9 @@ func (b *stuckBus) DeleteTopic(ctx context.Context, name string) error {
 	return b.Bus.DeleteTopic(ctx, name)
 }
 
-// TestCleaningDoesNotHoldUpOthers: while a deleted query cannot be cleaned up after, others
+// TestCleanupDoesNotBlockOtherQueries: while a deleted query cannot be cleaned up after, others
 // are started; it is once it can be.
-func TestCleaningDoesNotHoldUpOthers(t *testing.T) {
+func TestCleanupDoesNotBlockOtherQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := &stuckBus{Bus: querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})}

@@ -38,17 +38,17 @@ func TestMoneyIsExact(t *testing.T) {
 	querytest.WantRows(t, "results", got.Results,
 		`{"price":0.1,"thrice":0.3,"s":0.30,"a":0.10,"tax":0.06,"top":0.10}`,
 		`{"price":9999999999.99,"thrice":29999999999.97,"s":9999999999.99,"a":9999999999.99,"tax":1900000000.00,"top":9999999999.99}`)
-	made, problems := made(t, names, registry, spec)
+	generatedSchema, problems := generatedSchema(t, names, registry, spec)
 	for _, field := range []string{`"price"`, `"s"`, `"tax"`, `"top"`} {
-		_, typ, _ := strings.Cut(made, `{"name":`+field)
+		_, typ, _ := strings.Cut(generatedSchema, `{"name":`+field)
 		if typ, _, _ = strings.Cut(typ, `"default"`); !strings.Contains(typ, `"logicalType":"decimal"`) || !strings.Contains(typ, `"scale":2`) {
 			t.Errorf("%s is %s, %v", field, typ, problems)
 		}
 	}
 }
 
-// TestMoneyInLines: decimals in arrays, objects and maps of Avro stay decimals, whatever way they take.
-func TestMoneyInLines(t *testing.T) {
+// TestNestedDecimals: decimals in arrays, objects and maps of Avro stay decimals, whatever way they take.
+func TestNestedDecimals(t *testing.T) {
 	t.Parallel()
 	const price = `{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}`
 	const schema = `{"type":"record","name":"In","fields":[{"name":"t","type":"long"},
@@ -91,8 +91,8 @@ func TestMoneyInLines(t *testing.T) {
 			t.Errorf("%s: %s", c.rest, got.DeadLetters)
 		}
 		querytest.WantRows(t, c.rest, got.Results, c.want)
-		if made, problems := made(t, names, registry, spec); !strings.Contains(made, `"`+c.typ+`"`) {
-			t.Errorf("%s has the schema %s, %v", c.rest, made, problems)
+		if generatedSchema, problems := generatedSchema(t, names, registry, spec); !strings.Contains(generatedSchema, `"`+c.typ+`"`) {
+			t.Errorf("%s has the schema %s, %v", c.rest, generatedSchema, problems)
 		}
 	}
 }

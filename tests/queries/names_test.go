@@ -10,8 +10,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// TestNamesAsRecordsHaveThem: a field has the same name wherever a spec may name one.
-func TestNamesAsRecordsHaveThem(t *testing.T) {
+// TestFieldNamesAreTheSameInAllClauses: a field has the same name wherever a spec may name one.
+func TestFieldNamesAreTheSameInAllClauses(t *testing.T) {
 	t.Parallel()
 	const window = `"window":{"tumbling":"1m"},`
 	for name, c := range map[string]struct{ spec, want string }{

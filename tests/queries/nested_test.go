@@ -42,7 +42,7 @@ func TestBytesInArrays(t *testing.T) {
 		} {
 			for _, e := range []string{"@(s.id ?? '')", "@(n > 0 ? s.id : '')", "@(n < 0 ? s.id : 'abc')", "@(try(s.id, ''))",
 				"@(spans[0].id)", "@(s.id)", "map(spans, @(.id))[0]", "@(find(spans, true).id)", "@(spans[-1].id)"} {
-				m.wantQuiet(eachSpan+`"select":{"v":"`+strings.Replace(e, "@", function, 1)+`"}`, `{"v":`+want+`}`)
+				m.wantRowsWithoutWarnings(eachSpan+`"select":{"v":"`+strings.Replace(e, "@", function, 1)+`"}`, `{"v":`+want+`}`)
 			}
 		}
 	})
@@ -57,7 +57,7 @@ func TestBytesInArraysEqualOtherBytes(t *testing.T) {
 			"spans[0].id in map(spans, .id)", "s.id in map(spans, .id)", "spans[0].id in [s.id, s.id]",
 			"s.id == 'YWJj'", "s.id in ['YWJj', 'x']", "'YWJj' in map(spans, .id)", "s.id != bytes('YWJj')",
 		} {
-			m.wantQuiet(eachSpan+`"select":{"v":"`+e+`"}`, `{"v":true}`)
+			m.wantRowsWithoutWarnings(eachSpan+`"select":{"v":"`+e+`"}`, `{"v":true}`)
 		}
 		const (
 			spans   = `{"topic":"in","until":"end","unnest":{"path":"spans","as":"s"}}`
@@ -68,9 +68,9 @@ func TestBytesInArraysEqualOtherBytes(t *testing.T) {
 			streams + `,"on":[["s.id","s.id"]]`, streams + `,"on":[["s.id","toBase64(s.id)"]]`,
 			streams + `,"on":[["n","n"]],"filter":"left.s.id == right.spans[0].id"`,
 		} {
-			m.wantQuiet(`"join":{`+join+`},"select":{"v":"left.s.id"}`, `{"v":"YWJj"}`)
+			m.wantRowsWithoutWarnings(`"join":{`+join+`},"select":{"v":"left.s.id"}`, `{"v":"YWJj"}`)
 		}
-		m.wantQuiet(`"with":{"w":{"source":`+spans+`,"group_by":[{"id":"s.id"}],"aggregate":{"l":"last(s.id)"},`+
+		m.wantRowsWithoutWarnings(`"with":{"w":{"source":`+spans+`,"group_by":[{"id":"s.id"}],"aggregate":{"l":"last(s.id)"},`+
 			`"window":{"tumbling":"1s"}}},`+fromW+`,"select":{"v":"toHex(id) + toHex(l)"}`, `{"v":"616263616263"}`)
 	})
 }
@@ -79,19 +79,19 @@ func TestAdviceForNestedValues(t *testing.T) {
 	t.Parallel()
 	withTrace(t, func(t *testing.T, m *managed) {
 		selects := func(e string) string { return eachSpan + fmt.Sprintf(`"select":{"v":%q}`, e) }
-		said := func(e string) string { return m.said(named("q", selects(e))) }
-		m.wantQuiet(selects(remedyIn(t, said("s.tags['b.c']"), `write (.*\.value)`)[0]), `{"v":5}`)
-		m.wantQuiet(selects(remedyIn(t, said("s.tags.value"), `; (map.*) has that`)[0]), `{"v":[4,5]}`)
-		greatest := remedyIn(t, said("max(map(s.tags, .value))"), `write (.*\)\))`)[0]
-		m.wantQuiet(selects(strings.Replace(greatest, "list", "map(s.tags, .value)", 1)), `{"v":5}`)
+		diagnostics := func(e string) string { return m.diagnostics(named("q", selects(e))) }
+		m.wantRowsWithoutWarnings(selects(remedyIn(t, diagnostics("s.tags['b.c']"), `write (.*\.value)`)[0]), `{"v":5}`)
+		m.wantRowsWithoutWarnings(selects(remedyIn(t, diagnostics("s.tags.value"), `; (map.*) has that`)[0]), `{"v":[4,5]}`)
+		greatest := remedyIn(t, diagnostics("max(map(s.tags, .value))"), `write (.*\)\))`)[0]
+		m.wantRowsWithoutWarnings(selects(strings.Replace(greatest, "list", "map(s.tags, .value)", 1)), `{"v":5}`)
 		for _, e := range []string{"s.kind == 'server'", "any(spans, .kind in ['KIND_CLIENT', 'server'])"} {
-			symbol := remedyIn(t, said(e), `did you mean "(\w+)"`)[0]
-			m.wantQuiet(selects(strings.Replace(e, "server", symbol, 1)), `{"v":true}`)
+			symbol := remedyIn(t, diagnostics(e), `did you mean "(\w+)"`)[0]
+			m.wantRowsWithoutWarnings(selects(strings.Replace(e, "server", symbol, 1)), `{"v":true}`)
 		}
-		remedyIn(t, said("s.kind == 'Kind.Server'"), `did you mean "KIND_SERVER"`)
-		remedyIn(t, said("count(s.tags, .value > 1)"), `len\(filter`)
+		remedyIn(t, diagnostics("s.kind == 'Kind.Server'"), `did you mean "KIND_SERVER"`)
+		remedyIn(t, diagnostics("count(s.tags, .value > 1)"), `len\(filter`)
 		for _, e := range []string{"map(s.tags, .valeu)", "find(s.tags, true).valeu"} {
-			remedyIn(t, said(e), `no field "valeu".*did you mean "value"`)
+			remedyIn(t, diagnostics(e), `no field "valeu".*did you mean "value"`)
 		}
 	})
 }
@@ -108,7 +108,7 @@ func TestHashesEqualThoseOfSQL(t *testing.T) {
 		for i, pair := range pairs {
 			name := fmt.Sprint("sql", i)
 			m.create(named(name, `"sql":"SELECT `+pair[1]+` AS v FROM \"in\""`))
-			m.wantQuiet(`"source":{"topic":"in"},"select":{"v":"`+pair[0]+`"}`, m.rowsOf(name)...)
+			m.wantRowsWithoutWarnings(`"source":{"topic":"in"},"select":{"v":"`+pair[0]+`"}`, m.rowsOf(name)...)
 		}
 	})
 }

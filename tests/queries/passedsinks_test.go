@@ -44,7 +44,7 @@ func TestPassedValuesInParquet(t *testing.T) {
 	}
 }
 
-func TestWarningsOfCutTimes(t *testing.T) {
+func TestWarningsOfTruncatedTimes(t *testing.T) {
 	t.Parallel()
 	const grouped = `"source":{"topic":"in"},"window":{"tumbling":"1h"},`
 	const inGroups, inResults = `at" are cut to milliseconds in group`, ` are cut to milliseconds in the results`

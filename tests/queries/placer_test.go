@@ -62,7 +62,7 @@ func renamed(spec, name string) string {
 	return strings.Replace(spec, `"q"`, fmt.Sprintf("%q", name), 1)
 }
 
-func TestQueriesGoWhereThereIsRoom(t *testing.T) {
+func TestQueriesArePlacedByLoad(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)

@@ -45,7 +45,7 @@ func withViewOfPlanner(t *testing.T, version int, statement string, test func(*s
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn, integerV)
 		s.commit(`1={"id":1,"v":2}`, `2={"id":2,"v":4}`, `3={"id":3,"v":9}`)
-		s.startAgain(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
+		s.restartManager(func(c *queries.ManagerConfig) { c.Version = querytest.AtVersion(feature.V05) })
 		s.create(sqlSpec("q", statement))
 		s.wantPlanner("beside release 0.5", planner05)
 		s.rewriteEntry(func(e *catalogue.Entry) { e.SQL.Planner = version }) // the versions before the rule agree
@@ -53,8 +53,8 @@ func withViewOfPlanner(t *testing.T, version int, statement string, test func(*s
 	})
 }
 
-// startAgain replaces the manager by a new one with the same configuration, which plans all queries again.
-func (s *sourceScene) startAgain(change func(*queries.ManagerConfig)) {
+// restartManager replaces the manager by a new one with the same configuration, which plans all queries again.
+func (s *sourceScene) restartManager(change func(*queries.ManagerConfig)) {
 	settle()
 	before := s.config
 	s.stop()
@@ -73,7 +73,7 @@ func (s *sourceScene) rewriteEntry(change func(*catalogue.Entry)) {
 	s.check(s.catalogue.Change(s.t.Context(), func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		return false, catalogue.Put(t, e)
 	}))
-	s.startAgain(func(*queries.ManagerConfig) {})
+	s.restartManager(func(*queries.ManagerConfig) {})
 }
 
 func (s *sourceScene) wantPlanner(when string, want int) {

@@ -70,8 +70,8 @@ func TestPreview(t *testing.T) {
 	}
 }
 
-// TestPreviewOfAPart: a preview names each source of which it has skipped records, and says if it has left out rows.
-func TestPreviewOfAPart(t *testing.T) {
+// TestPreviewReportsSkippedRecords: a preview names each source of which it has skipped records, and says if it has left out rows.
+func TestPreviewReportsSkippedRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"id":1}`, `{"id":2}`, `{"id":3}`}, []string{`{"id":4}`, `{"id":5}`, `{"id":6}`})
@@ -124,7 +124,7 @@ func TestPreviewLarge(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := runTrial(t, b, spec, engine.Options{FixedEpochs: true})
+		want := runBounded(t, b, spec, engine.Options{FixedEpochs: true})
 		want.Results = want.Results[:min(len(want.Results), max(len(p.Rows), 1000))]
 		if p.Counts != want.Rows || !slices.EqualFunc(p.Rows, want.Results, func(a, b json.RawMessage) bool { return string(a) == string(b) }) {
 			t.Errorf("%d rows, counts %+v; want %d rows, counts %+v", len(p.Rows), p.Counts, len(want.Results), want.Rows)
@@ -158,7 +158,7 @@ func (c endedContext) Err() error {
 	return nil
 }
 
-func TestPreviewEndsWithItsTime(t *testing.T) {
+func TestPreviewStopsAtItsDeadline(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`}, []string{`{"a":1}`})
 	var looks atomic.Int32

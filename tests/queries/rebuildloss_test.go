@@ -32,7 +32,7 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 			t.Run(name+"/"+call, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
 					s := newSourceScene(t, idKey, idColumn)
-					s.startAgain(func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
+					s.restartManager(func(c *queries.ManagerConfig) { c.Sinks = s.bus.Sinks() })
 					s.fill("sales", `{"v":10}`, `{"v":20}`)
 					s.fill("other", `{"v":10}`, `{"v":20}`)
 					s.create(named("q", c.members))
@@ -45,11 +45,11 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 						s.check(s.bus.Trim(c.trimmed, 0, 1))
 					}
 					before := s.stored("q").ID
-					warnings := s.computeAgain(call, named("q", c.members))
+					warnings := s.recompute(call, named("q", c.members))
 					settle()
-					said, keeps := strings.Join(warnings, "\n"), call == "unchanged" && c.loss != ""
-					if !strings.Contains(said, c.loss) || strings.Contains(said, "lose or repeat") != (c.loss != "") ||
-						slices.ContainsFunc(warnings, change.SaysNotRebuilt) != keeps || strings.Contains(said, howto.AllowLoss) != keeps {
+					diagnostics, keeps := strings.Join(warnings, "\n"), call == "unchanged" && c.loss != ""
+					if !strings.Contains(diagnostics, c.loss) || strings.Contains(diagnostics, "lose or repeat") != (c.loss != "") ||
+						slices.ContainsFunc(warnings, change.SaysNotRebuilt) != keeps || strings.Contains(diagnostics, howto.AllowLoss) != keeps {
 						t.Errorf("the warnings are %q, want the loss %q", warnings, c.loss)
 					}
 					if kept := s.stored("q").ID == before; kept != keeps {
@@ -61,8 +61,8 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 	}
 }
 
-// computeAgain makes a call of TestRebuildsSayWhatTheyLose. text is the present spec.
-func (s *sourceScene) computeAgain(call, text string) (warnings spec.Warnings) {
+// recompute makes a call of TestRebuildsSayWhatTheyLose. text is the present spec.
+func (s *sourceScene) recompute(call, text string) (warnings spec.Warnings) {
 	ctx, changed := s.t.Context(), strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
 	switch call {
 	case "insisting":

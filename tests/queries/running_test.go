@@ -73,21 +73,21 @@ func TestRunningGroups(t *testing.T) {
 	})
 }
 
-// TestRunningGroupsLastToTheEnd: final rows come out when a group ends, those of the
+// TestRunningGroupsEmitFinalRows: final rows come out when a group ends, those of the
 // groups that are left at the end of a bounded run; without ttl no row is late.
-func TestRunningGroupsLastToTheEnd(t *testing.T) {
+func TestRunningGroupsEmitFinalRows(t *testing.T) {
 	t.Parallel()
 	rows := []string{`{"t":1,"k":"b"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`, `{"t":40,"k":"b"}`, `{"t":3,"k":"a"}`}
 	final := strings.Replace(runningSpec, `"emit":"changes",`, ``, 1)
 	final = strings.Replace(final, `"t"}`, `"t","until":"end"}`, 1)
-	got := runTrial(t, querytest.Bus(t, rows), final+`"ttl":10}`, engine.Options{})
+	got := runBounded(t, querytest.Bus(t, rows), final+`"ttl":10}`, engine.Options{})
 	querytest.WantRows(t, "results", got.Results, `{"k":"b","n":1}`, `{"k":"a","n":1}`, `{"k":"a","n":1}`, `{"k":"b","n":1}`)
 	if got.Rows.Late != 1 {
 		t.Errorf("rows %+v", got.Rows)
 	}
-	got = runTrial(t, querytest.Bus(t, rows), final+`"max_state_bytes":100000}`, engine.Options{})
+	got = runBounded(t, querytest.Bus(t, rows), final+`"max_state_bytes":100000}`, engine.Options{})
 	querytest.WantRows(t, "results", got.Results, `{"k":"a","n":3}`, `{"k":"b","n":2}`)
-	got = runTrial(t, querytest.Bus(t, rows), strings.Replace(final, `"group_by":["k"],`, ``, 1)+`"max_state_bytes":100000}`, engine.Options{})
+	got = runBounded(t, querytest.Bus(t, rows), strings.Replace(final, `"group_by":["k"],`, ``, 1)+`"max_state_bytes":100000}`, engine.Options{})
 	querytest.WantRows(t, "results", got.Results, `{"n":5}`)
 }
 

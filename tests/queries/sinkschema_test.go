@@ -41,8 +41,8 @@ func sinkSchemas(t *testing.T) (*fakebus.Bus, *formatstest.Registry, plan.Names)
 	return b, registry, plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
 }
 
-// made is the schema that a query's sink gets, without the white space.
-func made(t *testing.T, names plan.Names, registry *formatstest.Registry, spec string) (string, spec.Problems) {
+// generatedSchema is the schema that a query's sink gets, without the white space.
+func generatedSchema(t *testing.T, names plan.Names, registry *formatstest.Registry, spec string) (string, spec.Problems) {
 	t.Helper()
 	plan, _, problems := names.Compile(t.Context(), []byte(spec))
 	if len(problems) > 0 {
@@ -102,7 +102,7 @@ func TestSinkSchemas(t *testing.T) {
 			spec := `{"name":"q",` + c.spec + `,"sink":{"topic":"out.d","format":"` + format + `"}}`
 			_, registry, names := sinkSchemas(t)
 			for range 2 { // the second time it is there
-				if got, problems := made(t, names, registry, spec); got != want {
+				if got, problems := generatedSchema(t, names, registry, spec); got != want {
 					t.Errorf("%s in %s: %v\n got %s\nwant %s", c.name, format, problems, got, want)
 				}
 			}
@@ -127,7 +127,7 @@ func TestSinkSchemasRefused(t *testing.T) {
 		{`"source":{"topic":"in"},"select":{"a b":"k","a_b":"k"}`, "avro", "/select/a b", `in a schema it is called "a_b"`},
 	} {
 		_, registry, names := sinkSchemas(t)
-		_, problems := made(t, names, registry, `{"name":"q",`+c.spec+`,"sink":{"topic":"out.d","format":"`+c.format+`"}}`)
+		_, problems := generatedSchema(t, names, registry, `{"name":"q",`+c.spec+`,"sink":{"topic":"out.d","format":"`+c.format+`"}}`)
 		if len(problems) != 1 || problems[0].Pointer != c.pointer || problems[0].Kind != fault.Unprocessable || !strings.Contains(problems[0].Message, c.says) {
 			t.Errorf("%s in %s: %v, want %s %s", c.spec, c.format, problems, c.pointer, c.says)
 		}

@@ -164,8 +164,8 @@ func TestNaNInASource(t *testing.T) {
 	})
 }
 
-// TestUnlikeValuesOfASource: a comparison that would hold in SQL gets a warning, and its advice works.
-func TestUnlikeValuesOfASource(t *testing.T) {
+// TestComparisonOfMismatchedSourceTypes: a comparison that would hold in SQL gets a warning, and its advice works.
+func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		s := newSourceScene(t, idKey, idColumn, store.Column{Name: "at", Type: store.Timestamp},

@@ -62,8 +62,8 @@ func TestViewOf05KeepsItsPlanUntilItIsRebuilt(t *testing.T) {
 		s.wantWarnings("w", outdatedPlan, "never close")
 		s.wantWarnings("c")
 		s.wantTable("w", `{"window_start":945960000,"n":2}`)
-		if said := monitor.Messages(s.Caveats("w")); len(said) != 1 || !strings.Contains(said[0], outdatedPlan) {
-			t.Errorf("readers are told %q", said)
+		if diagnostics := monitor.Messages(s.Caveats("w")); len(diagnostics) != 1 || !strings.Contains(diagnostics[0], outdatedPlan) {
+			t.Errorf("readers are told %q", diagnostics)
 		}
 
 		// Neither an edit nor another node changes the plan.
@@ -138,8 +138,8 @@ func TestReadersOf05KnowTheUnitsOfTheirWriters(t *testing.T) {
 			name := "over_" + from
 			s.wantWarnings(from)
 			s.wantWarnings(name, outdatedPlan, "never close")
-			if said := monitor.Messages(s.Caveats(name)); len(said) != 1 || !strings.Contains(said[0], outdatedPlan) {
-				t.Errorf("readers of %s are told %q", name, said)
+			if diagnostics := monitor.Messages(s.Caveats(name)); len(diagnostics) != 1 || !strings.Contains(diagnostics[0], outdatedPlan) {
+				t.Errorf("readers of %s are told %q", name, diagnostics)
 			}
 			s.check(s.send(s.Rebuild, windows(from)))
 			s.wantWarnings(name)

@@ -40,16 +40,16 @@ func TestStaticJoin(t *testing.T) {
 		m := withFile(t)
 		defer m.stop()
 		const v, k, table = `,"select":{"v":"right.v"}`, `,"select":{"k":"k"}`, `,"table":true`
-		m.wantQuiet(fileJoin("", "")+v, `{"v":"new"}`, `{"v":"old"}`, `{"v":"deleted"}`)
-		m.wantQuiet(fileJoin(table, "")+v, `{"v":"new"}`)
-		m.wantQuiet(fileJoin(`,"table":{"key":"k"}`, `,"type":"left"`)+v, `{"v":"new"}`, `{"v":null}`, `{"v":null}`)
-		m.wantQuiet(fileJoin("", `,"type":"semi"`)+k, `{"k":1}`, `{"k":2}`)
-		m.wantQuiet(fileJoin("", `,"type":"anti"`)+k, `{"k":3}`)
-		m.wantQuiet(fileJoin(table, "")+`,"select":{"v":"right.append_time()"}`, `{"v":1800000000001}`)
-		m.wantQuiet(fileJoin("", "")+`,"window":{"tumbling":"5ms"},"aggregate":{"n":"count()"}`,
+		m.wantRowsWithoutWarnings(fileJoin("", "")+v, `{"v":"new"}`, `{"v":"old"}`, `{"v":"deleted"}`)
+		m.wantRowsWithoutWarnings(fileJoin(table, "")+v, `{"v":"new"}`)
+		m.wantRowsWithoutWarnings(fileJoin(`,"table":{"key":"k"}`, `,"type":"left"`)+v, `{"v":"new"}`, `{"v":null}`, `{"v":null}`)
+		m.wantRowsWithoutWarnings(fileJoin("", `,"type":"semi"`)+k, `{"k":1}`, `{"k":2}`)
+		m.wantRowsWithoutWarnings(fileJoin("", `,"type":"anti"`)+k, `{"k":3}`)
+		m.wantRowsWithoutWarnings(fileJoin(table, "")+`,"select":{"v":"right.append_time()"}`, `{"v":1800000000001}`)
+		m.wantRowsWithoutWarnings(fileJoin("", "")+`,"window":{"tumbling":"5ms"},"aggregate":{"n":"count()"}`,
 			`{"n":2,"window_start":-5,"window_end":0}`, `{"n":1,"window_start":0,"window_end":5}`)
-		remedyIn(t, m.said(named("q", fileJoin("", `,"type":"full"`))), "insert_only")
-		remedyIn(t, m.said(named("q", fileJoin(`,"table":{"key":"v"}`, ""))), `"key" has to name`)
+		remedyIn(t, m.diagnostics(named("q", fileJoin("", `,"type":"full"`))), "insert_only")
+		remedyIn(t, m.diagnostics(named("q", fileJoin(`,"table":{"key":"v"}`, ""))), `"key" has to name`)
 	})
 }
 

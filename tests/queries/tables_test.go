@@ -61,8 +61,8 @@ func TestTableInGroups(t *testing.T) {
 	})
 }
 
-// TestTableAsItIs: without groups, the rows of a table are named by its key.
-func TestTableAsItIs(t *testing.T) {
+// TestTableWithoutAggregation: without groups, the rows of a table are named by its key.
+func TestTableWithoutAggregation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, nil)

@@ -22,21 +22,21 @@ func TestUnnestList(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{nestedSpans}), "one")
 		defer m.stop()
 		const in, spans = `"source":{"topic":"in","until":"end"},`, timedSpans + `,"until":"end"}`
-		m.wantQuiet(in+threeLevels+`,"select":{"v":"[id, x.k, z.n]"}`, `{"v":[1,"p",1]}`, `{"v":[1,"p",2]}`, `{"v":[1,"q",3]}`)
-		m.wantQuiet(in+`"unnest":[{"path":"a","as":"x","filter":"x.k == 'p'"},{"path":"x.b","as":"y","index":"i"},`+
+		m.wantRowsWithoutWarnings(in+threeLevels+`,"select":{"v":"[id, x.k, z.n]"}`, `{"v":[1,"p",1]}`, `{"v":[1,"p",2]}`, `{"v":[1,"q",3]}`)
+		m.wantRowsWithoutWarnings(in+`"unnest":[{"path":"a","as":"x","filter":"x.k == 'p'"},{"path":"x.b","as":"y","index":"i"},`+
 			`{"path":"y.c","as":"z","index":"j","keep_empty":true}],"select":{"v":"[i, j, z.n]"}`,
 			`{"v":[0,0,1]}`, `{"v":[0,1,2]}`, `{"v":[1,null,null]}`)
-		m.wantQuiet(`"source":`+spans+`,"window":{"tumbling":"1m"},"aggregate":{"v":"collect(z.n)"},"select":{"v":"v"}`,
+		m.wantRowsWithoutWarnings(`"source":`+spans+`,"window":{"tumbling":"1m"},"aggregate":{"v":"collect(z.n)"},"select":{"v":"v"}`,
 			`{"v":[1,2]}`, `{"v":[3]}`)
-		m.wantQuiet(`"join":{"left":`+spans+`,"right":`+spans+`,"on":[["z.n + 1","z.n"]],"window":{"within":"5s"}},`+
+		m.wantRowsWithoutWarnings(`"join":{"left":`+spans+`,"right":`+spans+`,"on":[["z.n + 1","z.n"]],"window":{"within":"5s"}},`+
 			`"select":{"v":"[left.z.n, right.z.n, right.x.k]"}`, `{"v":[1,2,"p"]}`)
-		m.wantQuiet(`"source":{"topic":"in","table":{"key":"id"}},`+threeLevels+`,"select":{"v":"z.n"}`,
+		m.wantRowsWithoutWarnings(`"source":{"topic":"in","table":{"key":"id"}},`+threeLevels+`,"select":{"v":"z.n"}`,
 			`{"v":1}`, `{"v":2}`, `{"v":3}`)
 		m.fill("small", `{"a":[[1]]}`)
-		m.wantQuiet(`"source":{"topic":"small"},"unnest":[{"path":"a","as":"x"},{"path":"x","as":"y"}]`,
+		m.wantRowsWithoutWarnings(`"source":{"topic":"small"},"unnest":[{"path":"a","as":"x"},{"path":"x","as":"y"}]`,
 			`{"a":[[1]],"x":[1],"y":1}`)
-		remedyIn(t, m.said(named("q", in+`"unnest":[]`)), "1 to 32")
-		remedyIn(t, m.said(named("q", in+`"unnest":[{"path":"a","as":"x"},{"path":"x.b","as":"x"}]`)), `add a member "x"`)
+		remedyIn(t, m.diagnostics(named("q", in+`"unnest":[]`)), "1 to 32")
+		remedyIn(t, m.diagnostics(named("q", in+`"unnest":[{"path":"a","as":"x"},{"path":"x.b","as":"x"}]`)), `add a member "x"`)
 
 		m.bus.SetTime(1_800_000_000_000)
 		m.fill("old", nestedSpans)
@@ -72,7 +72,7 @@ func TestDeepUnnestKeepsOrder(t *testing.T) {
 		defer m.stop()
 		for _, stages := range []string{staged, `"s6":{` + in + `,"unnest":[` + strings.Join(levels, ",") + `]}`} {
 			// A union with an ordered stream stores each row under its position.
-			m.wantQuiet(`"with":{`+stages+`,"none":{`+in+`,"filter":"offset() < 0","distinct":{"by":["e0"],"within":"1s"},`+
+			m.wantRowsWithoutWarnings(`"with":{`+stages+`,"none":{`+in+`,"filter":"offset() < 0","distinct":{"by":["e0"],"within":"1s"},`+
 				`"select":{"e6":"0"}}},"source":[{"query":"s6"},{"query":"none"}],"select":{"v":"e6"}`, want...)
 		}
 	})

@@ -84,8 +84,8 @@ func (m *managed) wantWait(reason string, parts ...string) status.Status {
 	return s
 }
 
-// TestStandstillIsReported: every node says why a query stands still, without interruption, and until it goes on.
-func TestStandstillIsReported(t *testing.T) {
+// TestStallIsReported: every node says why a query stands still, without interruption, and until it goes on.
+func TestStallIsReported(t *testing.T) {
 	t.Parallel()
 	const windows = `{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"10ms"},"aggregate":{"n":"count()"}}`
 	const toKV = `{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"k"}}`

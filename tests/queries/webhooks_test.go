@@ -42,9 +42,9 @@ func (r *receiver) answer(status int) (requests int) {
 	return requests
 }
 
-// TestPatienceWithReceivers: a webhook waits as long as its receiver asks. Refusals that may pass make rows dead letters
+// TestWebhookRetries: a webhook waits as long as its receiver asks. Refusals that may pass make rows dead letters
 // only if they last.
-func TestPatienceWithReceivers(t *testing.T) {
+func TestWebhookRetries(t *testing.T) {
 	t.Parallel()
 	to := &receiver{status: http.StatusTooManyRequests}
 	server := httptest.NewServer(to)

@@ -52,10 +52,10 @@ func TestWildcard(t *testing.T) {
 			{join + `,"type":"left","on":[["a","a + 1"]]},"select":{"right.*":true,"b":"left.a"}`, `{"b":1}`},
 			{`"with":{"w":{` + join + same + `"select":{"left.*":true,"b":"right.a + 1"}}},` + fromW + `,"filter":"b > a"`, plus},
 		} {
-			m.wantQuiet(c[0], c[1])
+			m.wantRowsWithoutWarnings(c[0], c[1])
 		}
-		remedyIn(t, m.said(named("q", join+same+`"select":{"left.*":true,"right.*":true}`)), "only one wildcard")
-		remedyIn(t, m.said(named("q", join+same+`"select":{"lft.*":true}`)), `did you mean "left"`)
+		remedyIn(t, m.diagnostics(named("q", join+same+`"select":{"left.*":true,"right.*":true}`)), "only one wildcard")
+		remedyIn(t, m.diagnostics(named("q", join+same+`"select":{"lft.*":true}`)), `did you mean "left"`)
 		m.create(named("q", in+`"select":{"a.*":true}`))
 		settle()
 		remedyIn(t, m.firstFailure(), "int where an object is needed")
@@ -96,7 +96,7 @@ func TestWildcardKeepsTypes(t *testing.T) {
 			m.fill(out)
 			m.create(named("to_"+out, c[0]+`,"sink":{"topic":"`+out+`","format":"avro"}`))
 			settle()
-			m.wantQuiet(`"source":{"topic":"`+out+`"},"select":{"v":"`+c[1]+`"}`, `{"v":"16162632"}`)
+			m.wantRowsWithoutWarnings(`"source":{"topic":"`+out+`"},"select":{"v":"`+c[1]+`"}`, `{"v":"16162632"}`)
 		}
 	})
 }
@@ -163,11 +163,11 @@ func TestWildcardMasksFields(t *testing.T) {
 			{odd + `"unnest":{"path":"l","as":"e"},"select":{"*":true,"l":false,"o":false,"e":false}`, `{"x.y":7}`},
 			{odd + `"select":{"*":true,"l":false,"x":false,"o.p":false}`, `{"o":{"k":7}}`},
 		} {
-			m.wantQuiet(c[0], c[1])
+			m.wantRowsWithoutWarnings(c[0], c[1])
 		}
-		remedyIn(t, m.said(named("q", odd+`"unnest":{"path":"l","as":"e"},"select":{"*":true,"e.p":false}`)), `add "l": false`)
+		remedyIn(t, m.diagnostics(named("q", odd+`"unnest":{"path":"l","as":"e"},"select":{"*":true,"e.p":false}`)), `add "l": false`)
 		semi := strings.Replace(join, `{`, `{"type":"semi",`, 1)
-		remedyIn(t, m.said(named("q", semi+`"select":{"*":true,"left.a":false}`)), `cannot change .* write "a"`)
+		remedyIn(t, m.diagnostics(named("q", semi+`"select":{"*":true,"left.a":false}`)), `cannot change .* write "a"`)
 		for members, want := range map[string]string{
 			in + `"select":{"*":true,"a.b":"1","a.b.c":false}`: "change the same field",
 			in + `"select":{"*":true,"a[0].b":"1"}`:            "through an array",
@@ -175,7 +175,7 @@ func TestWildcardMasksFields(t *testing.T) {
 			in + `"select":{"a.*":true,"a.b.c":"1"}`:           `write "b.c"`,
 			groups + `"select":{"*":true,"a":false,"n":false}`: "drops all fields",
 		} {
-			remedyIn(t, m.said(named("q", members)), want)
+			remedyIn(t, m.diagnostics(named("q", members)), want)
 		}
 		for name, want := range map[string]string{"x.y": "has a dot in its name", "l.p": "is array, not an object"} {
 			m.create(named("q", odd+`"select":{"*":true,"`+name+`":"0"}`))
@@ -200,7 +200,7 @@ func TestWildcardMasksFieldsOfSchemas(t *testing.T) {
 			`"stop.y":"1"`: "no field", `"stopp":false`: "no field", `"id.x":"1"`: "has no members",
 			`"stops.x":"1"`: "through an array", `"n":"at.nanos"`: "read as whole milliseconds: write at",
 		} {
-			remedyIn(t, s.said(named("q", in+entry+"}")), want)
+			remedyIn(t, s.diagnostics(named("q", in+entry+"}")), want)
 		}
 		s.create(named("q", in+`"at":false,"times":false,"stop.at":false,"stop.x":"'X'"},"sink":{"topic":"out","format":"avro"}`))
 		if got := s.firstRow("out"); got != `{"id":1,"stop":{"x":"X"},"stops":[{"at":1700000000123,"x":"-Infinity"}]}` {

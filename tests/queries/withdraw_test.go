@@ -172,9 +172,9 @@ func TestChangesBehindAJoin(t *testing.T) {
 	})
 }
 
-// TestChangesOfGroupsThatLivedBefore: what a group has put out before it ended is not
+// TestChangesOfRecreatedGroups: what a group has put out before it ended is not
 // remembered, and is withdrawn when a new group of its key is not kept: once.
-func TestChangesOfGroupsThatLivedBefore(t *testing.T) {
+func TestChangesOfRecreatedGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
@@ -205,9 +205,9 @@ func TestChangesOfGroupsThatLivedBefore(t *testing.T) {
 	})
 }
 
-// TestChangesOfWhichNoneCanBeGiven: a group that is to be withdrawn and cannot even be
+// TestWithdrawalWithAFailingKey: a group that is to be withdrawn and cannot even be
 // named is no row, and the query goes on.
-func TestChangesOfWhichNoneCanBeGiven(t *testing.T) {
+func TestWithdrawalWithAFailingKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"t":1,"k":7}`})
@@ -258,7 +258,7 @@ func TestClosedWindowsWithdrawNothing(t *testing.T) {
 		}
 	})
 	spec := strings.Replace(countSpec, `"group_by"`, `"emit":"changes","having":"n < 2","group_by"`, 1)
-	runTrial(t, b, spec, engine.Options{BatchRows: groups, EpochRows: groups, EpochBytes: 50_000, FixedEpochs: true})
+	runBounded(t, b, spec, engine.Options{BatchRows: groups, EpochRows: groups, EpochBytes: 50_000, FixedEpochs: true})
 	if late > 0 || epochs < 2 || closed < 50 {
 		t.Errorf("%d rows were withdrawn in %d epochs, %d of them of closed windows; windows before %d have closed", withdrawn, epochs, late, closed)
 	}

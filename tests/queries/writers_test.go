@@ -272,9 +272,9 @@ func TestDroppedRecordsMakeNoRowLate(t *testing.T) {
 	}
 }
 
-// TestGuidanceEnds: the rows of a source move its watermark again when the writer is gone, when the state is large, and
+// TestReaderFallsBackToItsOwnWatermark: the rows of a source move its watermark again when the writer is gone, when the state is large, and
 // with an "idle_timeout".
-func TestGuidanceEnds(t *testing.T) {
+func TestReaderFallsBackToItsOwnWatermark(t *testing.T) {
 	t.Parallel()
 	for _, end := range []string{"never", "deletion", "state", "idle_timeout"} {
 		synctest.Test(t, func(t *testing.T) {

@@ -29,7 +29,7 @@ type Config struct {
 	Catalogue *catalogue.Catalogue
 	Runs      runner.Runs
 	// Status is status.Reader.StatusOf.
-	Status func(q *catalogue.Query, ages bool) (status.Status, error)
+	Status func(q *catalogue.Query, withAges bool) (status.Status, error)
 	// Watch tells the job of a version that a client is waiting for its results.
 	Watch func(ctx context.Context, v *catalogue.Query)
 }

@@ -94,7 +94,7 @@ func (g *readerGuard) revise(
 				w, p, err = describe(ctx, g.catalogue, next)
 			}
 			if err != nil {
-				if err = g.blame(ctx, v, err); err != nil {
+				if err = g.explainBreak(ctx, v, err); err != nil {
 					return err
 				}
 				continue
@@ -110,8 +110,8 @@ func (g *readerGuard) revise(
 	return nil
 }
 
-// blame returns the error for a reader that does not compile after a change, nil if it did not before either.
-func (g *readerGuard) blame(ctx context.Context, v *catalogue.Query, err error) error {
+// explainBreak returns the error for a reader that does not compile after a change, nil if it did not before either.
+func (g *readerGuard) explainBreak(ctx context.Context, v *catalogue.Query, err error) error {
 	if fault.Retryable(err) {
 		return err
 	}

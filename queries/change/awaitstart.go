@@ -10,8 +10,8 @@ import (
 	"leat/queries/spec"
 )
 
-// beginTime is how long AwaitBegin waits.
-const beginTime = 3 * time.Second
+// startTimeout is how long AwaitBegin waits.
+const startTimeout = 3 * time.Second
 
 // AwaitBegin waits until a query with "start": "latest" has stored where it begins, so that it reads every record that
 // is appended afterwards. Its job decides that when it starts, perhaps on another node. If that takes too long, the
@@ -21,10 +21,10 @@ func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings 
 	if err != nil || q.Paused || lc.runsNoJobs {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, beginTime)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
 	for _, v := range q.Jobs() {
-		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), beginsAtEnd) && !lc.begins(ctx, v) {
+		if v.Unreadable == nil && slices.ContainsFunc(v.Parsed.Topics(), startsAtLatest) && !lc.awaitCheckpoint(ctx, v) {
 			return spec.Warnings{`the query has not begun yet, and "start": "latest" skips the records that are produced ` +
 				`until it has: wait until its status is "running"`}
 		}
@@ -32,10 +32,10 @@ func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings 
 	return nil
 }
 
-func beginsAtEnd(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
+func startsAtLatest(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
 
-// begins reports whether a version has a checkpoint before ctx ends.
-func (lc *lifecycle) begins(ctx context.Context, v *catalogue.Query) bool {
+// awaitCheckpoint reports whether a version has a checkpoint before ctx ends.
+func (lc *lifecycle) awaitCheckpoint(ctx context.Context, v *catalogue.Query) bool {
 	for {
 		changed := lc.docs.DocsChanged(v.Shard)
 		if _, version, _ := checkpoint.Load(lc.docs, v.Shard, v.ID); version != 0 {

@@ -26,37 +26,37 @@ import (
 	"leat/queries/results/output"
 )
 
-// station is a node of a cluster in this process, with the queries that run there.
-type station struct {
-	id        string
-	node      *cluster.Node
-	own       cluster.Services // of the node, with writes done wherever they are led
-	manager   *queries.Manager
-	catalogue *catalogue.Catalogue
-	halt      func()
-	rested    chan struct{} // closed once the manager has ended
-	ended     chan struct{} // closed once the node has
-	err       error         // of the node, once it has ended
-	held      gate
+// clusterNode is a node of a cluster in this process, with the queries that run there.
+type clusterNode struct {
+	id          string
+	node        *cluster.Node
+	own         cluster.Services // of the node, with writes done wherever they are led
+	manager     *queries.Manager
+	catalogue   *catalogue.Catalogue
+	halt        func()
+	managerDone chan struct{} // closed once the manager has ended
+	ended       chan struct{} // closed once the node has
+	err         error         // of the node, once it has ended
+	held        commitGate
 }
 
-// roomy is the storage of a node whose disk has room, whatever this machine has left.
-type roomy struct{ *cluster.Storage }
+// spaciousStorage is the storage of a node whose disk has room, whatever this machine has left.
+type spaciousStorage struct{ *cluster.Storage }
 
-func (roomy) Shortage() int64 { return 0 }
+func (spaciousStorage) Shortage() int64 { return 0 }
 
-// gate holds a transaction of a query back once it is armed.
-type gate struct {
+// commitGate holds a transaction of a query back once it is armed.
+type commitGate struct {
 	queries.Documents
 	mu      sync.Mutex
 	armed   bool
 	arrived chan bus.Txn
 	release chan struct{}
-	came    chan error // what became of it
+	outcome chan error // what became of it
 }
 
 // Transact waits at the gate.
-func (g *gate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
+func (g *commitGate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	g.mu.Lock()
 	stop := g.armed && len(t.Appends) > 0
 	g.armed = g.armed && !stop
@@ -67,30 +67,30 @@ func (g *gate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	g.arrived <- t
 	<-g.release
 	result, err := g.Documents.Transact(context.WithoutCancel(ctx), t)
-	g.came <- err
+	g.outcome <- err
 	return result, err
 }
 
-// stations are a cluster.
-type stations struct {
+// testCluster are a cluster.
+type testCluster struct {
 	t       *testing.T
 	founder []membership.Node
-	all     map[string]*station // that run
+	all     map[string]*clusterNode // that run
 	written int
 }
 
 const patience = testenv.Patience
 
-func startStations(t *testing.T, ids ...string) *stations {
+func startCluster(t *testing.T, ids ...string) *testCluster {
 	t.Helper()
-	c := &stations{t: t, all: make(map[string]*station)}
+	c := &testCluster{t: t, all: make(map[string]*clusterNode)}
 	listeners := make(map[string]net.Listener)
 	for _, id := range ids {
 		listeners[id] = c.listen()
 		c.founder = append(c.founder, membership.Node{ID: id, RaftAddress: listeners[id].Addr().String(), URL: "http://" + id, Priority: 1})
 	}
 	var opening sync.WaitGroup
-	opened := make([]*station, len(ids))
+	opened := make([]*clusterNode, len(ids))
 	for i, id := range ids {
 		opening.Go(func() {
 			opened[i] = c.open(cluster.Config{NodeID: id, Members: c.founder, RaftListener: listeners[id], DataShards: 3})
@@ -109,7 +109,7 @@ func startStations(t *testing.T, ids ...string) *stations {
 	return c
 }
 
-func (c *stations) listen() net.Listener {
+func (c *testCluster) listen() net.Listener {
 	c.t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -119,7 +119,7 @@ func (c *stations) listen() net.Listener {
 }
 
 // open starts a node and its queries; nil where that fails.
-func (c *stations) open(config cluster.Config) *station {
+func (c *testCluster) open(config cluster.Config) *clusterNode {
 	config.Dir, config.URL = c.t.TempDir(), "http://"+config.NodeID
 	node, err := cluster.Open(context.Background(), config)
 	if err != nil {
@@ -127,11 +127,11 @@ func (c *stations) open(config cluster.Config) *station {
 		return nil
 	}
 	own := node.Forwarding
-	s := &station{id: config.NodeID, node: node, own: own, rested: make(chan struct{}), ended: make(chan struct{})}
-	s.held = gate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), came: make(chan error, 1)}
+	s := &clusterNode{id: config.NodeID, node: node, own: own, managerDone: make(chan struct{}), ended: make(chan struct{})}
+	s.held = commitGate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), outcome: make(chan error, 1)}
 	s.manager = queries.NewManager(queries.ManagerConfig{
 		SinkKinds: connectors.SinkKinds(),
-		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: bubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: roomy{own.Storage},
+		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: bubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: spaciousStorage{own.Storage},
 		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, HasReplica: own.Topics.HasReplica,
 	})
 	s.catalogue = catalogue.New(own.Topics, own.Documents, nil, nil, connectors.SinkKinds())
@@ -142,14 +142,14 @@ func (c *stations) open(config cluster.Config) *station {
 		s.err = node.Run(running)
 	}()
 	go func() {
-		defer close(s.rested)
+		defer close(s.managerDone)
 		if err := s.manager.Run(querying); err != nil {
 			c.t.Errorf("the queries of %s: %v", s.id, err)
 		}
 	}()
 	s.halt = sync.OnceFunc(func() {
 		rest()
-		<-s.rested
+		<-s.managerDone
 		end()
 		<-s.ended
 	})
@@ -157,7 +157,7 @@ func (c *stations) open(config cluster.Config) *station {
 	return s
 }
 
-func (c *stations) eventually(what string, check func() error) {
+func (c *testCluster) eventually(what string, check func() error) {
 	c.t.Helper()
 	over := time.After(patience)
 	tick := time.NewTicker(2 * time.Millisecond)
@@ -172,7 +172,7 @@ func (c *stations) eventually(what string, check func() error) {
 }
 
 // change has whoever may change the members.
-func (c *stations) change(what func(context.Context, *cluster.Admin) error) {
+func (c *testCluster) change(what func(context.Context, *cluster.Admin) error) {
 	c.t.Helper()
 	c.eventually("the members are changed", func() error {
 		ctx, cancel := context.WithTimeout(context.Background(), patience)
@@ -187,7 +187,7 @@ func (c *stations) change(what func(context.Context, *cluster.Admin) error) {
 }
 
 // settled waits until all that run are the members, and vote.
-func (c *stations) settled() {
+func (c *testCluster) settled() {
 	c.t.Helper()
 	for _, s := range c.all {
 		c.eventually(s.id+" knows the members", func() error {
@@ -201,7 +201,7 @@ func (c *stations) settled() {
 }
 
 // any is a node that runs.
-func (c *stations) any() *station {
+func (c *testCluster) any() *clusterNode {
 	for _, s := range c.all {
 		return s
 	}
@@ -209,7 +209,7 @@ func (c *stations) any() *station {
 }
 
 // write appends records, each once, of event times that grow by one.
-func (c *stations) write(n int) {
+func (c *testCluster) write(n int) {
 	c.t.Helper()
 	for range n {
 		var block log.Block
@@ -226,7 +226,7 @@ func (c *stations) write(n int) {
 }
 
 // entry waits until a node knows a query.
-func (c *stations) entry(s *station, name string) (e *catalogue.Query) {
+func (c *testCluster) entry(s *clusterNode, name string) (e *catalogue.Query) {
 	c.t.Helper()
 	c.eventually(s.id+" knows "+name, func() (err error) {
 		e, err = s.catalogue.Find(name)
@@ -236,7 +236,7 @@ func (c *stations) entry(s *station, name string) (e *catalogue.Query) {
 }
 
 // owner is who runs a query, as its checkpoint has it on a node.
-func (c *stations) owner(s *station, e *catalogue.Query) string {
+func (c *testCluster) owner(s *clusterNode, e *catalogue.Query) string {
 	doc, _ := s.own.Documents.Doc(e.Shard, checkpoint.Key(e.ID))
 	if doc.Version == 0 {
 		return ""
@@ -251,7 +251,7 @@ func (c *stations) owner(s *station, e *catalogue.Query) string {
 
 // placed waits until every query is run by the node that leads its shard, and nowhere
 // else, and tells what each node runs.
-func (c *stations) placed(names []string) map[string][]string {
+func (c *testCluster) placed(names []string) map[string][]string {
 	c.t.Helper()
 	var by map[string][]string
 	c.eventually("every query runs where its shard is led", func() error {
@@ -276,7 +276,7 @@ func (c *stations) placed(names []string) map[string][]string {
 
 // remove takes a node out while it runs, and waits until it has ended. It runs no query
 // any more.
-func (c *stations) remove(id string) {
+func (c *testCluster) remove(id string) {
 	c.t.Helper()
 	s := c.all[id]
 	c.change(func(ctx context.Context, n *cluster.Admin) error {
@@ -302,7 +302,7 @@ func (c *stations) remove(id string) {
 }
 
 // wantSums waits until a node gives what one uninterrupted run gives: every window once.
-func (c *stations) wantSums(s *station, what, topic string) {
+func (c *testCluster) wantSums(s *clusterNode, what, topic string) {
 	c.t.Helper()
 	var want []string
 	for w := 0; w+10 < c.written; w += 10 {
@@ -312,7 +312,7 @@ func (c *stations) wantSums(s *station, what, topic string) {
 }
 
 // wantRows waits until a log has these rows on a node.
-func (c *stations) wantRows(s *station, what, topic string, want []string) {
+func (c *testCluster) wantRows(s *clusterNode, what, topic string, want []string) {
 	c.t.Helper()
 	c.eventually(fmt.Sprintf("%s on %s", what, s.id), func() error {
 		rows, err := results.ReadLog(s.own.Topics, topic, 0, 1000)
@@ -330,8 +330,8 @@ func (c *stations) wantRows(s *station, what, topic string, want []string) {
 	})
 }
 
-// ask makes the topics and so many queries that each data shard has one.
-func (c *stations) ask() (names []string) {
+// createQueries makes the topics and so many queries that each data shard has one.
+func (c *testCluster) createQueries() (names []string) {
 	c.t.Helper()
 	for _, topic := range []string{"numbers", "sums"} {
 		c.eventually("a topic is made", func() error {
@@ -356,7 +356,7 @@ func (c *stations) ask() (names []string) {
 }
 
 // join adds a node and starts it.
-func (c *stations) join(id string) *station {
+func (c *testCluster) join(id string) *clusterNode {
 	c.t.Helper()
 	l := c.listen()
 	c.change(func(ctx context.Context, n *cluster.Admin) error {
@@ -372,9 +372,9 @@ func (c *stations) join(id string) *station {
 	return s
 }
 
-// letGo lets a transaction that is held back go on once another node has taken its query
+// releaseAfterTakeover lets a transaction that is held back go on once another node has taken its query
 // over, as a witness sees it.
-func (c *stations) letGo(s, witness *station, held bus.Txn) {
+func (c *testCluster) releaseAfterTakeover(s, witness *clusterNode, held bus.Txn) {
 	defer close(s.held.release)
 	for {
 		changed := witness.own.Documents.DocsChanged(held.Shard)
@@ -396,8 +396,8 @@ func (c *stations) letGo(s, witness *station, held bus.Txn) {
 func TestQueriesMoveWithTheMembers(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startStations(t, "a", "b", "c")
-	names := c.ask()
+	c := startCluster(t, "a", "b", "c")
+	names := c.createQueries()
 	c.write(40)
 	d := c.join("d")
 	c.write(40)
@@ -421,9 +421,9 @@ func TestQueriesMoveWithTheMembers(t *testing.T) {
 	d.held.mu.Unlock()
 	c.write(20)
 	held := <-d.held.arrived // an epoch with rows
-	go c.letGo(d, c.all["a"], held)
+	go c.releaseAfterTakeover(d, c.all["a"], held)
 	c.remove("d")
-	if err := <-d.held.came; err == nil {
+	if err := <-d.held.outcome; err == nil {
 		t.Error("what the removed node wrote was taken")
 	}
 	c.write(20)
@@ -446,7 +446,7 @@ func TestQueriesMoveWithTheMembers(t *testing.T) {
 }
 
 // invitation is what a node tells who is to join.
-func (c *stations) invitation() *membership.Invitation {
+func (c *testCluster) invitation() *membership.Invitation {
 	c.t.Helper()
 	m, err := c.any().own.Admin.Membership(c.t.Context())
 	if err != nil {

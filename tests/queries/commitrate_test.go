@@ -19,16 +19,16 @@ import (
 
 const totalSpec = `{"name":"q","sql":"SELECT count(*) AS n FROM \"in\""}`
 
-// crowd is a node whose queries all read one topic, and together want far more commits than it allows.
-type crowd struct {
+// busyNode is a node whose queries all read one topic, and together want far more commits than it allows.
+type busyNode struct {
 	*managed
 	other   *managed // runs no query
 	sent    int64
 	commits atomic.Int64
 }
 
-func startCrowd(t *testing.T, count int) *crowd {
-	c, b := &crowd{}, querytest.Bus(t, nil)
+func startBusyNode(t *testing.T, count int) *busyNode {
+	c, b := &busyNode{}, querytest.Bus(t, nil)
 	c.managed, c.other = startPair(t, b, func(c *queries.ManagerConfig) { c.CommitRate = 5 })
 	for i := range count {
 		c.on("one", c.Create, renamed(totalSpec, fmt.Sprint("q", i)))
@@ -42,7 +42,7 @@ func startCrowd(t *testing.T, count int) *crowd {
 }
 
 // send appends 20 records a second. It returns by how much time the stored results of a query have been behind at most.
-func (c *crowd) send(span time.Duration, query string) (behind time.Duration) {
+func (c *busyNode) send(span time.Duration, query string) (behind time.Duration) {
 	const interval = 50 * time.Millisecond
 	for range span / interval {
 		time.Sleep(interval)
@@ -57,7 +57,7 @@ func TestManyQueriesShareTheirCommits(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const queries, span = 20, 12 * time.Second
-		c := startCrowd(t, queries)
+		c := startBusyNode(t, queries)
 		behind := c.send(span, "q7")
 		if most := int64(queries * (span/turns.MaxWait + 3)); c.commits.Load() > most || behind > turns.MaxWait {
 			t.Errorf("%d commits, want at most %d; a query was %v behind", c.commits.Load(), most, behind)
@@ -71,11 +71,11 @@ func TestManyQueriesShareTheirCommits(t *testing.T) {
 	})
 }
 
-// TestWaitingQueriesAreAtRest: the crash guard and sweeps wait for that, and records arrive during every wait.
-func TestWaitingQueriesAreAtRest(t *testing.T) {
+// TestThrottledQueriesCountAsCaughtUp: the crash guard and sweeps wait for that, and records arrive during every wait.
+func TestThrottledQueriesCountAsCaughtUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		c := startCrowd(t, 20)
+		c := startBusyNode(t, 20)
 		c.send(3*time.Second, "q7")
 		q, err := c.catalogue.Find("q7")
 		if err != nil {
@@ -91,7 +91,7 @@ func TestWaitingQueriesAreAtRest(t *testing.T) {
 func TestLoneQueryDoesNotWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		if behind := startCrowd(t, 1).send(3*time.Second, "q0"); behind != 0 {
+		if behind := startBusyNode(t, 1).send(3*time.Second, "q0"); behind != 0 {
 			t.Errorf("it was %v behind", behind)
 		}
 	})
@@ -101,12 +101,12 @@ func TestLoneQueryDoesNotWait(t *testing.T) {
 func TestFollowedQueriesGoFirst(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	for name, follow := range map[string]func(c *crowd) error{
-		"results": func(c *crowd) error {
+	for name, follow := range map[string]func(c *busyNode) error{
+		"results": func(c *busyNode) error {
 			_, err := c.other.WaitResults("q7", 0)
 			return err
 		},
-		"view of a reader": func(c *crowd) error {
+		"view of a reader": func(c *busyNode) error {
 			c.on("two", c.Create, `{"name":"reader","sql":"SELECT max(n) AS n FROM q7"}`)
 			s, err := c.other.FollowView(c.t.Context(), "reader", view.Order{}, "")
 			for i := 0; i < 2 && err == nil; i++ { // the first call gives the present rows
@@ -121,7 +121,7 @@ func TestFollowedQueriesGoFirst(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
-				c := startCrowd(t, 20)
+				c := startBusyNode(t, 20)
 				if err := follow(c); err != nil {
 					t.Fatal(err)
 				}

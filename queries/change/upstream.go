@@ -17,17 +17,17 @@ import (
 
 // A source {"query": NAME} that is not a stage reads the result log of another query, its writer. The version of the
 // reader stores a description of the writer's version, see spec.Writer. When the writer gets another version, the
-// reader is rebuilt, see followWriters. Changes that would break a reader are refused, see readers.go.
+// reader is rebuilt, see followWriters. Changes that would break a reader are refused, see readerguard.go.
 
-// others implements spec.Others with the queries of the catalogue.
-type others struct {
+// queryResolver implements spec.Others with the queries of the catalogue.
+type queryResolver struct {
 	topics    engine.Topics
 	catalogue *catalogue.Catalogue
 	ctx       context.Context
 }
 
 // Writer implements spec.Others.
-func (o others) Writer(name, reader string) (*spec.Writer, error) {
+func (o queryResolver) Writer(name, reader string) (*spec.Writer, error) {
 	q, err := o.catalogue.Find(name)
 	if fault.KindOf(err) == fault.NotFound { // it may just have been created through another node
 		if err = o.topics.Barrier(o.ctx, bus.MetaShard); err == nil {
@@ -55,7 +55,7 @@ func (o others) Writer(name, reader string) (*spec.Writer, error) {
 }
 
 // Names implements spec.Others. It lists the queries that the spec may read.
-func (o others) Names() (names []string) {
+func (o queryResolver) Names() (names []string) {
 	list, _ := o.catalogue.All() // an entry that cannot be decoded cannot be read either
 	for _, q := range list {
 		if authz.CheckQuery(o.ctx, q) == nil {
@@ -65,18 +65,18 @@ func (o others) Names() (names []string) {
 	return names
 }
 
-// editedReads implements spec.Others for an edit, after which a query continues to read the same versions.
-type editedReads struct {
+// pinnedResolver implements spec.Others for an edit, after which a query continues to read the same versions.
+type pinnedResolver struct {
 	pinned spec.Pinned
-	others
+	queryResolver
 }
 
 // Writer implements spec.Others.
-func (e editedReads) Writer(name, reader string) (*spec.Writer, error) {
+func (e pinnedResolver) Writer(name, reader string) (*spec.Writer, error) {
 	if w, _ := e.pinned.Writer(name, reader); w != nil {
 		return w, nil
 	}
-	return e.others.Writer(name, reader)
+	return e.queryResolver.Writer(name, reader)
 }
 
 // describe returns the description of a version for its readers, and its plan.

@@ -200,8 +200,8 @@ func TestDeletionsByKey(t *testing.T) {
 	checkTables(t, formatstest.New(), cases[last:])
 }
 
-// TestWaysToDelete has the values that delete a row, and deletions that are hard to match.
-func TestWaysToDelete(t *testing.T) {
+// TestFormsOfDeletion has the values that delete a row, and deletions that are hard to match.
+func TestFormsOfDeletion(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const one, two, count = `{"id":1}`, `{"id":2}`, `,"aggregate":{"n":"count()"}`

@@ -17,20 +17,20 @@ import (
 )
 
 // ReplayGuard tells retention and compaction which records queries need for computing a deferred state again, see
-// deferred.go. It is safe for concurrent use.
+// deferredstate.go. It is safe for concurrent use.
 type ReplayGuard struct {
 	clock     engine.Clock
 	topics    engine.Topics
 	docs      catalogue.Documents
 	catalogue *catalogue.Catalogue
-	began     time.Time // when this node started
+	startedAt time.Time // when this node started
 }
 
 // NewReplayGuard returns the guard of a node that starts now.
 func NewReplayGuard(
 	clock engine.Clock, topics engine.Topics, docs catalogue.Documents, queries *catalogue.Catalogue,
 ) *ReplayGuard {
-	return &ReplayGuard{clock: clock, topics: topics, docs: docs, catalogue: queries, began: clock.Now()}
+	return &ReplayGuard{clock: clock, topics: topics, docs: docs, catalogue: queries, startedAt: clock.Now()}
 }
 
 // maxCommitGap is more than the time between two commits of a query that is working through a backlog.
@@ -116,7 +116,7 @@ func (g *ReplayGuard) addPossibleReplays(
 func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)
 	failed, err := failure.Load(g.docs, v, saved.Generation)
-	return err == nil && failed.Error == "" && !v.Paused && at.After(g.began) &&
+	return err == nil && failed.Error == "" && !v.Paused && at.After(g.startedAt) &&
 		g.clock.Now().Sub(at) <= maxCommitGap
 }
 

@@ -35,7 +35,7 @@ func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error)
 	if err != nil {
 		return nil, err
 	}
-	figures, err := sr.figures(q, sinks)
+	figures, err := sr.stepStats(q, sinks)
 	if err != nil {
 		return nil, err
 	}
@@ -51,8 +51,8 @@ func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error)
 	return nil, fault.New(fault.Invalid, "invalid_parameter", "format is json, text or mermaid, not %q", format)
 }
 
-// figures returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
-func (sr *Reader) figures(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
+// stepStats returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
+func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
 	saved, _, err := sr.LatestCheckpoint(q)
 	if err != nil {
 		return nil, err

@@ -18,22 +18,22 @@ import (
 	"leat/queries/spec"
 )
 
-// halfMade is a bus on which topics can be in the table and not open in their shard, as
+// halfCreatedBus is a bus on which topics can be in the table and not open in their shard, as
 // they are while whoever makes them has done one and not yet the other.
-type halfMade struct {
+type halfCreatedBus struct {
 	*fakebus.Bus
 	mu    sync.Mutex
 	named map[string]bool
 	fails map[string]int // how often making a log ends in the middle
 }
 
-func (b *halfMade) half(name string) bool {
+func (b *halfCreatedBus) half(name string) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.named[name]
 }
 
-func (b *halfMade) CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error) {
+func (b *halfCreatedBus) CreateInternal(ctx context.Context, name string, shard uint64) (bus.Topic, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for kind := range b.fails {
@@ -47,7 +47,7 @@ func (b *halfMade) CreateInternal(ctx context.Context, name string, shard uint64
 	return b.Bus.CreateInternal(ctx, name, shard)
 }
 
-func (b *halfMade) Topic(name string) (bus.Topic, bool) {
+func (b *halfCreatedBus) Topic(name string) (bus.Topic, bool) {
 	if t, ok := b.Bus.Topic(name); ok || !b.half(name) {
 		return t, ok
 	}
@@ -58,28 +58,28 @@ func errNotOpen(name string) error {
 	return fault.New(fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q", name)
 }
 
-func (b *halfMade) Partition(name string, p int32) (bus.Partition, error) {
+func (b *halfCreatedBus) Partition(name string, p int32) (bus.Partition, error) {
 	if b.half(name) {
 		return bus.Partition{}, errNotOpen(name)
 	}
 	return b.Bus.Partition(name, p)
 }
 
-func (b *halfMade) Read(name string, p int32, from log.Offset, most int, buf []byte) (log.Frames, error) {
+func (b *halfCreatedBus) Read(name string, p int32, from log.Offset, most int, buf []byte) (log.Frames, error) {
 	if b.half(name) {
 		return log.Frames{}, errNotOpen(name)
 	}
 	return b.Bus.Read(name, p, from, most, buf)
 }
 
-func (b *halfMade) Wait(name string, p int32, after log.Offset) (<-chan struct{}, error) {
+func (b *halfCreatedBus) Wait(name string, p int32, after log.Offset) (<-chan struct{}, error) {
 	if b.half(name) {
 		return nil, errNotOpen(name)
 	}
 	return b.Bus.Wait(name, p, after)
 }
 
-func (b *halfMade) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
+func (b *halfCreatedBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	for i := range t.Appends {
 		if b.half(t.Appends[i].Topic) {
 			return bus.TxnResult{}, errNotOpen(t.Appends[i].Topic)
@@ -88,10 +88,10 @@ func (b *halfMade) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, erro
 	return b.Bus.Transact(ctx, t)
 }
 
-// TestLogLeftHalfMade: a query gets going whose logs are in the table of topics and not
+// TestHalfCreatedLog: a query gets going whose logs are in the table of topics and not
 // open in their shard, because the owner before was stopped while it made them. So do
 // its sinks.
-func TestLogLeftHalfMade(t *testing.T) {
+func TestHalfCreatedLog(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"results", "late", "dead", "state"} {
 		for _, sink := range []string{"", `,"sink":{"topic":"out","key":"k"}`, `,"sink":{"kv":"ns","key":"k"}`} {
@@ -99,7 +99,7 @@ func TestLogLeftHalfMade(t *testing.T) {
 				t.Parallel()
 				synctest.Test(t, func(t *testing.T) {
 					plain := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`})
-					b := &halfMade{Bus: plain, named: map[string]bool{}, fails: map[string]int{kind: 2}}
+					b := &halfCreatedBus{Bus: plain, named: map[string]bool{}, fails: map[string]int{kind: 2}}
 					m := startManager(t, plain, "one", func(c *queries.ManagerConfig) {
 						c.Topics, c.Docs, c.Sinks, c.Spaces = b, b, plain.Sinks(), &fakebus.Spaces{}
 					})
@@ -126,7 +126,7 @@ func TestPartitionNotOpen(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		plain := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
-		b := &halfMade{Bus: plain, named: map[string]bool{"in": true}}
+		b := &halfCreatedBus{Bus: plain, named: map[string]bool{"in": true}}
 		shut := func(is bool) {
 			b.mu.Lock()
 			defer b.mu.Unlock()

@@ -16,16 +16,16 @@ import (
 // How long readers of a view get the same age. Computing it costs several times as much as reading a row by its key.
 // The time for a stale result is shorter, so that its new rows are not called stale.
 const (
-	freshAgeLasts = 200 * time.Millisecond
-	staleAgeLasts = 10 * time.Millisecond
+	freshAgeTTL = 200 * time.Millisecond
+	staleAgeTTL = 10 * time.Millisecond
 )
 
-// viewAges has the last age of each view that has been read. It is safe for concurrent use.
-type viewAges struct {
-	byName sync.Map // of *viewAge
+// ageCache has the last age of each view that has been read. It is safe for concurrent use.
+type ageCache struct {
+	byName sync.Map // of *ageCacheEntry
 }
 
-type viewAge struct {
+type ageCacheEntry struct {
 	computing iolock.Mutex
 	last      atomic.Pointer[computedAge] // nil before the first has been computed
 }
@@ -52,11 +52,11 @@ func (ar *ageReader) Stale(name string) *monitor.Stale {
 
 // StaleOf is Stale for a query that has been looked up, without outages. Statements confirm their shards instead.
 func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
-	entry, ok := ar.views.byName.Load(q.Name)
+	entry, ok := ar.cache.byName.Load(q.Name)
 	if !ok {
-		entry, _ = ar.views.byName.LoadOrStore(q.Name, &viewAge{})
+		entry, _ = ar.cache.byName.LoadOrStore(q.Name, &ageCacheEntry{})
 	}
-	v, now := entry.(*viewAge), ar.node.Clock.Now()
+	v, now := entry.(*ageCacheEntry), ar.node.Clock.Now()
 	last := v.last.Load()
 	switch {
 	case last == nil || last.revision != q.Revision:
@@ -72,25 +72,25 @@ func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	if newer := v.last.Load(); newer != last && newer.revision == q.Revision {
 		return newer.stale(now)
 	}
-	next, lasts := &computedAge{age: *ar.newAges().of(q), revision: q.Revision}, freshAgeLasts
+	next, ttl := &computedAge{age: *ar.newAgeCalculator().of(q), revision: q.Revision}, freshAgeTTL
 	if next.cause.Reason != "" {
-		lasts = staleAgeLasts
+		ttl = staleAgeTTL
 	}
 	// A computation is slow while a shard elects a leader. Most calls have to be fast even then.
 	done := ar.node.Clock.Now()
-	next.expires = done.Add(max(lasts, 10*done.Sub(now)))
+	next.expires = done.Add(max(ttl, 10*done.Sub(now)))
 	v.last.Store(next)
 	return next.stale(done)
 }
 
 // PruneAges forgets the queries that are not in a list, which is sorted by name.
 func (ar *ageReader) PruneAges(list []*catalogue.Query) {
-	ar.views.byName.Range(func(name, _ any) bool {
+	ar.cache.byName.Range(func(name, _ any) bool {
 		_, found := slices.BinarySearchFunc(list, name.(string), func(q *catalogue.Query, name string) int {
 			return strings.Compare(q.Name, name)
 		})
 		if !found {
-			ar.views.byName.Delete(name)
+			ar.cache.byName.Delete(name)
 		}
 		return true
 	})

@@ -12,8 +12,8 @@ import (
 	"leat/queries/runner/failure"
 )
 
-// addReads adds the readers of a query to its status, and what it has to know about the queries that it reads.
-func (sr *Reader) addReads(s *Status, q *catalogue.Query) (err error) {
+// addDependencies adds the readers of a query to its status, and what it has to know about the queries that it reads.
+func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	if q.Role == catalogue.Current {
 		if s.Readers, err = sr.config.Readers(q.Name); err != nil {
 			return err
@@ -31,7 +31,7 @@ func (sr *Reader) addReads(s *Status, q *catalogue.Query) (err error) {
 		switch {
 		case s.State == runner.StateCompleted:
 		case w.ID != q.Reads[i].ID && s.Rebuild != nil && s.Rebuild.State == runner.StateFailed:
-			cause := misfitCause(sr.topics, sr.docs, q, w, s.Rebuild.Error)
+			cause := failedRebuildCause(sr.topics, sr.docs, q, w, s.Rebuild.Error)
 			s.Warnings = append(slices.Clip(s.Warnings), cause.Message+"; "+cause.Advice)
 		case w.ID != q.Reads[i].ID:
 			text = "query %q, which it reads, has been rebuilt or restarted, so this query is rebuilt too; until that has " +

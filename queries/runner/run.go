@@ -25,16 +25,16 @@ const (
 // Run is the run of a query in this process.
 type Run struct {
 	*supervisor.Group
-	query    *catalogue.Query
-	current  atomic.Bool   // set when the version becomes the current one and its sinks are started
-	found    atomic.Uint64 // generation of the query before a job of this run claims it
-	admitted chan struct{} // closed when its job and its sinks may start
-	blamed   chan struct{} // signals that the catalogue counts crashes for it
-	ended    chan struct{} // closed when the query has completed or failed
-	read     chan struct{} // closed by markRead, once another query reads this one
-	markRead func()
-	monitor  *monitor.Monitor
-	ticket   *turns.Ticket
+	query        *catalogue.Query
+	current      atomic.Bool   // set when the version becomes the current one and its sinks are started
+	found        atomic.Uint64 // generation of the query before a job of this run claims it
+	admitted     chan struct{} // closed when its job and its sinks may start
+	crashCounted chan struct{} // signals that the catalogue counts crashes for it
+	ended        chan struct{} // closed when the query has completed or failed
+	read         chan struct{} // closed by markRead, once another query reads this one
+	markRead     func()
+	monitor      *monitor.Monitor
+	ticket       *turns.Ticket
 	// earlier has the versions whose remaining rows its sinks write. Only the goroutine of the supervisor uses it.
 	earlier []*catalogue.Query
 
@@ -49,7 +49,7 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	return &Run{
 		read: read, markRead: sync.OnceFunc(func() { close(read) }),
 		Group: g, query: q, ended: make(chan struct{}), state: StateRunning,
-		admitted: make(chan struct{}), blamed: make(chan struct{}, 1),
+		admitted: make(chan struct{}), crashCounted: make(chan struct{}, 1),
 		waiters: map[log.Offset]chan struct{}{}, monitor: monitor.New(monitor.SubjectOf(q), clock),
 	}
 }
@@ -62,8 +62,8 @@ func (r *Run) hasMoved(now []*catalogue.Query) bool {
 	})
 }
 
-// hasOldNames reports whether the query, or one that it reads, has been renamed since the run began.
-func (r *Run) hasOldNames(now *catalogue.Query) bool {
+// isRenamed reports whether the query, or one that it reads, has been renamed since the run began.
+func (r *Run) isRenamed(now *catalogue.Query) bool {
 	return r.query.Name != now.Name || !slices.Equal(r.query.Reads.Names(), now.Reads.Names())
 }
 

@@ -21,7 +21,7 @@ type kept struct {
 	latest          string
 }
 
-func (s *station) kept(t *testing.T, e *catalogue.Query) (k kept, err error) {
+func (s *clusterNode) kept(t *testing.T, e *catalogue.Query) (k kept, err error) {
 	if k.results, err = s.own.Topics.Partition(output.Results.Topic(e.ID), 0); err != nil {
 		return k, err
 	}
@@ -37,12 +37,12 @@ func (s *station) kept(t *testing.T, e *catalogue.Query) (k kept, err error) {
 	return k, err
 }
 
-// TestTrimsGoOnWithTheNextLeader: whoever leads the shard of a query trims its results, and
+// TestRetentionAfterFailover: whoever leads the shard of a query trims its results, and
 // all nodes keep the same rows.
-func TestTrimsGoOnWithTheNextLeader(t *testing.T) {
+func TestRetentionAfterFailover(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	c := startStations(t, "a", "b", "c")
+	c := startCluster(t, "a", "b", "c")
 	c.eventually("the topic is made", func() error {
 		_, err := c.any().own.Topics.CreateTopic(t.Context(), "numbers", 1)
 		return err

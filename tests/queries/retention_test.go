@@ -19,8 +19,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// keeping has a manager bound what queries keep. short is how many bytes are missing.
-func keeping(b *fakebus.Bus, results bus.Retention, short func() int64) func(*queries.ManagerConfig) {
+// withRetention has a manager bound what queries keep. short is how many bytes are missing.
+func withRetention(b *fakebus.Bus, results bus.Retention, short func() int64) func(*queries.ManagerConfig) {
 	return func(c *queries.ManagerConfig) { c.Storage, c.Results = b.Storage(short), results }
 }
 
@@ -49,7 +49,7 @@ func TestResultsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{})
-		node := keeping(b, bus.Retention{MaxBytes: 1000}, nil)
+		node := withRetention(b, bus.Retention{MaxBytes: 1000}, nil)
 		m := startManager(t, b, "one", node)
 		plain := `{"name":%q,"source":{"topic":"in"},"select":{"a":"1 / a"}%s}`
 		m.create(fmt.Sprintf(plain, "q", `,"results":{"ttl":"10s","max_bytes":0}`))
@@ -103,7 +103,7 @@ func TestSinksLoseNoTrimmedRow(t *testing.T) {
 			return fakebus.Pass
 		})
 		own := func(c *queries.ManagerConfig) { c.Sinks = sinks }
-		bound := keeping(b, bus.Retention{MaxBytes: 1}, nil)
+		bound := withRetention(b, bus.Retention{MaxBytes: 1}, nil)
 		m := startManager(t, b, "one", own, bound)
 		m.create(`{"name":"q","source":{"topic":"in"},"sink":{"topic":"out"}}`)
 		record := func(i int) string { return fmt.Sprintf(`{"a":%d}`, i) }
@@ -134,16 +134,16 @@ func TestSinksLoseNoTrimmedRow(t *testing.T) {
 	})
 }
 
-// TestRoomIsMade: with little room results that a sink has taken go, the oldest of all
+// TestResultsAreTrimmedWhenTheDiskIsFull: with little room results that a sink has taken go, the oldest of all
 // queries first; others stay, and so does the latest row of every group.
-func TestRoomIsMade(t *testing.T) {
+func TestResultsAreTrimmedWhenTheDiskIsFull(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b := querytest.Bus(t, []string{})
 		var short atomic.Int64
 		sinks := b.Sinks()
-		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Sinks = sinks }, keeping(b, bus.Retention{}, short.Load))
+		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Sinks = sinks }, withRetention(b, bus.Retention{}, short.Load))
 		text := strings.Repeat("x", 30_000)
 		record := func(i int) string { return fmt.Sprintf(`{"t":%d,"k":"%d","text":%q}`, i, i%3, text) }
 		m.create(`{"name":"old","source":{"topic":"in","until":"end"},"sink":{"topic":"o1"}}`)
@@ -209,7 +209,7 @@ func TestUnfinishedRoundIsNotTrimmed(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			b := querytest.Bus(t, []string{})
-			m := startManager(t, b, "one", keeping(b, bus.Retention{}, nil))
+			m := startManager(t, b, "one", withRetention(b, bus.Retention{}, nil))
 			defer m.stop()
 			m.create(`{"name":"q","source":{"topic":"in"},"results":{"ttl":"1m"},` + rest + `}`)
 			feed(t, b, 1, 11, func(i int) string { return fmt.Sprintf(`{"a":%d}`, i) })

@@ -34,15 +34,16 @@ import (
 type tableFollower struct {
 	runs         runner.Runs
 	readerGuard  *readerGuard
-	rebuildAgain func(ctx context.Context, q *catalogue.Query) error
+	startRebuild func(ctx context.Context, q *catalogue.Query) error
 	logger       *slog.Logger
 	docs         Documents
 	catalogue    *catalogue.Catalogue
 	compiler     *compiler
 }
 
-// heldBy returns the monitor of a version whose job waits on this node because of a change of its tables, or nil.
-func (tf *tableFollower) heldBy(v *catalogue.Query) *monitor.Monitor {
+// blockedMonitor returns the monitor of a version whose job waits on this node because of a change of its tables, or
+// nil.
+func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 	if r := tf.runs.Find(v.ID); r != nil && r.Monitor().TablesHaveChanged() {
 		return r.Monitor()
 	}
@@ -52,7 +53,7 @@ func (tf *tableFollower) heldBy(v *catalogue.Query) *monitor.Monitor {
 // followTables acts on a change of the tables of a query. changed is true if the catalogue may have another entry now.
 func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
-	if v := newest(q); tf.heldBy(v) != nil {
+	if v := newest(q); tf.blockedMonitor(v) != nil {
 		if advice, err = tf.followChange(ctx, q, v); advice == "" {
 			return true, err
 		}
@@ -64,7 +65,7 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 		advice = fmt.Sprintf(`it is being rebuilt on another node, and %s says how that goes`, howto.ShowQuery.For(q.Name))
 	}
 	for _, v := range q.Jobs() {
-		if held := tf.heldBy(v); held != nil {
+		if held := tf.blockedMonitor(v); held != nil {
 			held.AdviseOnChange(advice)
 		}
 	}
@@ -77,7 +78,7 @@ func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query
 	if err != nil {
 		return "", err
 	}
-	present, err := old.PresentTables(tf.compiler.presentTables(ctx))
+	present, err := old.PresentTables(tf.compiler.currentTables(ctx))
 	if err != nil {
 		return "", err
 	}
@@ -145,7 +146,7 @@ func (tf *tableFollower) rebuildForChange(
 			return fmt.Sprintf("query %q would have to be rebuilt, and %s", one.Name, loss), nil
 		}
 	}
-	if err = tf.rebuildAgain(ctx, q); isRefusal(err) { // such as a schema that the topic of the sink does not accept
+	if err = tf.startRebuild(ctx, q); isRefusal(err) { // such as a schema that the topic of the sink does not accept
 		return err.Error(), nil
 	}
 	if err == nil {

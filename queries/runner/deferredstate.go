@@ -34,16 +34,16 @@ const saveOwner = "-save"
 func (u *Runner) saveDeferred(
 	ctx context.Context, q *catalogue.Query, config engine.Config, origin json.RawMessage,
 ) error {
-	var then catalogue.Version
-	if err := json.Unmarshal(origin, &then); err != nil {
+	var original catalogue.Version
+	if err := json.Unmarshal(origin, &original); err != nil {
 		return fault.New(fault.Corrupt, "corrupt_record", "the checkpoint of query %q: %w", q.Name, err)
 	}
-	p, err := u.catalogue.Compile(ctx, q.WithVersion(q.WithSpecOf(&then), q.Role))
+	p, err := u.catalogue.Compile(ctx, q.WithVersion(q.WithSpecOf(&original), q.Role))
 	if err != nil {
 		return err
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
-	config.Plan, config.StateNumbers, config.Origin, config.Owner = p, then.StateNumbers, origin, config.Owner+saveOwner
+	config.Plan, config.StateNumbers, config.Origin, config.Owner = p, original.StateNumbers, origin, config.Owner+saveOwner
 	return engine.NewJob(config).SaveDeferred(ctx)
 }
 

@@ -34,8 +34,8 @@ func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 	if d == nil || d.Bindings != nil {
 		return err
 	}
-	return sql.CheckMeaning(d.Select, d.ColumnNames(), c.compiler.tables.ViewOptions(ctx, c.compiler.presentNames(ctx)),
-		c.future.tables.ViewOptions(ctx, c.future.presentNames(ctx)))
+	return sql.CheckMeaning(d.Select, d.ColumnNames(), c.compiler.tables.ViewOptions(ctx, c.compiler.currentNames(ctx)),
+		c.future.tables.ViewOptions(ctx, c.future.currentNames(ctx)))
 }
 
 // bindOldViews adds to the transaction the bindings of the plain views that have none, and that the last round has
@@ -53,7 +53,7 @@ func (c *cascade) bindOldViews() (added bool, _ error) {
 		if d == nil || d.Bindings != nil || name == c.change.Name {
 			continue
 		}
-		d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), tables.ViewOptions(ctx, c.compiler.presentNames(ctx)))
+		d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), tables.ViewOptions(ctx, c.compiler.currentNames(ctx)))
 		if err != nil || d.Bindings == nil || sqlcatalog.IsTooLarge(d) { // the view remains an obstacle
 			continue
 		}

@@ -84,9 +84,9 @@ const (
 	renaming = "column status of table public.t has been renamed to state"
 )
 
-// TestQueriesFollowOrHold: in every way of reading a table, a query gets the new result or keeps the last one and says
+// TestQueriesFollowAMigrationOrStop: in every way of reading a table, a query gets the new result or keeps the last one and says
 // why, and it has the right result when the change is undone.
-func TestQueriesFollowOrHold(t *testing.T) {
+func TestQueriesFollowAMigrationOrStop(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const side = `{"topic":"shop.t","table":true}`
@@ -124,9 +124,9 @@ func TestQueriesFollowOrHold(t *testing.T) {
 					s.copyTable(ordersAtFirst, c.after)
 					s.must(s.Resume)
 					s.wantTable("q", c.want)
-					said := strings.Join(s.status("q").Warnings, "\n")
-					if !strings.Contains(said, c.reason) || strings.Contains(said, "state=rebuild") != (c.reason != "") {
-						t.Errorf("the status says %q, want %q", said, c.reason)
+					diagnostics := strings.Join(s.status("q").Warnings, "\n")
+					if !strings.Contains(diagnostics, c.reason) || strings.Contains(diagnostics, "state=rebuild") != (c.reason != "") {
+						t.Errorf("the status says %q, want %q", diagnostics, c.reason)
 					}
 					if stale := s.status("q").Stale; (stale != nil) != (c.reason != "") || stale != nil &&
 						(stale.Reason != "table_changed" || !strings.Contains(stale.Message+stale.Advice, c.reason) ||
@@ -259,9 +259,9 @@ func TestMoreDigits(t *testing.T) {
 			s.describe(idKey, tableState{columns: "id:int v:decimal" + c.digits}.described(store.Following).Columns...)
 			s.commit(`2={"id":2,"v":123456.78}`)
 			held, status := len(s.rowsOf("q")) == before, s.status("q")
-			said := strings.Join(append(status.Warnings, s.status("w").Warnings...), "\n")
-			if held != c.holds || strings.Contains(said, "from decimal(6,2) to decimal"+c.digits) != c.holds ||
-				strings.Contains(said, "state=rebuild") != c.holds || status.ResultsFrom > 0 {
+			diagnostics := strings.Join(append(status.Warnings, s.status("w").Warnings...), "\n")
+			if held != c.holds || strings.Contains(diagnostics, "from decimal(6,2) to decimal"+c.digits) != c.holds ||
+				strings.Contains(diagnostics, "state=rebuild") != c.holds || status.ResultsFrom > 0 {
 				t.Errorf("%s has the results %s after decimal%s, and the status %+v", c.members, s.rowsOf("q"), c.digits, status)
 			}
 			if strings.Contains(s.typeOf("q"), `"precision":6`) {
@@ -290,9 +290,9 @@ func TestMoreDigitsInAStream(t *testing.T) {
 			s.describe(idKey, tableState{columns: "id:int v:decimal(9,3)"}.described(store.Following).Columns...)
 			s.commit(`2={"id":2,"v":1.234}`)
 			rows := s.rowsOf("q")
-			said := strings.Join(s.status("q").Warnings, "\n")
-			if len(rows) != 1 || !strings.Contains(said, "to decimal(9,3)") || !strings.Contains(said, editIt) {
-				t.Errorf("with %q, the results are %s, and the status says %q", members, rows, said)
+			diagnostics := strings.Join(s.status("q").Warnings, "\n")
+			if len(rows) != 1 || !strings.Contains(diagnostics, "to decimal(9,3)") || !strings.Contains(diagnostics, editIt) {
+				t.Errorf("with %q, the results are %s, and the status says %q", members, rows, diagnostics)
 			}
 		})
 	}

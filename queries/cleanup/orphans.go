@@ -19,36 +19,36 @@ import (
 // may create a log or copy a checkpoint after the query was deleted. Another cleanup is scheduled for them.
 
 const (
-	// strayEvery is the shortest interval at which a node looks for strays.
-	strayEvery = 2 * time.Second
-	// strayVersions is the number of stored versions that make the interval longer by strayEvery. A search reads the
-	// documents of them all, so this keeps its cost per second the same on a node with many queries.
-	strayVersions = 100
+	// orphanScanInterval is the shortest interval at which a node looks for strays.
+	orphanScanInterval = 2 * time.Second
+	// versionsPerInterval is the number of stored versions that make the interval longer by orphanScanInterval. A search
+	// reads the documents of them all, so this keeps its cost per second the same on a node with many queries.
+	versionsPerInterval = 100
 )
 
-// RunStrays looks for strays in the shards that this node leads, until ctx ends.
-func (cl *Cleaner) RunStrays(ctx context.Context) {
-	cl.Node.Sleep(ctx, strayEvery)
-	cl.Node.Repeat(ctx, strayEvery, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
+// RunOrphanScan looks for strays in the shards that this node leads, until ctx ends.
+func (cl *Cleaner) RunOrphanScan(ctx context.Context) {
+	cl.Node.Sleep(ctx, orphanScanInterval)
+	cl.Node.Repeat(ctx, orphanScanInterval, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
 		func() error {
 			stored, err := cl.versionsWithData()
 			if err != nil {
 				return err
 			}
-			err = cl.scheduleStrays(ctx, stored)
-			if intervals := len(stored) / strayVersions; intervals > 0 {
-				cl.Node.Sleep(ctx, time.Duration(intervals)*strayEvery)
+			err = cl.scheduleOrphans(ctx, stored)
+			if intervals := len(stored) / versionsPerInterval; intervals > 0 {
+				cl.Node.Sleep(ctx, time.Duration(intervals)*orphanScanInterval)
 			}
 			return err
 		})
 }
 
-// scheduleStrays writes a cleanup record for each of some versions that has been deleted.
-func (cl *Cleaner) scheduleStrays(ctx context.Context, stored []catalogue.Cleanup) (err error) {
+// scheduleOrphans writes a cleanup record for each of some versions that has been deleted.
+func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Cleanup) (err error) {
 	if stored, err = cl.onlyDeleted(stored); err != nil || len(stored) == 0 {
 		return err
 	}
-	ctx, stop := context.WithTimeout(ctx, cleanupTime)
+	ctx, stop := context.WithTimeout(ctx, cleanupTimeout)
 	defer stop()
 	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
 	// never used again. So if it is missing now, it was deleted.
@@ -69,7 +69,7 @@ func (cl *Cleaner) scheduleStrays(ctx context.Context, stored []catalogue.Cleanu
 func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // by ID
 	for topic, shard := range cl.Topics.InternalTopics() {
-		if _, id, _ := strings.Cut(topic, "/"); cl.Node.Leads(shard) && slices.Contains(logsOf(id), topic) {
+		if _, id, _ := strings.Cut(topic, "/"); cl.Node.Leads(shard) && slices.Contains(logTopics(id), topic) {
 			shards[id] = shard
 		}
 	}

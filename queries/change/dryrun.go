@@ -27,13 +27,13 @@ func NewDryRun(s *Service) DryRun {
 // plannedTables has the tables of sources as they will be, by their topics. A table that is removed is nil.
 type plannedTables map[string]*store.Table
 
-// tablesOfTrial implements spec.SourceTables.
-type tablesOfTrial struct {
+// dryRunTables implements spec.SourceTables.
+type dryRunTables struct {
 	planned plannedTables
 	present spec.SourceTables
 }
 
-func (t tablesOfTrial) SourceTable(name string) (*spec.SourceTable, error) {
+func (t dryRunTables) SourceTable(name string) (*spec.SourceTable, error) {
 	switch table, changes := t.planned[name]; {
 	case !changes:
 		return t.present.SourceTable(name)
@@ -48,12 +48,12 @@ func (t tablesOfTrial) SourceTable(name string) (*spec.SourceTable, error) {
 // a view or a query, it changes nothing, and the error has the state DependentObjectsStillExist.
 func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string]*store.Table) error {
 	topics, planned := slices.Sorted(maps.Keys(next)), t.service.compiler.planned
-	before, err := t.misfits(ctx, topics)
+	before, err := t.brokenDependents(ctx, topics)
 	if err != nil {
 		return err
 	}
 	maps.Copy(planned, next)
-	after, err := t.misfits(ctx, topics)
+	after, err := t.brokenDependents(ctx, topics)
 	for _, dependent := range slices.Sorted(maps.Keys(after)) {
 		if before[dependent] == "" && err == nil {
 			err = sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change source %q, because that would break %s",
@@ -66,8 +66,9 @@ func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string
 	return err
 }
 
-// misfits describes the views and queries over some topics that do not work. Its keys are only for comparing results.
-func (t DryRun) misfits(ctx context.Context, topics []string) (map[string]string, error) {
+// brokenDependents describes the views and queries over some topics that do not work. Its keys are only for comparing
+// results.
+func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[string]string, error) {
 	found, all := map[string]string{}, authz.Unrestricted(ctx)
 	note := func(kind, name, reason string, access error) {
 		found[kind+name] = fmt.Sprintf("%s %q: %s", kind, name, reason)
@@ -80,8 +81,8 @@ func (t DryRun) misfits(ctx context.Context, topics []string) (map[string]string
 		return nil, err
 	}
 	for _, view := range views {
-		if misfit := t.service.compiler.checkView(all, view); misfit != nil {
-			note("view", view, reasonOf(misfit), t.service.compiler.checkView(ctx, view))
+		if compileErr := t.service.compiler.checkView(all, view); compileErr != nil {
+			note("view", view, errorMessage(compileErr), t.service.compiler.checkView(ctx, view))
 		}
 	}
 	readers, err := t.service.directory.TopicReaders(topics)
@@ -103,18 +104,18 @@ func (t DryRun) misfits(ctx context.Context, topics []string) (map[string]string
 	return found, err
 }
 
-// DeclarationMisfit says why a table or a plain view cannot be read. It returns "" if it can, or if that is unknown.
-func (t DryRun) DeclarationMisfit(ctx context.Context, name string) string {
+// DeclarationProblem says why a table or a plain view cannot be read. It returns "" if it can, or if that is unknown.
+func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	err := t.service.compiler.checkView(ctx, name)
 	if err == nil || ctx.Err() != nil || fault.Retryable(err) || fault.KindOf(err) == fault.Forbidden {
 		return ""
 	}
-	return reasonOf(err)
+	return errorMessage(err)
 }
 
-// QueryMisfit describes the migration because of which the spec of a query has to be edited. It returns "" if there is
+// QueryProblem describes the migration because of which the spec of a query has to be edited. It returns "" if there is
 // none, or if the query cannot be examined.
-func (t DryRun) QueryMisfit(ctx context.Context, name string) string {
+func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	q, err := t.service.catalogue.Find(name)
 	if err != nil || authz.CheckQuery(ctx, q) != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {
 		return ""
@@ -123,7 +124,7 @@ func (t DryRun) QueryMisfit(ctx context.Context, name string) string {
 	if err != nil {
 		return ""
 	}
-	present, _ := old.PresentTables(t.service.compiler.presentTables(ctx)) // after an error there is nothing to compare
+	present, _ := old.PresentTables(t.service.compiler.currentTables(ctx)) // after an error there is nothing to compare
 	change := old.ChangeOfTables(present, false)
 	if change.Effect == tablechange.Relabeled {
 		return change.String()
@@ -138,7 +139,7 @@ func (t DryRun) QueryMisfit(ctx context.Context, name string) string {
 
 // Switch completes the rebuilds of some queries at once, as if they had caught up.
 func (t DryRun) Switch(ctx context.Context, names []string) error {
-	list, err := t.service.redefiner.inOrder(names)
+	list, err := t.service.redefiner.inDependencyOrder(names)
 	for i := 0; i < len(list) && err == nil; i++ {
 		q := list[i]
 		if _, err = t.service.rebuilder.followWriters(authz.Unrestricted(ctx), q); err == nil {

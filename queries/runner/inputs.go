@@ -44,7 +44,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 		var backlog [][]log.Offset
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
-			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesOf(q) {
+			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesFingerprint(q) {
 				return false, nil // it has adopted other columns, which its results do not have yet
 			}
 			if saved.Completed || q.Parsed == nil || q.Paused || failure.Exists(u.docs, q) {
@@ -143,9 +143,9 @@ func (w jobWriters) Writer(ctx context.Context, source int) (engine.Writer, erro
 	return w.OfJob.Writer(ctx, source)
 }
 
-// unlessOutdated returns the error of a job. If its query has been deleted, or one that it reads has been rebuilt or
+// ignoreIfOutdated returns the error of a job. If its query has been deleted, or one that it reads has been rebuilt or
 // restarted, the error is only a consequence of that, and the job has not failed.
-func (u *Runner) unlessOutdated(r *Run, err error) error {
+func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -158,9 +158,9 @@ func (u *Runner) unlessOutdated(r *Run, err error) error {
 	return context.Cause(r.Context())
 }
 
-// tablesOf returns a text that identifies the keys and columns of the tables that a version reads at cuts, directly or
-// through other queries. It is empty if there are none.
-func tablesOf(v *catalogue.Query) string {
+// tablesFingerprint returns a text that identifies the keys and columns of the tables that a version reads at cuts,
+// directly or through other queries. It is empty if there are none.
+func tablesFingerprint(v *catalogue.Query) string {
 	var shapes []any
 	for _, s := range v.Parsed.Topics() {
 		if s.Table != nil && s.Described != nil {

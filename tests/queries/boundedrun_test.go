@@ -11,27 +11,27 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// trial is what a bounded query has written, and its counts.
-type trial struct {
+// boundedRun is what a bounded query has written, and its counts.
+type boundedRun struct {
 	querytest.Written
 	Rows checkpoint.RowCounts
 }
 
-func runTrial(t testing.TB, b *fakebus.Bus, spec string, o engine.Options) trial {
+func runBounded(t testing.TB, b *fakebus.Bus, spec string, o engine.Options) boundedRun {
 	t.Helper()
 	return runPlan(t, b, querytest.Plan(t, b, spec), o)
 }
 
-func trialConfig(b *fakebus.Bus, plan *plan.Plan, o engine.Options) engine.Config {
+func boundedRunConfig(b *fakebus.Bus, plan *plan.Plan, o engine.Options) engine.Config {
 	return engine.Config{
 		ID: "q1", Owner: "test", Shard: fakebus.DataShard, Plan: plan,
 		Topics: b, Docs: b, Clock: querytest.Clock{}, Options: o,
 	}
 }
 
-func runPlan(t testing.TB, b *fakebus.Bus, plan *plan.Plan, o engine.Options) trial {
+func runPlan(t testing.TB, b *fakebus.Bus, plan *plan.Plan, o engine.Options) boundedRun {
 	t.Helper()
-	c := trialConfig(b, plan, o)
+	c := boundedRunConfig(b, plan, o)
 	if err := engine.NewJob(c).Run(context.Background()); err != nil {
 		t.Fatal(err)
 	}
@@ -43,7 +43,7 @@ func runPlan(t testing.TB, b *fakebus.Bus, plan *plan.Plan, o engine.Options) tr
 	if err != nil {
 		t.Fatal(err)
 	}
-	return trial{written, saved.Rows}
+	return boundedRun{written, saved.Rows}
 }
 
 const countSpec = `{"name":"q","source":{"topic":"in","event_time":"t","until":"end"},` +
