@@ -1,5 +1,5 @@
-// Package queries manages the life cycle of queries. Its Manager implements the calls that create, change, inspect and
-// delete a query, and runs the queries whose shard this node leads.
+// Package queries is the entry point to continuous queries. Its Manager connects the packages that create, run, inspect
+// and delete queries, and offers their calls as one API.
 package queries
 
 import (
@@ -36,28 +36,28 @@ import (
 	"leat/queries/status"
 )
 
-// ManagerConfig has what a manager needs. Topics, Docs, Clock and Owner are required.
+// ManagerConfig configures a Manager. Topics, Docs, Clock and Owner are required.
 type ManagerConfig struct {
 	Topics Topics
 	Docs   Documents
 	Sinks  topic.Topics    // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
 	Values Values          // namespaces for lookups; nil if no query has one
-	// SinkKinds are the kinds of sinks that specs may name, with their drivers. They are required unless no spec
-	// has the member "sink", because reading that member without them panics.
+	// SinkKinds are the kinds of sinks that specs may name, with their drivers. They are required if any spec has a "sink"
+	// field, because parsing that field without them panics.
 	SinkKinds sink.Kinds
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
-	// Moments has the moments of the topics. If it is nil, views and statements do not align their inputs.
+	// Moments finds consistent offsets across topics. If it is nil, views and statements do not align their inputs.
 	Moments moments.Log
 	// Leaders decides which queries run on this node; nil if all do.
 	Leaders supervisor.Leaders
-	// NodeName is the name of this node. Nodes is nil if there are no others.
+	// NodeName is the name of this node. Nodes is nil if there are no other nodes.
 	NodeName string
 	Nodes    Nodes
-	// CommitRate is how many small commits all queries together may make in a second, see package turns; 0 = any number.
+	// CommitRate limits the small epoch commits per second of all queries together, see package turns. 0 means no limit.
 	CommitRate int
-	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
+	// HasReplica reports whether this node has a replica of a partition. It is nil if the node has all partitions.
 	HasReplica func(topic string, partition int32) bool
 	Clock      engine.Clock
 	Logger     *slog.Logger // nil discards the log
@@ -67,16 +67,16 @@ type ManagerConfig struct {
 	Storage retention.Storage
 	// Settings returns the settings of a topic, see sqlcatalog.Config. It may be nil.
 	Settings func(topic string) (bus.TopicSettings, error)
-	// Results is the retention of a query's logs if its spec has none.
+	// Results is the default retention of a query's logs, which a spec may override.
 	Results bus.Retention
-	// Crashes tells whether the node crashed, so that a query that causes crashes is paused. It may be nil.
+	// Crashes records the crashes of this node, so that a query that causes them is paused. It may be nil.
 	Crashes runner.CrashLog
 	// HoldCopy returns the local copy of the keyed log of a query, see engine.Config. If it is nil, all state has to fit
 	// in memory.
 	HoldCopy func(id string) engine.Copy
-	// DescribeCopy returns the figures of that copy. It may be nil.
+	// DescribeCopy returns statistics of the local copy. It may be nil.
 	DescribeCopy func(id string) status.CopyStatus
-	// Stores has the local store for large views. If it is nil, all views have to fit in memory.
+	// Stores holds large views on the local disk. If it is nil, all views have to fit in memory.
 	Stores *localstore.Folder
 	// Version is the version of the cluster. It has to be up to date after Topics.Barrier.
 	Version feature.Source
@@ -106,7 +106,7 @@ func (c *ManagerConfig) node() supervisor.Node {
 	return supervisor.Node{Leaders: c.Leaders, Clock: c.Clock, Logger: c.Logger}
 }
 
-// nodeOf returns the name of the node that runs the queries of a shard, "" if there is none.
+// nodeOf returns the name of the node that runs the queries of shard, or "" if there is none.
 func (c *ManagerConfig) nodeOf(shard uint64) string {
 	switch {
 	case c.node().Leads(shard):
@@ -125,7 +125,7 @@ func (c *ManagerConfig) values(ctx context.Context) engine.Values {
 	return jobValues{c.Values, ctx}
 }
 
-// driver returns the driver with which this node writes to a target.
+// driver returns the sink driver for the target to.
 func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 	if to.Kind == topic.Kind.Selector() {
 		return topic.Driver{Topics: c.Sinks, Formats: c.Formats}
@@ -162,7 +162,7 @@ type Manager struct {
 	isTrial   bool
 }
 
-// NewManager makes a manager. Nothing runs before Run is called.
+// NewManager returns a Manager. Nothing runs before Run is called.
 func NewManager(c ManagerConfig) *Manager {
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -178,8 +178,7 @@ func NewManager(c ManagerConfig) *Manager {
 // Run keeps a job running for each query that belongs to this node, and cleans up after deleted
 // ones, until ctx ends. All jobs have ended when it returns. It may be called once.
 //
-// Two nodes may briefly run the same query. The one that claimed it last continues; writes of the
-// other are refused.
+// Two nodes may briefly run the same query. The node that claimed it last continues, and the other one is fenced.
 func (m *Manager) Run(ctx context.Context) error {
 	c, background := &m.config, supervisor.NewGroup(ctx)
 	defer background.Close()

@@ -16,21 +16,21 @@ type MirrorSources interface {
 	Locate(topic string, p int32) (bus.Location, bool)
 	// Await is source.Manager.Await.
 	Await(ctx context.Context, name string, topics []bus.Topic) error
-	// OffsetAtTimestamp finds a record by the timestamp of its producer. If ctx ends, the next call continues the search.
+	// OffsetAtTimestamp finds a record by its producer's timestamp. If ctx ends, the next call continues the search.
 	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
 }
 
 // timestampSearchTimeout limits one search for a timestamp.
 const timestampSearchTimeout = 5 * time.Second
 
-// mirrorTopics is a log in which the times of mirrors are those of their brokers.
+// mirrorTopics wraps Topics so that a mirror of a Kafka topic uses the times of its broker instead of log time.
 type mirrorTopics struct {
 	Topics
 	mirrors *mirrors.Reader
 	sources MirrorSources
 }
 
-// wireMirrors replaces the Topics of the configuration, so it precedes the other parts.
+// wireMirrors replaces config.Topics, so it has to run before the other parts are created.
 func (m *Manager) wireMirrors() {
 	c := &m.config
 	if c.MirrorSources == nil {
@@ -85,7 +85,8 @@ func (m *Manager) upstreamMirrors(name string) (found []bus.Topic, _ error) {
 	return found, nil
 }
 
-// appendFollowed appends the missing ones of the topics that a query keeps reading, also through other queries.
+// appendFollowed appends to names the topics that q reads continuously, directly or through other queries. It skips
+// duplicates.
 func appendFollowed(names []string, q *plan.Query) []string {
 	for _, input := range q.Topics() {
 		read := []string{input.Topic}

@@ -50,7 +50,7 @@ type Values interface {
 	ValueContext(ctx context.Context, namespace, key string) (value []byte, version uint64, err error)
 }
 
-// jobValues are the namespaces of one job. Its operators have no context, so their reads end with that of the job.
+// jobValues binds Values to the context of a job, because operators have no context of their own.
 type jobValues struct {
 	Values
 	ctx context.Context

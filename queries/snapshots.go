@@ -13,10 +13,11 @@ import (
 	"leat/queries/runner/failure"
 )
 
-// Snapshots returns the reader of the present rows of tables, for statements that run once.
+// Snapshots returns the reader of the current rows of tables, for statements that run once.
 func (m *Manager) Snapshots() *snapshot.Reader { return m.snapshots }
 
-// Caveats says what the rows of a query lack, see snapshot.Reader.Caveats. It is cheap enough for every read of a view.
+// Caveats says which rows a query has left out, see snapshot.Reader.Caveats. It is cheap enough for every read of a
+// view.
 func (m *Manager) Caveats(name string) []monitor.Caveat { return m.snapshots.Caveats(name) }
 
 func (m *Manager) newSnapshots() *snapshot.Reader {

@@ -16,8 +16,8 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// sqlTables finds and declares the tables of SQL statements. Its calls apply the limits of WithAccess and
-// WithSchemasOf. Their errors are faults, or have a SQLSTATE. It is safe for concurrent use.
+// sqlTables finds and declares the tables of SQL statements. Its calls apply the limits of authz.WithAccess and
+// authz.WithSchemasOf. Their errors are faults, or have a SQLSTATE. It is safe for concurrent use.
 type sqlTables struct {
 	names        func(ctx context.Context) plan.Names
 	topicReaders func(topics []string) ([]string, error)
@@ -36,12 +36,12 @@ func (st *sqlTables) Resolve(ctx context.Context, r sqltable.Request) (*sqltable
 	return st.tables.Resolver(ctx, st.names(ctx)).Resolve(r)
 }
 
-// Explicit returns a declaration as it has to be written to create the same object now.
+// Explicit returns declaration d in the form that would create the same object if it were executed now.
 func (st *sqlTables) Explicit(ctx context.Context, d *sqltable.Definition) *sqltable.Definition {
 	return st.tables.Explicit(ctx, st.names(ctx), d)
 }
 
-// AwaitTopic returns when this node knows the ends that the partitions of a topic had before the call.
+// AwaitTopic waits until this node sees all records that the topic had before the call.
 func (st *sqlTables) AwaitTopic(ctx context.Context, name string) error {
 	return st.topics.Barrier(ctx, bus.MetaShard, name)
 }
@@ -49,20 +49,20 @@ func (st *sqlTables) AwaitTopic(ctx context.Context, name string) error {
 // TableNames returns the sorted names of the topics, queries and declarations.
 func (st *sqlTables) TableNames(ctx context.Context) []string { return st.tables.TableNames(ctx) }
 
-// TableKinds returns what each of TableNames stands for.
+// TableKinds returns the kind of each name in TableNames.
 func (st *sqlTables) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	return st.tables.TableKinds(ctx)
 }
 
-// StoredStatement is the member "sql" of a query.
+// StoredStatement is the "sql" field of a query.
 type StoredStatement struct {
 	Text string
-	// Tables has the tables as the query knows them. It is nil if the members "with" or "tables" of the spec say what
-	// names in the text mean.
+	// Tables has the tables that the query has pinned. It is nil if the spec defines names of its own, in "with" or
+	// "tables".
 	Tables *sqltable.Catalog
 }
 
-// StatementOf returns the statement of a query. It has no Text if the query has none or cannot be read.
+// StatementOf returns the SQL statement of a query. Its Text is empty if the query has none or cannot be read.
 func (st *sqlTables) StatementOf(ctx context.Context, query string) (s StoredStatement) {
 	var members struct{ With, Tables any }
 	q, err := st.Query(ctx, query)
@@ -76,7 +76,7 @@ func (st *sqlTables) StatementOf(ctx context.Context, query string) (s StoredSta
 	return s
 }
 
-// CompileSQL returns the plan of a statement that has been bound to a result of Tables.
+// CompileSQL returns the plan of statement q. It must have been bound to tables, which is a result of Tables.
 func (st *sqlTables) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *sql.Query) (*plan.Plan, error) {
 	return st.names(ctx).CompileSQL(ctx, tables, q)
 }
@@ -84,17 +84,17 @@ func (st *sqlTables) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q
 // Schemas returns the sorted names of the schemas that CreateSchema has made.
 func (st *sqlTables) Schemas(ctx context.Context) ([]string, error) { return st.tables.Schemas(ctx) }
 
-// CreateSchema stores the marker of a schema.
+// CreateSchema records that a SQL schema exists.
 func (st *sqlTables) CreateSchema(ctx context.Context, name string) error {
 	return st.tables.CreateSchema(ctx, name)
 }
 
-// DropSchema removes the marker of a schema, if it has one.
+// DropSchema removes the record of a SQL schema, if there is one.
 func (st *sqlTables) DropSchema(ctx context.Context, name string) error {
 	return st.tables.DropSchema(ctx, name)
 }
 
-// Queries returns the queries, sorted by name.
+// Queries returns the queries that the caller may read, sorted by name.
 func (st *sqlTables) Queries(ctx context.Context) ([]*catalogue.Query, error) {
 	all, err := st.catalogue.All()
 	isForeign := func(q *catalogue.Query) bool { return authz.CheckQuery(ctx, q) != nil }
@@ -110,7 +110,7 @@ func (st *sqlTables) Query(ctx context.Context, name string) (*catalogue.Query, 
 	return q, authz.CheckQuery(ctx, q)
 }
 
-// Declaration returns the declared table or view with a name, nil if there is none.
+// Declaration returns the declared table or view called name, or nil if there is none.
 func (st *sqlTables) Declaration(ctx context.Context, name string) (*sqltable.Definition, error) {
 	return st.tables.Declaration(ctx, name)
 }
@@ -120,7 +120,7 @@ func (st *sqlTables) Declarations(ctx context.Context) ([]*sqltable.Definition, 
 	return st.tables.Declarations(ctx)
 }
 
-// DeclaredMembers returns the members that tables declare for the records of a topic. It checks no access.
+// DeclaredMembers returns the fields that tables declare for the records of a topic. It does not check permissions.
 func (st *sqlTables) DeclaredMembers(topic string) ([]sqltable.Member, error) {
 	return st.tables.DeclaredMembers(topic)
 }

@@ -26,7 +26,7 @@ import (
 	"leat/queries/status"
 )
 
-// wireRunning creates the parts that run queries and clean up after them, and what the other parts share.
+// wireRunning creates the shared objects, and the parts that run queries and clean up after them.
 func (m *Manager) wireRunning() {
 	c := &m.config
 	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
@@ -63,7 +63,7 @@ func (m *Manager) wireRunning() {
 	m.ReplayGuard = runner.NewReplayGuard(c.Clock, c.Topics, c.Docs, m.catalogue)
 }
 
-// wireCalls creates the parts that answer the calls of clients. Those of wireRunning have to exist.
+// wireCalls creates the parts that answer the calls of clients. It has to run after wireRunning.
 func (m *Manager) wireCalls() {
 	c := &m.config
 	m.Directory = directory.New(m.catalogue)
@@ -103,7 +103,8 @@ func (m *Manager) awaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return m.runner.AwaitWriters(ctx, reads)
 }
 
-// newSQLCatalog returns the tables that SQL can name. It takes samples with the previewer, which need not exist yet.
+// newSQLCatalog returns the catalog of the tables that SQL can name. It may be called before the previewer exists,
+// which it uses later to sample rows.
 func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
 	c := &m.config
 	sample := func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.SampleOf(ctx, draft) }

@@ -8,8 +8,8 @@ import (
 
 type schemaTopicsKey struct{}
 
-// WithSchemasOf returns a context in which specs may only use the registered schemas of topics with one of the
-// prefixes. Other schemas are treated as not registered, even if a record names them. A query keeps the limit with
+// WithSchemasOf returns a context in which specs may only use the registered schemas of topics that start with one of
+// the prefixes. Other schemas count as not registered, even if a record refers to them. A query keeps the limit with
 // which it was created.
 func WithSchemasOf(ctx context.Context, prefixes []string) context.Context {
 	return context.WithValue(ctx, schemaTopicsKey{}, prefixes)
@@ -41,13 +41,13 @@ func CheckQuery(ctx context.Context, q *catalogue.Query) error {
 	return checkAccess(ctx, q.Name, TouchedByQuery(q))
 }
 
-// CheckTable is checkAccess for a topic, a namespace or a view.
+// CheckTable applies the limit set by WithAccess to a topic, a namespace or a view.
 func CheckTable(ctx context.Context, name string) error {
 	return checkAccess(ctx, name, Touched{Topics: []string{name}, Table: true})
 }
 
-// Unrestricted removes the limits set by WithAccess and WithSchemasOf. It is for the dependents of a change, to
-// which the limits of the caller do not apply. CheckCreatorMayRead applies their own.
+// Unrestricted removes the limits set by WithAccess and WithSchemasOf. It is used to plan the dependents of a change,
+// to which the caller's limits do not apply. CheckCreatorMayRead applies their own limits instead.
 func Unrestricted(ctx context.Context) context.Context {
 	return context.WithValue(WithSchemasOf(ctx, nil), accessKey{}, nil)
 }

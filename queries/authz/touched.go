@@ -20,15 +20,15 @@ import (
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
 	Subjects []string // of the registered schemas that it reads and writes with
-	// Queries is set by TouchedBySpec if a spec reads other queries or has "sql". What it reads by these is checked later,
-	// see WithAccess.
+	// Queries is set by TouchedBySpec if the spec reads other queries or has "sql". Those inputs are not listed here. They
+	// are checked during compilation, see WithAccess.
 	Queries bool
-	// Table means that this is not a query, but a topic, a namespace or a view that SQL names.
+	// Table is true if the object is not a query, but a topic, a namespace or a view that SQL names.
 	Table bool
 }
 
-// TouchedBySpec returns what the spec of a query reads and writes, as far as the spec can be parsed. It lacks subjects
-// that are known only after schemas have been resolved.
+// TouchedBySpec returns what the spec in body reads and writes, as far as it can be parsed. It omits subjects that are
+// known only after schemas have been resolved.
 func TouchedBySpec(body []byte, kinds sink.Kinds) Touched {
 	names := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}, SinkKinds: kinds}
 	q, _ := names.Parse(body)
@@ -41,7 +41,7 @@ func TouchedBySpec(body []byte, kinds sink.Kinds) Touched {
 	return t
 }
 
-// anyQuery implements spec.Others with a query of each name, about which nothing is known.
+// anyQuery implements spec.Others. It pretends that a query of every name exists, with an unknown row type.
 type anyQuery struct{}
 
 func (anyQuery) Writer(name, _ string) (*spec.Writer, error) {
@@ -74,7 +74,7 @@ func (t *Touched) add(name string) {
 	}
 }
 
-// TouchedByQuery returns what a query of the catalogue reads and writes, nothing if its spec cannot be parsed.
+// TouchedByQuery returns what all versions of a stored query read and write. It is empty if the spec cannot be parsed.
 func TouchedByQuery(q *catalogue.Query) Touched {
 	var t Touched
 	for _, v := range q.Versions() { // the results also contain rows of earlier versions
@@ -102,8 +102,9 @@ func TouchedByVersion(v *catalogue.Query) (t Touched) {
 	return t
 }
 
-// CheckCreatorMayRead returns an error if a query whose creator was limited to some prefixes would begin to read a
-// topic outside them. Otherwise a view that someone else replaces could send foreign rows to the sink of that query.
+// CheckCreatorMayRead returns an error if q was created with a token limited to some prefixes, and its next plan would
+// read a new topic outside them. Without this check, replacing a view could send rows to q's sink that its creator may
+// not read.
 func CheckCreatorMayRead(q *catalogue.Query, next *plan.Query) error {
 	present := TouchedByVersion(q).Topics
 	for _, topic := range touchedBy(next, nil).Topics {

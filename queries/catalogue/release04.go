@@ -10,8 +10,8 @@ import (
 	"leat/queries/spec"
 )
 
-// Warnings04 returns the warnings about results that are those of release 0.4, as far as they need types or the queries
-// that a plan reads. The others are in Query.KeyWarnings.
+// Warnings04 returns warnings about results of p that still follow the rules of release 0.4. It covers the cases that
+// depend on types or on upstream queries. Query.KeyWarnings has the others.
 func (c *Catalogue) Warnings04(ctx context.Context, p *plan.Plan) (warnings spec.Warnings) {
 	warn := func(query, format string, args ...any) {
 		warnings = append(warnings, fmt.Sprintf(`as in release 0.4, %s: %s corrects that`,
@@ -35,7 +35,7 @@ func (c *Catalogue) Warnings04(ctx context.Context, p *plan.Plan) (warnings spec
 		if !v.Semantics().As04() {
 			continue
 		}
-		// A description with ExactKey corrects the mistake, or else the reader has it among its own key warnings.
+		// If w has ExactKey, the reader either uses the corrected key or has its own warning about it.
 		if w.ExactKey == nil && v.KeyWarnings() != nil {
 			warn(w.Name, "query %q, whose results this one depends on, has a mistake in its keys, so rows may be "+
 				"missing", w.Name)

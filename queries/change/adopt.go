@@ -12,11 +12,11 @@ import (
 	"leat/queries/spec"
 )
 
-// errStateMismatch refuses to adopt a change.
+// errStateMismatch says that a query cannot keep its state after a change of its source tables.
 var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
 
-// adoptTables lets the newest version of a query and its readers continue with their state after a change of its
-// tables. old is its plan. If they cannot, the error is one for which isRefusal holds.
+// adoptTables lets the newest version of q, and its readers, keep their state after its source tables have changed. old
+// is the plan of that version. If they cannot keep it, the error satisfies isRefusal.
 func (tf *tableFollower) adoptTables(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
 ) error {
@@ -39,7 +39,7 @@ func (tf *tableFollower) adoptTables(
 	}
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := tf.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
+		if err != nil || now.Revision != q.Revision { // the concurrent change triggers another call
 			return true, nil
 		}
 		e := now.Entry
@@ -56,7 +56,7 @@ func (tf *tableFollower) adoptTables(
 	})
 }
 
-// whyNotAdopted returns the reason in a refusal of adoptTables.
+// whyNotAdopted turns a refusal from adoptTables into a reason for the user.
 func whyNotAdopted(refusal error) string {
 	f := fault.As(refusal)
 	if readers, _ := f.Detail["readers"].([]string); len(readers) > 0 {

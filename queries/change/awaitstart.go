@@ -13,9 +13,9 @@ import (
 // startTimeout is how long AwaitBegin waits.
 const startTimeout = 3 * time.Second
 
-// AwaitBegin waits until a query with "start": "latest" has stored where it begins, so that it reads every record that
-// is appended afterwards. Its job decides that when it starts, perhaps on another node. If that takes too long, the
-// result is a warning. AwaitBegin returns at once for other queries, and for those that are paused.
+// AwaitBegin waits until a query with "start": "latest" has stored its start offsets, so that it reads every record
+// that is appended after the call. The job chooses these offsets when it starts, perhaps on another node. If that takes
+// too long, AwaitBegin returns a warning. It returns at once for paused queries and for other starts.
 func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings {
 	q, err := lc.catalogue.Find(name)
 	if err != nil || q.Paused || lc.runsNoJobs {
@@ -34,7 +34,7 @@ func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings 
 
 func startsAtLatest(s *spec.Source) bool { return s.Start.Kind == spec.StartLatest }
 
-// awaitCheckpoint reports whether a version has a checkpoint before ctx ends.
+// awaitCheckpoint waits until version v has a checkpoint. It returns false if ctx ends first.
 func (lc *lifecycle) awaitCheckpoint(ctx context.Context, v *catalogue.Query) bool {
 	for {
 		changed := lc.docs.DocsChanged(v.Shard)

@@ -13,8 +13,10 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Materialized views have no sql.Binding, and neither have the plain views of release 0.6. Such a plain view gets
-// them when a change would affect its names. Otherwise a change that would redirect a name counts as breaking the view.
+// A change must not silently make a name in a view refer to another column. Plain views prevent that by storing a
+// sql.Binding for their names. Those created by release 0.6 have none, and get them when a change would affect their
+// names. Materialized views never have them. For a view without bindings, a change that would redirect a name counts as
+// breaking the view.
 
 // checkMeaning returns an error if a name in the statement of v refers to another column in the plan next.
 func checkMeaning(v *catalogue.Query, next *plan.Plan) error {
@@ -25,7 +27,8 @@ func checkMeaning(v *catalogue.Query, next *plan.Plan) error {
 	return sql.CheckMeaning(spec.SQLOf(v.Spec), nil, before.Options(), after.Options())
 }
 
-// checkFutureView returns an error if a plain view does not work in the forecast, or has another meaning there.
+// checkFutureView returns an error if a plain view does not compile in the forecast, or if its names refer to other
+// columns there.
 func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 	if err := c.future.checkView(ctx, name); err != nil || name == c.change.Name {
 		return err
@@ -38,8 +41,8 @@ func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 		c.future.tables.ViewOptions(ctx, c.future.currentNames(ctx)))
 }
 
-// bindOldViews adds to the transaction the bindings of the plain views that have none, and that the last round has
-// found broken. It reports whether there were any, so that the round has to be repeated.
+// bindOldViews stores bindings for the plain views that have none and that the last pass found broken. It reports
+// whether it stored any, in which case the pass has to be repeated.
 func (c *cascade) bindOldViews() (added bool, _ error) {
 	if !c.compiler.version.Has(feature.ViewBindings) {
 		return false, nil

@@ -27,7 +27,7 @@ func (b brokers) driver(to *sink.Target) sink.BrokerDriver {
 	return b.kinds.Driver(to).(sink.BrokerDriver)
 }
 
-// stored returns the sink with which the stored query of that name writes to a target, or nil.
+// stored returns the sink through which the named stored query writes to the target to, or nil.
 func (b brokers) stored(query string, to *sink.Target) *sink.Sink {
 	q, err := b.catalogue.Find(query)
 	if err != nil {
@@ -41,7 +41,8 @@ func (b brokers) stored(query string, to *sink.Target) *sink.Sink {
 	return nil
 }
 
-// isUnchanged reports whether the stored query needs the same from the broker. It can then be changed during an outage.
+// isUnchanged reports whether the stored query already has sink s. The broker then need not be contacted, so the query
+// can be changed while the broker is down.
 func (b brokers) isUnchanged(query string, s *sink.Sink) bool {
 	old := b.stored(query, &s.Target)
 	return old != nil && old.Text() == s.Text()
@@ -58,7 +59,7 @@ func (b brokers) Probe(ctx context.Context, query string, s *sink.Sink, inputs [
 	return b.driver(&s.Target).Probe(ctx, query, s)
 }
 
-// checkLoop returns an error if a source copies the target of a sink to one of the inputs.
+// checkLoop returns an error if one of the inputs is a mirror of the topic that sink s writes.
 func (b brokers) checkLoop(s *sink.Sink, inputs []string) error {
 	if b.origin == nil {
 		return nil
@@ -73,7 +74,7 @@ func (b brokers) checkLoop(s *sink.Sink, inputs []string) error {
 	return nil
 }
 
-// prepare creates the topics that a new plan needs at a broker.
+// prepare creates the Kafka topics that the sinks of a new plan write to.
 func (b brokers) prepare(ctx context.Context, p *plan.Plan) error {
 	for i := range p.Sinks {
 		s := &p.Sinks[i]
@@ -92,10 +93,10 @@ func (b brokers) Formats(query string, to *sink.Target) sink.Formats {
 	return brokerFormats{b.driver(to).Formats(to), cmp.Or(b.stored(query, to), &sink.Sink{}), b.dryRun}
 }
 
-// brokerFormats are the formats of a broker's registry for the next version of a query.
+// brokerFormats resolves the formats of a query's next version in the schema registry of a broker.
 type brokerFormats struct {
 	formats sink.Formats
-	stored  *sink.Sink // has the pins of the present version
+	stored  *sink.Sink // has the schemas that the current version has pinned
 	dryRun  bool
 }
 
@@ -117,7 +118,7 @@ func (f brokerFormats) Sink(ctx context.Context, q codecs.FormatSpec, row *codec
 	return format, err
 }
 
-// unregistered is a format whose schema is only checked.
+// unregistered is a format for dry runs: its schema is checked, but not registered.
 type unregistered struct{ codecs.RowFormat }
 
 func (unregistered) Register(context.Context) (pin string, err error) { return "", nil }

@@ -16,7 +16,7 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// cascade finds what a Redefinition means for its dependents, within one attempt to change the catalogue.
+// cascade works out how a Redefinition affects its dependents. It lives for one attempt of a catalogue transaction.
 type cascade struct {
 	*redefiner
 	ctx    context.Context
@@ -25,39 +25,39 @@ type cascade struct {
 	ids    *catalogue.IDs
 	result Redefined
 
-	// root is the query that gets another spec, with its new entry; nil if the change is not that of a query.
+	// root is the query whose spec is replaced, with its new entry. It is nil if the change is to a table or a plain view.
 	root        *catalogue.Query
 	rootChanged bool
-	rootPlan    *plan.Plan // of the rebuild that the change starts; nil if there is none
-	// rootEditable means that FromNowRequested would avoid that rebuild.
+	rootPlan    *plan.Plan // plan of root's new rebuild; nil if there is none
+	// rootEditable is true if FromNowRequested would avoid rebuilding root.
 	rootEditable bool
 
-	repeated bool // the change is already stored, so that only its rebuilds may be missing
+	repeated bool // the definition is already stored, and only rebuilds may be missing
 
-	held map[string]bool // the queries that a lenient change leaves as they are
+	held map[string]bool // queries that a lenient change leaves on the old definition
 	pass
 }
 
-// pass is one walk over the dependents. A lenient change makes another one after it has held queries back.
+// pass is the result of one walk over the dependents. A lenient change walks again after it has held queries back.
 type pass struct {
 	future    *forecast
-	rerun     map[string]bool // the queries that have another version in the forecast
-	caused    map[string]bool // those of them that get it because of the change
+	rerun     map[string]bool // queries that have a new version in the forecast
+	caused    map[string]bool // the subset of rerun that this change causes
 	updates   []update
 	obstacles []obstacle
-	accepted  []string // warnings about the losses that the change allows
+	accepted  []string // warnings about the losses that AllowLoss permits
 
 	brokenViews []string // the plain views among the obstacles
 }
 
-// update is the next entry of a query.
+// update is the new catalogue entry of a query.
 type update struct {
 	query *catalogue.Query
 	entry catalogue.Entry
-	plan  *plan.Plan // of entry.Rebuild if that is new, and otherwise nil
+	plan  *plan.Plan // plan of entry.Rebuild if that is new; otherwise nil
 }
 
-// run adds the entries of the dependents to the transaction, which has the change itself.
+// run adds the new entries of the dependents to c.txn, which already has the changed definition.
 func (c *cascade) run() error {
 	affected, err := c.affected()
 	if err != nil {
@@ -87,7 +87,7 @@ func (c *cascade) run() error {
 	return c.store()
 }
 
-// affected returns the queries that depend on the changed object, each after those that it reads.
+// affected returns the queries that depend on the changed object, in dependency order.
 func (c *cascade) affected() ([]*catalogue.Query, error) {
 	names := append(c.directory.QueriesNaming(c.change.Name), c.queriesWithCaseMismatch(c.change.Name)...)
 	switch {
@@ -107,7 +107,7 @@ func (c *cascade) affected() ([]*catalogue.Query, error) {
 	return list, err
 }
 
-// walk makes a round.
+// walk makes one pass over the affected queries, with a new forecast.
 func (c *cascade) walk(affected []*catalogue.Query) error {
 	c.pass = pass{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
 	if err := c.future.apply(c.ctx, *c.txn); err != nil {
@@ -157,7 +157,7 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	}
 	failed := q.Rebuild != nil && c.statuses.HasFailed(q.Rebuild)
 	needed := c.readsErased(v) || failed && c.retries(q)
-	if outdated != "" || reads(c.rerun) { // the rebuilder starts this rebuild when its writer has switched
+	if outdated != "" || reads(c.rerun) { // rebuilt later, once its writer has switched
 		_, _, err := c.replan(q, pins, changed != nil || needed || reads(c.caused))
 		return err
 	}
@@ -180,14 +180,14 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	return err
 }
 
-// retries reports whether the change starts the failed rebuild of a query again, although its plan stays the same. It
-// does not if the query has failed with a new spec of its own, or because of another change.
+// retries reports whether the change restarts the failed rebuild of q even though its plan stays the same. It does not
+// if that rebuild was for a new spec of q itself, or was caused by a different change.
 func (c *cascade) retries(q *catalogue.Query) bool {
 	return q == c.root || c.repeated && spec.Differences(q.Spec, q.Rebuild.Spec) == nil
 }
 
-// keep gives the forecast the entry of a query that needs no new version. A rebuild in that entry is awaited, unless it
-// has failed.
+// keep puts entry e into the forecast for a query that needs no new version. If e has a rebuild in progress, the change
+// waits for it, unless it has failed.
 func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error {
 	if failed {
 		return nil
@@ -196,7 +196,7 @@ func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error
 	return c.future.switchTo(c.ctx, q, *cmp.Or(e.Rebuild, &e.Version))
 }
 
-// markTruncated marks the current version of a query if it has read the records that the change deletes.
+// markTruncated marks the current version of q as truncated if it has read records that the change deletes.
 func (c *cascade) markTruncated(q *catalogue.Query) {
 	if !c.readsErased(q) || slices.Contains(q.Truncated, c.change.Topic) {
 		return
@@ -214,8 +214,8 @@ func (c *cascade) readsErased(v *catalogue.Query) bool {
 	})
 }
 
-// withPins returns the entry of a query whose newest version continues with other tables. If that version would get
-// another plan, it returns the present entry and false.
+// withPins returns the entry of q with its newest version bound to the table definitions in pins. If that would change
+// its plan, it returns the existing entry and false.
 func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue.Entry, ok bool) {
 	v := newest(q)
 	next := v.Version
@@ -237,8 +237,8 @@ func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue
 	return e, true
 }
 
-// replan plans the newest spec of a query in the forecast, and makes the result its version there. caused says that the
-// change is the reason. The plan is nil if there is an obstacle.
+// replan compiles the newest spec of q against the forecast, and makes the result q's version in the forecast. caused
+// is true if this change is the reason. The returned plan is nil if there is an obstacle.
 func (c *cascade) replan(
 	q *catalogue.Query, pins *sqltable.Pins, caused bool,
 ) (*catalogue.Version, *plan.Plan, error) {
@@ -250,7 +250,7 @@ func (c *cascade) replan(
 			p = nil
 		}
 	}
-	if compileErr != nil && err == nil && c.change.Erase != nil { // it is outdated, and still has to lose the rows
+	if compileErr != nil && err == nil && c.change.Erase != nil { // keep the old definitions, but drop the erased rows
 		p, compileErr, err = c.future.recompile(ctx, v, v.SQL, next)
 	}
 	if compileErr != nil && err == nil {
@@ -266,7 +266,7 @@ func (c *cascade) replan(
 	return next, p, nil
 }
 
-// addBroken adds the obstacle for a query that does not compile in the forecast.
+// addBroken adds an obstacle for a query that does not compile in the forecast.
 func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	v := newest(q)
 	pins, _, err := c.compiler.tables.Redeclared(v)
@@ -289,7 +289,8 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	return err
 }
 
-// rebuild makes a version the one of its query in the forecast, unless there is an obstacle.
+// rebuild makes next the version of q in the forecast. It adds an obstacle instead if the caller may not change q, or
+// if the rebuild would lose rows.
 func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 	if caused && !c.isAuthorized(q) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
@@ -309,7 +310,8 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 	return c.future.switchTo(c.ctx, q, next.Version)
 }
 
-// checkViews adds an obstacle for each view that no longer works with some objects as the forecast has them.
+// checkViews adds an obstacle for each plain view that mentions one of names, works now, and does not work in the
+// forecast.
 func (c *cascade) checkViews(names []string) error {
 	views, err := c.future.tables.ViewsMentioning(names...)
 	all := authz.Unrestricted(c.ctx)
@@ -337,7 +339,8 @@ func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 	return authz.CheckQuery(c.ctx, q) == nil
 }
 
-// hold leaves a query as it is. The queries that it reads have to stay too, or it would have to follow them.
+// hold keeps the named query on the old definition. Its upstream queries are held too, because rebuilding them would
+// force a rebuild of this one.
 func (c *cascade) hold(affected []*catalogue.Query, name string) {
 	at := slices.IndexFunc(affected, func(q *catalogue.Query) bool { return q.Name == name })
 	c.held[name] = true
@@ -359,7 +362,7 @@ func (c *cascade) warn(text string) {
 	}
 }
 
-// report adds a query to the result.
+// report adds q to c.result if it is being rebuilt and the caller may see it.
 func (c *cascade) report(q *catalogue.Query) {
 	if !c.rerun[q.Name] || !c.isAuthorized(q) {
 		return
@@ -373,7 +376,8 @@ func (c *cascade) report(q *catalogue.Query) {
 	}
 }
 
-// store adds the updates to the transaction. Only now are the schemas of sinks registered.
+// store adds the updates to the transaction. The schemas of sinks are registered only here, after all checks have
+// passed.
 func (c *cascade) store() (err error) {
 	if c.rootChanged && !slices.ContainsFunc(c.updates, func(u update) bool { return u.query == c.root }) {
 		c.updates = append(c.updates, update{c.root, c.root.Entry, nil})
@@ -394,7 +398,8 @@ func (c *cascade) store() (err error) {
 	return nil
 }
 
-// queriesWithCaseMismatch returns the queries whose SQL has a name that has been taken for a table with another case.
+// queriesWithCaseMismatch returns the queries whose SQL mentions name, but was bound to a table whose name differs in
+// case.
 func (c *cascade) queriesWithCaseMismatch(name string) (names []string) {
 	all, _ := c.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
 	for _, q := range all {

@@ -32,7 +32,7 @@ type Statuses interface {
 	HasFailed(v *catalogue.Query) bool
 }
 
-// Config has what a Service needs. The fields of the first group are explained in queries.Config.
+// Config configures a Service. The fields of the first group are explained in queries.ManagerConfig.
 type Config struct {
 	Topics       engine.Topics
 	Docs         Documents
@@ -108,5 +108,5 @@ func New(c Config) *Service {
 // RunRebuilds advances the rebuilds of this node until ctx ends.
 func (s *Service) RunRebuilds(ctx context.Context) { s.rebuilder.runRebuilds(ctx) }
 
-// PlanNames returns the names with which a spec or a statement reads the present queries and tables.
+// PlanNames returns the environment in which a spec or a statement resolves the current topics, tables and queries.
 func (s *Service) PlanNames(ctx context.Context) plan.Names { return s.compiler.currentNames(ctx) }

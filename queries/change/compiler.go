@@ -22,9 +22,9 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// compiler makes plans from specs that are new, edited or compiled again. It resolves their names against the present
-// topics, tables and queries. It changes nothing, and is safe for concurrent use. The plan with which a stored version
-// runs comes from catalogue.Catalogue.Compile instead.
+// compiler makes plans from specs that are new, edited or recompiled. It resolves their names against the current
+// topics, tables and queries. It changes nothing, and is safe for concurrent use. A stored version does not run with
+// these plans, but with that of catalogue.Catalogue.Compile.
 type compiler struct {
 	topics    engine.Topics
 	docs      Documents
@@ -36,10 +36,10 @@ type compiler struct {
 	tables    *sqlcatalog.Catalog
 	writers   plan.WriterCheck
 	brokers   brokers
-	planned   plannedTables // nil outside a Trial
+	planned   plannedTables // nil outside a DryRun
 }
 
-// names returns what every compilation needs. pins and schemasOf are those of plan.Names.
+// names returns the environment that all compilations share. For pins and schemasOf, see plan.Names.
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
@@ -47,7 +47,7 @@ func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Nam
 	}
 }
 
-// currentTables returns the tables of sources as they are now.
+// currentTables returns the current definitions of the source tables.
 func (c *compiler) currentTables(ctx context.Context) spec.SourceTables {
 	present := c.catalogue.SourceTables(ctx)
 	if len(c.planned) > 0 {
@@ -56,12 +56,12 @@ func (c *compiler) currentTables(ctx context.Context) spec.SourceTables {
 	return present
 }
 
-// resolver returns the queries that a spec may read.
+// resolver returns the lookup of the queries that a spec may read.
 func (c *compiler) resolver(ctx context.Context) queryResolver {
 	return queryResolver{c.topics, c.catalogue, ctx}
 }
 
-// currentNames returns the names with which a spec or a statement reads the present queries and tables.
+// currentNames returns the environment in which a spec or a statement resolves the current queries and tables.
 func (c *compiler) currentNames(ctx context.Context) plan.Names {
 	names := c.names(ctx, nil, authz.SchemasOf(ctx))
 	names.Others, names.PresentRows = c.resolver(ctx), c.catalogue
@@ -72,8 +72,8 @@ func (c *compiler) currentNames(ctx context.Context) plan.Names {
 // planner05 is the highest sql.PlannerVersion of a cluster without feature.LaterPlanners.
 const planner05 = 1
 
-// newNames returns the names for checking a new spec. The names include the last records of the sources, which may show
-// that the spec does not mean what its author intends.
+// newNames returns the environment for checking a new spec. It gives access to the last records of the inputs, which
+// may reveal mistakes in the spec.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.currentNames(ctx)
 	version := c.version.Get()
@@ -105,7 +105,7 @@ func (c sinkCheck) Check(query string, to sink.Target) error {
 	return c.driver(&to).Check(&to, before)
 }
 
-// editedTables returns the tables for the new spec of a query that keeps its state.
+// editedTables returns the SQL tables for an edit of q to the spec text. The tables that q has pinned stay the same.
 func (c *compiler) editedTables(
 	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
 ) sqltable.Resolver {
@@ -115,8 +115,9 @@ func (c *compiler) editedTables(
 	return q.SQL
 }
 
-// compileLatest is like compile, with all topics, schemas and records that any node has acknowledged before the call. A
-// stored query keeps what its plan takes from them, such as the newest version of a schema.
+// compileLatest is like compile, but first waits until this node sees all topics, schemas and records that were
+// acknowledged before the call. That matters because a stored query pins what its plan takes from them, such as the
+// newest version of a schema.
 func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
 	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
 		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
@@ -124,10 +125,10 @@ func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, 
 	return c.compile(ctx, body)
 }
 
-// compile plans a spec, which may have comments. text is the spec without them and without white space.
+// compile plans the spec in body, which may have comments. text is that spec without comments and white space.
 func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
 	body = usertext.PlainJSON(body)
-	version := c.version.Get() // first, so that a plan with older semantics cannot pass the check of a newer version
+	version := c.version.Get() // read first: if the cluster is upgraded meanwhile, the check below stays strict
 	names := c.newNames(ctx)
 	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
@@ -146,7 +147,7 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	return p, compact.Bytes(), append(w, c.catalogue.Warnings04(ctx, p)...), nil
 }
 
-// versionOf returns the version for the plan of a new spec, which is text. It lacks its ID, Text, Shard and Formats.
+// versionOf returns the version to store for plan p of the spec text. The caller sets ID, Text, Shard and Formats.
 func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
 	v = catalogue.Version{
 		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
@@ -160,9 +161,9 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	return v, err
 }
 
-// revalidate compiles a spec that reads other queries or declarations once more, as a part of a change of the
-// catalogue. That change then conflicts with any other that deletes or changes one of them. p is the plan from before
-// the change, and sequence is catalogue.Catalogue.Sequence from before p was made.
+// revalidate recompiles a spec inside a catalogue transaction, if it reads other queries or declarations. The
+// transaction then conflicts with any concurrent change of those inputs. p is the plan from before the transaction, and
+// sequence is catalogue.Catalogue.Sequence from before p was made.
 func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
 	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
 		return p, nil
@@ -174,7 +175,8 @@ func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, se
 	return p, c.checkRebuildsOfWriters(ctx, p, body)
 }
 
-// checkRebuildsOfWriters refuses a reader that will not fit a writer once the rebuild of that is complete.
+// checkRebuildsOfWriters returns an error if a query that p reads is being rebuilt, and the spec in body would not
+// compile against its new version.
 func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body []byte) error {
 	for i, w := range p.Reads() {
 		q, err := c.catalogue.Find(w.Name)

@@ -21,9 +21,9 @@ import (
 	"leat/queries/spec"
 )
 
-// editor implements the calls that store or remove the spec of a query: see also edit.go, rebuild.go and resend.go. It
-// changes only the catalogue and creates the topics of sinks; the runner of each node follows the catalogue. It has no
-// state of its own, because catalogue.Catalogue.Change orders simultaneous changes.
+// editor implements the calls that store or remove the spec of a query; see also edit.go, rebuild.go and resend.go. It
+// only changes the catalogue and creates the topics of sinks. The runner of each node then follows the catalogue. The
+// editor has no state, because catalogue.Catalogue.Change orders concurrent changes.
 type editor struct {
 	clock       engine.Clock
 	topics      engine.Topics
@@ -46,11 +46,12 @@ func errAnotherSpec(name string, differences []string) error {
 		With("differences", differences)
 }
 
-// Create adds a query to the catalogue, which starts it. existing is true if a query with the same name and spec was
-// there already; white space, comments and the order of members are ignored. body is copied.
+// Create adds a query to the catalogue, which starts it. existing is true if a query with the same name and spec
+// already existed; white space, comments and the order of fields are ignored. body is copied.
 //
-// Errors are faults: those of the spec, Conflict "query_exists" if the name has another spec,
-// with pointers to the "differences", Conflict "node_leads_no_shard" for the node of OnNode, and those of the log.
+// Errors are faults. Besides those of the spec and of the log, there are two conflicts. "query_exists" means that the
+// name is taken by a different spec; the detail "differences" has JSON pointers. "node_leads_no_shard" means that the
+// node requested with OnNode cannot run queries.
 func (ed *editor) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -93,8 +94,8 @@ func (ed *editor) Create(
 	return plan.Name, append(warnings, notMoved...), existing, nil
 }
 
-// newVersion returns the version for a new spec, without its ID and shard, and its plan. It has to be called within a
-// change of the catalogue. p, text and sequence are from before that, see compiler.revalidate.
+// newVersion returns the version and the plan for a new spec. The caller sets the ID and the shard. It has to be called
+// inside a catalogue transaction. p, text and sequence are from before that transaction, see compiler.revalidate.
 func (ed *editor) newVersion(
 	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
 ) (v catalogue.Version, _ *plan.Plan, err error) {
@@ -111,14 +112,14 @@ func (ed *editor) newVersion(
 	return v, p, err
 }
 
-// claim returns the claim of a new query to its name.
+// claim returns the record that decides whether name means the new query or a topic of the same name.
 func (ed *editor) claim(ctx context.Context, name string) *catalogue.Claim {
 	topic, _ := ed.topics.Topic(name)
 	return &catalogue.Claim{Topic: topic.ID, Foreign: authz.CheckTable(ctx, name) != nil}
 }
 
-// openSinks creates the topics that a query writes to, so that the next call can create a query that reads them. If
-// that fails or takes longer than a second, the sinks create them later.
+// openSinks creates the sink topics of p, so that a query that reads them can be created right away. If that fails or
+// takes longer than a second, the sinks create them later.
 func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
@@ -133,7 +134,8 @@ func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 	}
 }
 
-// originalText returns catalogue.Version.Text for a spec that was sent as body.
+// originalText returns catalogue.Version.Text for the spec in body. It is empty if body has neither comments nor line
+// breaks.
 func originalText(body []byte) string {
 	if text := bytes.TrimSpace(body); !bytes.ContainsRune(text, '\n') && bytes.Equal(text, usertext.PlainJSON(text)) {
 		return ""
@@ -154,8 +156,8 @@ func (ed *editor) Delete(ctx context.Context, name string) error {
 	})
 }
 
-// Validate checks a spec like Create, and fails with an error of the same kind. The code is
-// always "invalid_query".
+// Validate checks a spec as Create does, and stores nothing. An error has the kind that Create would return, but always
+// the code "invalid_query".
 func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
 	p, warnings, problems := ed.CompileSpec(ctx, body)
 	if len(problems) > 0 {
@@ -167,7 +169,7 @@ func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, err
 	return append(warnings, ed.catalogue.Warnings04(ctx, p)...), nil
 }
 
-// CompileSpec plans a spec as that of a new query. It stores nothing.
+// CompileSpec plans the spec of a new query. It stores nothing.
 func (ed *editor) CompileSpec(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, spec.Problems) {
 	return ed.compiler.newNames(ctx).Compile(ctx, body)
 }

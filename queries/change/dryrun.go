@@ -15,7 +15,7 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// DryRun has the further calls of a Service whose documents and topics are overlays, and whose queries never run.
+// DryRun adds calls to a Service that works on overlays of the documents and topics, and whose queries never run.
 type DryRun struct{ service *Service }
 
 // NewDryRun keeps s from changing brokers and from waiting for jobs. It has to be called before s is used.
@@ -24,7 +24,7 @@ func NewDryRun(s *Service) DryRun {
 	return DryRun{s}
 }
 
-// plannedTables has the tables of sources as they will be, by their topics. A table that is removed is nil.
+// plannedTables has the future definitions of source tables, by topic. A table that will be removed is nil.
 type plannedTables map[string]*store.Table
 
 // dryRunTables implements spec.SourceTables.
@@ -44,8 +44,8 @@ func (t dryRunTables) SourceTable(name string) (*spec.SourceTable, error) {
 	}
 }
 
-// ChangeTables gives the existing tables of a source other columns, or removes those that are nil. If that would break
-// a view or a query, it changes nothing, and the error has the state DependentObjectsStillExist.
+// ChangeTables replaces the definitions of a source's tables with those in next; a nil value removes the table. If that
+// would break a view or a query, it changes nothing, and the error has the SQLSTATE DependentObjectsStillExist.
 func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string]*store.Table) error {
 	topics, planned := slices.Sorted(maps.Keys(next)), t.service.compiler.planned
 	before, err := t.brokenDependents(ctx, topics)
@@ -66,8 +66,8 @@ func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string
 	return err
 }
 
-// brokenDependents describes the views and queries over some topics that do not work. Its keys are only for comparing
-// results.
+// brokenDependents describes the views and queries over the given topics that do not compile. The map's keys serve only
+// to compare two results.
 func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[string]string, error) {
 	found, all := map[string]string{}, authz.Unrestricted(ctx)
 	note := func(kind, name, reason string, access error) {
@@ -104,7 +104,8 @@ func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[stri
 	return found, err
 }
 
-// DeclarationProblem says why a table or a plain view cannot be read. It returns "" if it can, or if that is unknown.
+// DeclarationProblem says why a table or a plain view cannot be read. It returns "" if it can be read, or if that is
+// unknown.
 func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	err := t.service.compiler.checkView(ctx, name)
 	if err == nil || ctx.Err() != nil || fault.Retryable(err) || fault.KindOf(err) == fault.Forbidden {
@@ -113,8 +114,8 @@ func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	return errorMessage(err)
 }
 
-// QueryProblem describes the migration because of which the spec of a query has to be edited. It returns "" if there is
-// none, or if the query cannot be examined.
+// QueryProblem describes the source migration that requires an edit of the named query. It returns "" if there is none,
+// or if the query cannot be examined.
 func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	q, err := t.service.catalogue.Find(name)
 	if err != nil || authz.CheckQuery(ctx, q) != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {
@@ -137,7 +138,7 @@ func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	return ""
 }
 
-// Switch completes the rebuilds of some queries at once, as if they had caught up.
+// Switch completes the rebuilds of the named queries at once, as if they had caught up.
 func (t DryRun) Switch(ctx context.Context, names []string) error {
 	list, err := t.service.redefiner.inDependencyOrder(names)
 	for i := 0; i < len(list) && err == nil; i++ {

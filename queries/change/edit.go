@@ -18,12 +18,12 @@ import (
 	"leat/queries/spec"
 )
 
-// Edit replaces the spec of a query, which continues with its state, results and sinks: rows after its last epoch are
-// processed by the new spec. existing is true if the query already had this spec: then only its text is stored, with
-// other comments or white space, and its job continues.
+// Edit replaces the spec of a query, and keeps its state, results and sinks. The new spec processes the rows after the
+// last committed epoch. existing is true if the query already had this spec. Then only its comments and white space are
+// updated, and its job keeps running.
 //
-// Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "state_incompatible"
-// if the state does not fit the new spec, with pointers to the "differences" at fault.
+// Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "state_incompatible" if the state does
+// not fit the new spec. The detail "differences" then has JSON pointers to the incompatible parts.
 func (ed *editor) Edit(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -58,7 +58,7 @@ func (ed *editor) Edit(
 	return next.Name, append(warnings, oldRows...), existing, nil
 }
 
-// oldRowsWarning returns a warning if the view keeps rows that lack members of the edited query.
+// oldRowsWarning returns a warning if the view keeps old rows that lack fields which the edit adds.
 func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 	added := fieldsMissingInOldRows(old, edited)
 	if added == nil {
@@ -68,8 +68,8 @@ func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
 }
 
-// fieldsMissingInOldRows returns the members that an edit adds to a view whose rows are not all written again. Only
-// groups that never end are.
+// fieldsMissingInOldRows returns the fields that an edit adds, if the view keeps rows from before the edit. Groups that
+// never end are the exception, because all their rows are written again.
 func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
 		edited.Parsed.Groups().Endless() {
@@ -83,8 +83,8 @@ func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	return added
 }
 
-// putText stores another text of the current spec of a query, or of the one that is to replace it. done is true if the
-// text is the same.
+// putText stores body as the original text of q's newest version, whose spec stays the same. done is true if the text
+// is unchanged.
 func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error) {
 	e := q.Entry
 	of := &e.Version
@@ -100,8 +100,8 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 	return false, catalogue.Put(t, e)
 }
 
-// edit changes the spec in the entry of a query. catalogue.Version.WithSpecOf has to know the members that it sets, as
-// far as the state depends on them.
+// edit updates entry e of q for the spec text, or returns an error if the state does not fit. Each field that it sets
+// and that the state depends on must also be copied by catalogue.Version.WithSpecOf.
 func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
 	saved, _, err := checkpoint.Load(ed.docs, q.Shard, q.ID)
 	if err != nil {
@@ -125,7 +125,7 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	// With an interval, rows may begin to wait at any time before the job has stopped.
+	// With an emit interval, the job may still buffer changes after this check and before it stops.
 	waiting := saved.HoldsChanges() || old.ChangesEveryMs > 0
 	if bad := plan.Incompatible(old, next, waiting); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,

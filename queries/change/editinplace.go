@@ -10,18 +10,18 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// FromNow says whether a Redefinition may edit a query although its rows so far follow from another spec.
+// FromNow says whether a Redefinition may apply a new spec to future records only, and keep the rows of the old spec.
 type FromNow uint8
 
 // The values of FromNow.
 const (
 	FromNowUnavailable FromNow = iota // the caller has no such option
-	FromNowOffered                    // the query is rebuilt, but a refusal names the option if that would help
+	FromNowOffered                    // rebuild, but suggest the option in a refusal if it would help
 	FromNowRequested                  // the query is rebuilt only if its state does not fit
 )
 
-// editInPlace gives q the spec text and keeps its state. ok is false if q has to be rebuilt instead. sameRows says that
-// both specs compute the same rows.
+// editInPlace returns the entry with which q keeps its state under the spec text. ok is false if q has to be rebuilt
+// instead. sameRows is true if the old and the new spec compute the same rows.
 func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
 	if !sameRows && c.change.FromNow == FromNowUnavailable {
 		return e, false, nil
@@ -41,8 +41,8 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 	return e, fits, err
 }
 
-// planEdit returns the entry of q after an edit, and adds those of its readers to t. fits is false if q or one of its
-// dependents cannot continue with its state.
+// planEdit returns the entry of q after an edit, and adds the updated entries of its readers to t. fits is false if q
+// or one of its dependents cannot keep its state.
 func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catalogue.Entry, fits bool, err error) {
 	e = q.Entry
 	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
@@ -60,8 +60,8 @@ func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catal
 	return e, fits, err
 }
 
-// editSuitsDependents reports whether an edit leaves the dependents of q as new ones would be. An edit does not bind
-// them again, so other columns need a rebuild.
+// editSuitsDependents reports whether the SQL dependents of q stay correct after an edit. An edit does not rebind them,
+// so it must not change the columns of q if there are any such dependents.
 func (c *cascade) editSuitsDependents(q, edited *catalogue.Query) (bool, error) {
 	views, err := c.compiler.tables.ViewsMentioning(q.Name)
 	if err != nil || views == nil && c.directory.QueriesNaming(q.Name) == nil {

@@ -8,8 +8,8 @@ import (
 	"leat/queries/catalogue/overlay"
 )
 
-// forecast is the catalogue as it will be after a change, when the rebuilds that it is told about have finished. It is
-// only in memory, and belongs to one goroutine.
+// forecast simulates the catalogue as it will be after a change and the resulting rebuilds. It is only in memory, and
+// belongs to one goroutine.
 type forecast struct {
 	*compiler
 	changes *overlay.Documents
@@ -23,14 +23,14 @@ func (c *compiler) forecast() *forecast {
 	return &forecast{&own, changes}
 }
 
-// apply adds the documents of a transaction.
+// apply applies transaction t to the forecast.
 func (f *forecast) apply(ctx context.Context, t bus.Txn) error {
 	t.Shard = bus.MetaShard
 	_, err := f.changes.Transact(ctx, t)
 	return err
 }
 
-// switchTo makes a version the current one of a query.
+// switchTo makes v the current version of q in the forecast.
 func (f *forecast) switchTo(ctx context.Context, q *catalogue.Query, v catalogue.Version) error {
 	var t bus.Txn
 	e := q.Entry

@@ -8,7 +8,7 @@ import (
 	"leat/queries/plan"
 )
 
-// labelsSeen returns catalogue.Version.LabelsSeen for a spec that the user sends now.
+// labelsSeen returns catalogue.Version.LabelsSeen for a new spec: all changes of enum labels so far count as seen.
 func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
 	present, err := p.PresentTables(c.currentTables(ctx))
 	for _, t := range present {
@@ -23,8 +23,8 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 	return seen, err
 }
 
-// editedLabelsSeen returns catalogue.Version.LabelsSeen for an edit of version v, which has the plan old. An edit that
-// does not deal with a changed label leaves the query stopped.
+// editedLabelsSeen returns catalogue.Version.LabelsSeen for an edit of version v from plan old to plan next. If the
+// edit does not adapt the spec to a renamed enum label, the result is unchanged, and the query stays stopped.
 func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {
@@ -35,8 +35,8 @@ func (c *compiler) editedLabelsSeen(
 	return c.labelsSeen(ctx, next)
 }
 
-// formerLabels returns a warning if version v names a label that has changed, and the plan that is to replace it has
-// not been adapted.
+// formerLabels returns a warning if version v uses an enum label that has been renamed, and its replacement next still
+// uses the old label.
 func (c *compiler) formerLabels(ctx context.Context, v *catalogue.Query, next *plan.Plan) []string {
 	old, err := c.catalogue.Compile(ctx, v)
 	if err != nil {

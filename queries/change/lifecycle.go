@@ -17,8 +17,8 @@ import (
 	"leat/queries/spec"
 )
 
-// lifecycle implements the calls that pause, resume and restart a query without changing its spec. It changes only the
-// catalogue, and may wait until the runner has followed. It is safe for concurrent use.
+// lifecycle implements the calls that pause, resume and restart a query without changing its spec. It only changes the
+// catalogue, and may wait until the runner has reacted. It is safe for concurrent use.
 type lifecycle struct {
 	compiler   *compiler
 	runs       runner.Runs
@@ -28,7 +28,7 @@ type lifecycle struct {
 	catalogue  *catalogue.Catalogue
 	losses     sweep.Losses
 	placer     *placer
-	runsNoJobs bool // it belongs to a Trial
+	runsNoJobs bool // true in a DryRun
 }
 
 // Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
@@ -69,8 +69,8 @@ func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run)
 
 // Resume continues a paused query, or retries a failed one from its last epoch. It has no effect on others.
 //
-// A query that has failed because records were deleted would continue without them. So it has to be paused first, and a
-// repeated request cannot lose rows.
+// A query that failed because unread records were deleted would skip those records when resumed. It must be paused
+// first, so that a repeated Resume request alone never loses rows.
 func (lc *lifecycle) Resume(ctx context.Context, name string) error {
 	_, err := lc.setPaused(ctx, "resume", name, false)
 	return err
@@ -86,13 +86,13 @@ func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
 		`read them; to continue without them, run %s and %s`, howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
 }
 
-// mayRetry reports whether a job of a query has failed, and none would skip records if it ran again.
+// mayRetry reports whether a job of q has failed, and a retry would skip no deleted records.
 func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
 	return slices.ContainsFunc(q.Jobs(), lc.statuses.HasFailed) && !slices.ContainsFunc(q.Jobs(), lc.lacksRecords)
 }
 
-// lacksRecords reports whether the job of a version has failed because records were deleted before it read them, and
-// has not been told to continue without them.
+// lacksRecords reports whether the job of v has failed because unread records were deleted, and has not been resumed
+// since.
 func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 	if r := lc.runs.Find(v.ID); r != nil { // it may not have stored its failure yet
 		_, err := r.State()
@@ -102,7 +102,7 @@ func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 	if err != nil {
 		return false
 	}
-	failed, _ := failure.Load(lc.docs, v, saved.Generation) // after an error, hasFailed is false too
+	failed, _ := failure.Load(lc.docs, v, saved.Generation) // after an error, HasFailed is false too
 	return failed.Deleted && failed.Resumes == v.Resumes
 }
 
@@ -126,9 +126,9 @@ func (lc *lifecycle) setPaused(
 	return before, err
 }
 
-// Restart runs a query again from the start that its spec names, with empty state and results
-// that count from 0. Its previous logs are deleted as by Delete, after the sweep of its sink
-// if there is one. A rebuild begins again, too. The query is placed like a new one, see OnNode.
+// Restart runs a query again from the start position in its spec, with empty state and with result offsets from 0. Its
+// old logs are deleted as by Delete, after its sink has been swept, if it has one. A rebuild in progress restarts too.
+// The query is placed like a new one, see OnNode.
 func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		e := q.Entry
@@ -154,8 +154,8 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	return lc.catalogue.Alter(ctx, "restart", name, restart)
 }
 
-// RestartWarnings says what would be lost if a query were restarted now. It returns nothing if it cannot find the
-// query; Restart reports why.
+// RestartWarnings says what would be lost if a query were restarted now. It returns nil if it cannot find the query,
+// because Restart reports that error.
 func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
 	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
 		return nil

@@ -14,14 +14,14 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// This file words the errors and warnings about the dependents of a change.
+// This file builds the errors and warnings about the dependents of a change.
 
 // obstacle is a dependent that cannot follow the change.
 type obstacle struct {
 	query string // "" for a view that is not materialized
-	// err refuses a strict change. It is nil if the dependent was already broken before the change.
+	// err is the error for a strict change. It is nil if the dependent was already broken before the change.
 	err error
-	// warning is given if the change is made all the same.
+	// warning is reported if the change is made anyway.
 	warning string
 }
 
@@ -34,7 +34,7 @@ func (c *cascade) brokenObstacle(dependent string, compileErr error) obstacle {
 	}
 }
 
-// errorMessage returns the message of an error of a statement or a spec.
+// errorMessage returns the message of an error from compiling a statement or a spec.
 func errorMessage(compileErr error) string {
 	if e := sqlstate.As(sqltable.ErrorOf(compileErr)); e != nil {
 		return e.Message
@@ -75,10 +75,10 @@ func (c *cascade) forbiddenObstacle(dependent, outcome string) obstacle {
 	}
 }
 
-// BrokenViews returns a warning for each view that mentions a query, and does not work with the newest version of that
-// query or without it. It leaves out the names that the caller may not read.
+// BrokenViews returns a warning for each plain view that mentions query and no longer compiles, because the query has
+// been changed or deleted. It hides the names that the caller may not read.
 func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
-	views, _ := r.compiler.tables.ViewsMentioning(query) // the change has been made, so an error is no reason to fail
+	views, _ := r.compiler.tables.ViewsMentioning(query) // the change is already stored, so this must not fail
 	if views == nil {
 		return nil
 	}

@@ -22,8 +22,8 @@ import (
 
 type nodeKey struct{}
 
-// OnNode returns a context in which Create, Rebuild and Restart put a query on the node with a name. With "", they
-// choose as usual.
+// OnNode returns a context in which Create, Rebuild and Restart put the query on the named node. If name is empty, they
+// choose the node by load.
 func OnNode(ctx context.Context, name string) context.Context {
 	return context.WithValue(ctx, nodeKey{}, name)
 }
@@ -34,8 +34,8 @@ func requestedNode(ctx context.Context) string {
 	return name
 }
 
-// loadCacheTTL is how long a placer uses the figures of the running queries. Reading them takes time in proportion to
-// their number, which a script that creates a thousand queries would pay each time.
+// loadCacheTTL is how long a placer caches the load of the running queries. Reading it takes time in proportion to
+// their number, which would slow down a script that creates a thousand queries.
 const loadCacheTTL = 2 * time.Second
 
 // placer chooses the shards of queries, see package placement. It is safe for concurrent use.
@@ -45,21 +45,21 @@ type placer struct {
 	version    feature.Source
 	clock      engine.Clock
 	nodeOf     func(shard uint64) string // Config.NodeOf
-	stateBytes int64                     // Config.StateBytes; the other nodes are taken to have the same
+	stateBytes int64                     // Config.StateBytes; assumed to be the same on all nodes
 
 	mu       iolock.Mutex       // held while the checkpoints of other nodes are read
 	loads    map[string]jobLoad // by the ID of a version
 	measured time.Time
 }
 
-// jobLoad is what the checkpoint of a version says about its job.
+// jobLoad is the load of a job, according to its checkpoint.
 type jobLoad struct {
 	busy, memory float64 // see placement.Job
 	completed    bool
 }
 
-// shardFor returns the shard for a version that begins without state. without is the name of a query whose present jobs
-// are about to end, or "".
+// shardFor chooses the shard for a version that starts without state. It ignores the load of the query named without,
+// whose jobs are about to end. without may be empty.
 func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 	var shards []placement.Shard
 	var leaders []string
@@ -85,8 +85,8 @@ func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 	return placement.Choose(shards, p.jobs(without), p.nodeOf), nil
 }
 
-// shardOfRebuild returns the shard for a new version beside the current one. That is the shard of the query, unless the
-// caller has named another node.
+// shardOfRebuild chooses the shard for a rebuild of q. That is the shard of q, unless the caller has requested another
+// node.
 func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64, error) {
 	if p.onRequestedNode(ctx, q) {
 		return q.Shard, nil
@@ -98,12 +98,13 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 	return shard, err
 }
 
-// onRequestedNode reports whether a version is on the node that the caller has named, if any.
+// onRequestedNode reports whether version v is on the node that OnNode has requested. It is true if there is no such
+// request.
 func (p *placer) onRequestedNode(ctx context.Context, v *catalogue.Query) bool {
 	return requestedNode(ctx) == "" || requestedNode(ctx) == p.nodeOf(v.Shard)
 }
 
-// notMovedWarning returns a warning if a query that exists already is not on the node that the caller has named.
+// notMovedWarning returns a warning if the existing query q is not on the requested node.
 func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.Warnings {
 	if p.onRequestedNode(ctx, q) {
 		return nil
@@ -112,7 +113,7 @@ func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.W
 		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 
-// jobs describes the jobs of all queries but one.
+// jobs returns the jobs of all queries except the one named without.
 func (p *placer) jobs(without string) (jobs []placement.Job) {
 	list, _ := p.catalogue.All() // a query that cannot be read has no job
 	now := p.clock.Now()
@@ -133,7 +134,7 @@ func (p *placer) jobs(without string) (jobs []placement.Job) {
 	return jobs
 }
 
-// loadsAt returns the figures of the versions that have a checkpoint. The result must not be changed.
+// loadsAt returns the load of each version that has a checkpoint. The caller must not modify the result.
 func (p *placer) loadsAt(now time.Time) map[string]jobLoad {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -154,7 +155,7 @@ func (p *placer) loadsAt(now time.Time) map[string]jobLoad {
 
 func (p *placer) loadOf(c *checkpoint.Checkpoint, now time.Time) jobLoad {
 	f := jobLoad{busy: c.BusyAt(now), completed: c.Completed}
-	if p.stateBytes > 0 { // state that continues on disk counts in full, because it would be faster in memory
+	if p.stateBytes > 0 { // spilled state counts in full, because it would be faster in memory
 		f.memory = min(1, float64(c.StateBytes)/float64(p.stateBytes))
 	}
 	return f

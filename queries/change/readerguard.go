@@ -14,17 +14,18 @@ import (
 	"leat/queries/spec"
 )
 
-// readerGuard protects the readers of a query. It is called during a change of the catalogue, so a reader that is
-// created at the same time is either seen by it, or checked against the result of the change. It has no state.
+// readerGuard keeps a change of a query from breaking the queries that read it. It runs inside a catalogue transaction.
+// So a reader that is created concurrently is either seen here, or is itself checked against the changed query. It has
+// no state.
 type readerGuard struct {
 	catalogue *catalogue.Catalogue
 	compiler  *compiler
-	readers   func(name string) ([]string, error) // directory.Readers
+	readers   func(name string) ([]string, error) // directory.Directory.Readers
 }
 
 const codeHasReaders = "query_has_readers"
 
-// checkUnread returns an error if other queries read a query.
+// checkUnread returns an error if other queries read the named query.
 func (g *readerGuard) checkUnread(name string) error {
 	names, err := g.readers(name)
 	if err != nil || names == nil {
@@ -44,11 +45,11 @@ func errBreaks(reader, reason string) error {
 		With("readers", []string{reader})
 }
 
-// revision has the descriptions that some queries will have after a change, by name.
+// revision maps the names of queries to the descriptions that their results will have after a change.
 type revision map[string]*spec.Writer
 
-// applyTo returns a version with the new descriptions, nil if it has none of these writers or has them already. If
-// sameID is set, only the descriptions of the versions that it reads are replaced.
+// applyTo returns a copy of version v of q that reads the descriptions in r, or nil if nothing would change. If sameID
+// is set, a description is only replaced by one of the same version.
 func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 	next, changed := v.Version, false
 	next.Reads = slices.Clone(next.Reads)
@@ -66,9 +67,9 @@ func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 
 func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bus.EncodeDoc(b)) }
 
-// revise calls visit for each version with a job that is affected when a query gets a new description, directly or
-// through other queries. next is that version with the new descriptions of its writers, and p its plan. The error is
-// Conflict "query_has_readers" if the spec of a version no longer compiles.
+// revise propagates the new description of the query changed to its direct and indirect readers. It calls visit for
+// each affected version v that has a job; next is v with the new descriptions, and p is the plan of next. The error is
+// Conflict "query_has_readers" if a reader no longer compiles.
 func (g *readerGuard) revise(
 	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
 ) error {
@@ -110,7 +111,8 @@ func (g *readerGuard) revise(
 	return nil
 }
 
-// explainBreak returns the error for a reader that does not compile after a change, nil if it did not before either.
+// explainBreak returns the error for reader v, which fails to compile with err after a change. It returns nil if v was
+// already broken before.
 func (g *readerGuard) explainBreak(ctx context.Context, v *catalogue.Query, err error) error {
 	if fault.Retryable(err) {
 		return err
@@ -126,12 +128,12 @@ func (g *readerGuard) explainBreak(ctx context.Context, v *catalogue.Query, err 
 	return errBreaks(v.Name, reason)
 }
 
-// checkReadersFit returns an error if the version that a rebuild makes would break a query that depends on it.
+// checkReadersFit returns an error if the rebuilt version next would break a query that depends on it.
 func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query) error {
 	return g.revise(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
 }
 
-// editReaders gives the readers of an edited query its new description. They continue with their state.
+// editReaders updates the readers of an edited query with its new description, in transaction t. They keep their state.
 func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
 	var entries []catalogue.Entry
 	err := g.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {

@@ -15,25 +15,26 @@ import (
 	"leat/queries/spec"
 )
 
-// A rebuild runs another version of a query beside the current one, with logs and state of its own. It is in the same
-// shard, unless the caller names another node with OnNode. A rebuild has three steps, each of which is a transaction.
-// There may be any amount of time between them:
+// A rebuild runs a new version of a query beside the current one, with its own logs and state. It uses the same shard,
+// unless the caller requests another node with OnNode. A rebuild has three steps. Each is a transaction, and any amount
+// of time may pass between them:
 //
 //	Rebuild   puts the new version into the catalogue, so that its job starts
 //	replace   makes it the current one once it has caught up; the job of the old one is stopped
 //	Retire    records the ends of the old logs, after which the rows of the new version follow
 //
-// The editor takes the first step, and the rebuilder the others. A keyed sink is swept after that, see package sweep.
+// The editor performs the first step, and the rebuilder the others. A keyed sink is swept afterwards, see package
+// sweep.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. The spec may be the one that the query already has.
 //
-// The warnings say what the rebuild loses. Scripts send unchanged specs, so such a spec starts no rebuild with a loss
-// unless ctx comes from AllowingLoss.
+// The warnings say what the rebuild loses. Deployment scripts resend unchanged specs, so an unchanged spec does not
+// start a rebuild that would lose rows, unless ctx comes from AllowingLoss.
 //
-// During a rebuild, the spec of that rebuild lets it continue, and existing is true. The spec of the current version
-// cancels it, unless the tables of a source have changed since. If no rebuild is in progress after the call, one of the
-// warnings says so, see SaysNotRebuilt. A rebuild that has failed begins again if it gets its spec once more.
+// If a rebuild is in progress, sending its spec again lets it continue, and existing is true. If it has failed, that
+// restarts it. Sending the spec of the current version cancels the rebuild, unless source tables have changed since. If
+// no rebuild is in progress after the call, one of the warnings says so, see SaysNotRebuilt.
 //
 // Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
 // break a query that reads this one.
@@ -102,7 +103,8 @@ func AllowingLoss(ctx context.Context) context.Context {
 	return context.WithValue(ctx, allowLossKey{}, true)
 }
 
-// reasonToKeep returns a warning if q must keep its results instead of being replaced by built, whose plan is next.
+// reasonToKeep returns a warning if the rebuild must not start, because the spec is unchanged and rows would be lost.
+// Otherwise it returns "". built is the new version of q, and next is its plan.
 func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) string {
 	hasSpec := func(v *catalogue.Query) bool {
 		return v != nil && spec.Differences(spec.Reworded(v.Spec, built.Spec), built.Spec) == nil
@@ -111,11 +113,11 @@ func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, n
 		return ""
 	}
 	losses, lacksRecords := ed.losses.WithReaders(q, built)
-	moves := built.Shard != q.Shard // the caller has named another node, so the call is no mere repetition
+	moves := built.Shard != q.Shard // a request for another node is not just a resent spec
 	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, next, q) {
 		return ""
 	}
-	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) { // only a rebuild continues it
+	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) { // it is stuck without a rebuild
 		return ""
 	}
 	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
@@ -130,8 +132,8 @@ const (
 // SaysNotRebuilt reports whether a warning of Rebuild says that no rebuild is in progress after the call.
 func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
 
-// isOutdated reports whether a rebuild would give a version other keys, types or labels, although its spec stays the
-// same. next is a new plan for that spec.
+// isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels. next
+// is a fresh plan for that spec.
 func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan.Plan) bool {
 	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
 		return false
@@ -146,8 +148,8 @@ func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
-// rebuildOf returns the version that the status of a query shows as its rebuild, or nil. That is the current version
-// from the moment at which it replaces the old one until the results continue with its rows.
+// rebuildOf returns the version that the status of q shows as its rebuild, or nil. Right after a switch, that is the
+// current version, until the logs of the old version have been retired.
 func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	parts, err := results.PartsOf(ed.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
@@ -156,7 +158,7 @@ func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	return q.Rebuild
 }
 
-// withoutRebuild returns the entry of a query without its rebuild, which ends when the query gets another spec.
+// withoutRebuild returns the entry of q without its rebuild, and adds the cleanup of that rebuild to t.
 func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
 	e := q.Entry
 	e.Rebuild = nil

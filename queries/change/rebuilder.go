@@ -18,9 +18,9 @@ import (
 	"leat/queries/status"
 )
 
-// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists their steps. When a query has
-// been rebuilt or restarted, it also starts a rebuild of each query that reads it. Only the goroutine of runRebuilds
-// uses it.
+// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the steps. When a query has
+// been rebuilt or restarted, it also starts a rebuild of each of its readers. Only the goroutine of runRebuilds uses
+// it.
 type rebuilder struct {
 	compiler      *compiler
 	statuses      Statuses
@@ -38,15 +38,15 @@ const rebuildPollInterval = 250 * time.Millisecond
 // stepTimeout limits how long one rebuild may delay the others if its shard has no quorum.
 const stepTimeout = 5 * time.Second
 
-// runRebuilds follows all rebuilds until ctx ends.
+// runRebuilds advances all rebuilds until ctx ends.
 func (rb *rebuilder) runRebuilds(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed, moved := rb.catalogue.Changed(), rb.node.LeadersChanged()
 		var poll <-chan time.Time
-		list, _ := rb.catalogue.All() // reconcile reports queries that cannot be read
+		list, _ := rb.catalogue.All() // the runner logs entries that cannot be decoded
 		for _, q := range list {
 			if !rb.node.Leads(newest(q).Shard) {
-				if rb.node.Leads(q.Shard) { // another node builds the new version; this only adds advice to the status
+				if rb.node.Leads(q.Shard) { // another node runs the rebuild; this only adds advice to the status
 					_, _ = rb.follower.followTables(ctx, q)
 					poll = rb.node.Clock.After(rebuildPollInterval)
 				}
@@ -100,8 +100,8 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	return false, rb.replace(ctx, q)
 }
 
-// retire ends the logs of a replaced version. Its dead-letter log may also have results of earlier versions that sinks
-// have refused.
+// retire closes the logs of the replaced version v. It first stops the sinks of the versions in sending from adding
+// rejected rows to the dead-letter log of v.
 func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
 	for _, from := range sending {
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
@@ -114,11 +114,12 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*
 	return engine.Retire(ctx, rb.topics, rb.docs, v.Shard, v.ID)
 }
 
-// rebuildHasCaughtUp reports whether the new version is at most a second behind the topics that it reads, or at least
-// as far as the current version. It also has to have written the rows that follow from what it has read.
+// rebuildHasCaughtUp reports whether the new version of q is ready to replace the current one. In each partition, it
+// has to be at most a second behind, or at least as far as the current version. It also has to have emitted the results
+// of all that it has read.
 //
-// A transaction that was open at the edit may withhold any number of older records, so it counts as a backlog. Later
-// ones do not, because a busy topic always has one.
+// A producer transaction that was already open when the rebuild began may hold back any number of older records, so it
+// counts as a backlog. Later transactions do not count, because a busy topic always has one open.
 func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	next, err := rb.statuses.StatusOf(q.Rebuild, true)
 	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil || next.Draining {
@@ -172,8 +173,8 @@ func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 	return nil
 }
 
-// followWriters starts a rebuild of a query with the same spec if one of the queries that it reads has been rebuilt or
-// restarted, or if one of its tables has been truncated. A rebuild that is under way begins again.
+// followWriters starts a rebuild of q with the same spec if one of its writers has been rebuilt or restarted, or if one
+// of its tables has been truncated. A rebuild in progress is restarted.
 func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
 	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
 		return false, err
@@ -181,11 +182,11 @@ func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (sta
 	return true, rb.startRebuild(ctx, q)
 }
 
-// startRebuild starts a rebuild with the newest spec of a query, and with its present writers and tables.
+// startRebuild starts a rebuild of q with its newest spec, against the current writers and tables.
 func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error {
 	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // the change of the catalogue leads to another call
+		if err != nil || now.Revision != q.Revision { // the concurrent change triggers another call
 			return true, nil
 		}
 		v := newest(now)

@@ -15,9 +15,9 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// This file compiles the spec of a stored version again, after its tables or the queries that it reads have changed.
+// This file recompiles the spec of a stored version after its tables or its writers have changed.
 
-// successor returns a version that computes the results of another one again. It lacks what repin adds.
+// successor returns a new version with the given ID and the spec of v. repin fills in the remaining fields.
 func successor(v *catalogue.Query, id string) *catalogue.Version {
 	next := &catalogue.Version{
 		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
@@ -26,9 +26,9 @@ func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return next
 }
 
-// repin gives the next version with the spec of q the current writers, tables, formats, time zones and stateful
-// nodes. The last three are nil if the query no longer compiles; its job reports that. The version gets the present
-// declarations, unless it does not fit them.
+// repin pins the current writers, tables, formats, time zones and stateful nodes in next, a new version with the spec
+// of q. The last three are nil if the spec no longer compiles; the job then reports the error. next uses the current
+// SQL declarations if it compiles with them, and otherwise those that q has pinned.
 func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
 	pins, changed, err := c.tables.Redeclared(q)
 	if err != nil {
@@ -44,8 +44,8 @@ func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogu
 	return err
 }
 
-// recompile is like repin with given declarations, but leaves the formats nil, because pinning them may register a
-// schema. It returns either a plan, or the reason why the spec does not compile, or an error that may pass.
+// recompile is like repin, but uses the declarations in pins. It leaves next.Formats nil, because pinning formats may
+// register a schema. It returns exactly one of a plan, a compile error and a transient error.
 func (c *compiler) recompile(
 	ctx context.Context, q *catalogue.Query, pins *sqltable.Pins, next *catalogue.Version,
 ) (_ *plan.Plan, compileErr, err error) {
@@ -59,7 +59,7 @@ func (c *compiler) recompile(
 	}
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
 	names.SQLTables = pins.Renewed(c.tables.Resolver(ctx, names))
-	if q.SQL != nil { // if the statement no longer binds, the version keeps its tables, and its job finds the change
+	if q.SQL != nil { // if the statement no longer binds, keep the old tables; the job detects the change
 		next.Tables, next.SQL = q.Tables, q.SQL
 		for i := range next.Reads {
 			next.SQL = next.SQL.WithWriter(&next.Reads[i])
@@ -86,13 +86,13 @@ func (c *compiler) recompile(
 	return p, nil, nil
 }
 
-// checkView returns the error that a SELECT from a view would get while it is bound.
+// checkView returns the error that binding a SELECT from the named view would give.
 func (c *compiler) checkView(ctx context.Context, name string) error {
 	return c.tables.CheckView(ctx, c.currentNames(ctx), name)
 }
 
-// currentWriters returns the present descriptions of the queries that a version reads. If one of them cannot run, the
-// result has its earlier description with its present ID.
+// currentWriters returns the current descriptions of the queries that version v reads. A query that does not compile
+// keeps its old description, but gets its current ID.
 func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (spec.Pinned, error) {
 	list := slices.Clone(v.Reads)
 	for i := range list {
@@ -112,7 +112,7 @@ func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalo
 	return list, nil
 }
 
-// widenedPins returns the tables of a version's SQL with the types that follow from its Tables and Reads.
+// widenedPins returns the SQL tables of v, with the column types widened to match v.Tables and v.Reads.
 func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
 	names := c.names(ctx, v.Formats, v.SchemasOf)
 	names.Tables, names.Semantics, names.Others = v.Tables, v.Semantics(), v.Reads
@@ -124,8 +124,8 @@ func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqlt
 	return v.SQL.Widened(parsed.SQLPins()), nil
 }
 
-// withWidenedStages completes a result of revision.applyTo. SQL pins the columns of the members of "with" that it
-// names, and their types follow from the new descriptions too.
+// withWidenedStages completes a result of revision.applyTo. SQL also pins the columns of the "with" stages that it
+// reads, so their types have to be widened to match the new descriptions.
 func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
 	if !q.SQL.HasStages() {
 		return q, nil
@@ -137,13 +137,13 @@ func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_
 	return q.WithVersion(next, q.Role), nil
 }
 
-// continuesWidened is plan.Plan.ContinuesWidened for a plan that any node may have to run.
+// continuesWidened is plan.Plan.ContinuesWidened, but also requires that all nodes of the cluster can run p.
 func (c *compiler) continuesWidened(p, old *plan.Plan) bool {
 	return p.ContinuesWidened(old) && (!p.KeepsIntegerSums() || c.version.Has(feature.WidenedSums))
 }
 
-// checkSpec returns the reason why the spec of a version does not fit the present tables, or "". It fits if it would be
-// accepted for a new query, without a warning that it did not have before. old is the plan of the version.
+// checkSpec returns the reason why the spec of version v does not fit the current tables, or "". It fits if a new query
+// with that spec would be accepted without additional warnings. old is the plan of v.
 func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
 	names := c.names(ctx, nil, v.SchemasOf)
 	names.Semantics, names.Others = v.Semantics(), v.Reads
@@ -163,7 +163,7 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 	}
 	names.Tables, names.SQLTables = v.Tables, v.SQL
 	_, before, _ := names.Compile(ctx, v.Spec)
-	before = append(before, c.tables.TextWarnings(v)...) // the stored tables lack what these depend on
+	before = append(before, c.tables.TextWarnings(v)...) // the pinned tables cannot produce these warnings
 	for _, w := range warnings {
 		known := slices.ContainsFunc(before, func(b string) bool { return strings.HasPrefix(b, w) }) // b may advise a rebuild
 		if !known && w != next.MarkerWarning() {

@@ -17,25 +17,26 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// A view gives the rows that a new view would give under the present definitions. So the change of a definition also
-// changes the queries that depend on it:
+// An existing view must give the same rows as a new view would under the current definitions. So changing a definition
+// also changes the queries that depend on it:
 //
-//  1. The change is applied to a forecast. Each dependent is planned there, after those that it reads, see cascade.go.
-//  2. If one breaks or would lose rows, the change is refused. A lenient change leaves that dependent as it is.
-//  3. One transaction stores the definition, and the rebuilds that can begin now. A query that reads one of these is
-//     rebuilt when that has switched, see rebuilder.followWriters, and then takes the present declarations too.
+//  1. The change is applied to a forecast. Each dependent is planned there, in dependency order; see cascade.go.
+//  2. If a dependent breaks or would lose rows, the change is refused. A lenient change skips that dependent instead.
+//  3. One transaction stores the definition and the rebuilds that can start now. Their readers are rebuilt later, after
+//     the switch, and then get the current declarations too; see rebuilder.followWriters.
 //
-// The transaction conflicts with any other change of the catalogue, so no dependent is created unseen. A change that is
-// repeated starts only the rebuilds that are missing or have failed.
+// The transaction conflicts with every other change of the catalogue, so it cannot miss a dependent that is created
+// concurrently. Repeating a change starts only the rebuilds that are missing or have failed.
 
 // Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
 type Redefinition struct {
 	Name string
-	// Declare returns the declaration, given the present one or nil. It may be called several times, and so may Erase.
-	// If Replace is not set, the name has to be free.
+	// Declare returns the new declaration. present is the existing one, or nil. Declare and Erase may be called several
+	// times. Unless Replace is set, the name must not be in use.
 	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
 	Replace bool
-	// Check, if it is set, is called with Declare in each attempt. No other change takes effect between it and the commit.
+	// Check is optional, and is called with Declare in each attempt. No other change takes effect between that call and
+	// the commit.
 	Check func() error
 	// Spec is the new spec of an existing query.
 	Spec []byte
@@ -51,11 +52,12 @@ type Redefinition struct {
 	FromNow FromNow
 }
 
-// Redefined is the result of a Redefinition. Its lists name only queries that the caller may read, each after those
-// that it reads.
+// Redefined is the result of a Redefinition. Its lists are in dependency order, and name only queries that the caller
+// may read.
 type Redefined struct {
 	Rebuilt []string // the queries that are computed again because of the change
-	// Awaited also has those whose rebuilds had begun before. The change is complete when they have switched.
+	// Awaited is Rebuilt plus the affected queries that were already being rebuilt. The change is complete when all of
+	// them have switched to their new versions.
 	Awaited  []string
 	Warnings spec.Warnings
 }
@@ -99,7 +101,7 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 		}
 		return result, err
 	}
-	if change.Declare != nil { // the topic is created outside the transaction, for which other changes may wait
+	if change.Declare != nil { // create the topic outside the transaction, which blocks other changes
 		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
 			return result, err
 		}
@@ -111,8 +113,8 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	return result, err
 }
 
-// declare returns the present declaration and the one to be stored. basis and declared are the results of the previous
-// call, or nil. They are returned again if the present declaration has not changed since.
+// declare returns the existing declaration and the one to store. basis and declared are the results of the previous
+// attempt, or nil. They are reused if the existing declaration has not changed since.
 func (r *redefiner) declare(
 	ctx context.Context, change *Redefinition, basis, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {
@@ -140,7 +142,7 @@ func (r *redefiner) declare(
 	return present, next, err
 }
 
-// declare stores a declaration, and makes its dependents follow. isNew says that it replaces none.
+// declare stores declaration d and updates its dependents. isNew is true if d replaces no declaration.
 func (c *cascade) declare(d *sqltable.Definition, isNew bool) error {
 	if c.change.Check != nil {
 		if err := c.change.Check(); err != nil {
@@ -152,12 +154,12 @@ func (c *cascade) declare(d *sqltable.Definition, isNew bool) error {
 	}
 	_, isTopic := c.compiler.topics.Topic(d.Name)
 	if isNew && (!isTopic || d.MadeTopic != 0) && c.queriesWithCaseMismatch(d.Name) == nil {
-		return nil // the name has meant nothing so far
+		return nil // no query can depend on a name that was unused
 	}
 	return c.run()
 }
 
-// replaceSpec gives a query another spec, and makes its dependents follow.
+// replaceSpec gives a query a new spec, and updates its dependents.
 func (c *cascade) replaceSpec() error {
 	body := c.change.Spec
 	q, err := c.catalogue.Find(c.change.Name)
@@ -170,7 +172,7 @@ func (c *cascade) replaceSpec() error {
 	var compact bytes.Buffer
 	if reader, root := spec.NewReader(usertext.PlainJSON(body)); root == nil || reader.Found() > 0 ||
 		json.Compact(&compact, usertext.PlainJSON(body)) != nil {
-		_, _, _, err := c.compiler.compile(c.ctx, body) // it describes the problem
+		_, _, _, err := c.compiler.compile(c.ctx, body) // only for its error message
 		return err
 	}
 	e, err := c.entryWithSpec(q, compact.Bytes())
@@ -178,14 +180,15 @@ func (c *cascade) replaceSpec() error {
 		return err
 	}
 	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
-	if e.Resumes != q.Resumes { // it has been edited, together with its readers
+	if e.Resumes != q.Resumes { // edited in place, together with its readers
 		return catalogue.Put(c.txn, e)
 	}
 	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
 	return c.run()
 }
 
-// entryWithSpec returns the entry of a query whose newest version has a spec. It computes as little as it can.
+// entryWithSpec returns the entry of q with text as its newest spec. It starts a rebuild only if the existing state
+// cannot be kept.
 func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.Entry, err error) {
 	reworded := func(v *catalogue.Query) (_ []byte, same bool) {
 		own := spec.Reworded(v.Spec, text)

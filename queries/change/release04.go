@@ -11,21 +11,21 @@ import (
 	"leat/queries/spec"
 )
 
-// dependsOn04 reports whether the results of a version depend on the keys or the arithmetic of release 0.4, which it
-// has. next is a new plan for its spec.
+// dependsOn04 reports whether version v has the semantics of release 0.4, and its results are affected by that
+// release's keys or arithmetic. next is a fresh plan for its spec.
 func dependsOn04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	hasFalseKey := func(w spec.Writer) bool { return w.ExactKey != nil }
 	return v.Semantics().As04() && (v.KeyWarnings() != nil || slices.ContainsFunc(next.Reads(), hasFalseKey) ||
 		next.DiffersFrom04(ctx) != plan.Difference04{})
 }
 
-// corrects04 reports whether a plan has other results than a version with its spec, see dependsOn04.
+// corrects04 reports whether plan next gives other results than version v with the same spec, see dependsOn04.
 func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	return next.ExactKeys && dependsOn04(ctx, next, v)
 }
 
-// retypedSince04 returns a warning for each member that has no type of times with the arithmetic of release 0.4, and
-// gets one by a rebuild. The readers of the results may not expect that from a spec in which the member is unchanged.
+// retypedSince04 returns a warning for each result field that is untyped under the arithmetic of release 0.4, and gets
+// a temporal type through the rebuild. Consumers may not expect a new type for an unchanged expression.
 func retypedSince04(
 	ctx context.Context, queries *catalogue.Catalogue, q *catalogue.Query, next *plan.Plan,
 ) (warnings spec.Warnings) {

@@ -13,14 +13,14 @@ import (
 	"leat/queries/spec"
 )
 
-// Rename moves the entry of a query to the name to, which has to be valid. Its versions keep their IDs, and with them
-// their state, their results and the positions of their sinks. The queries that read it continue too.
+// Rename renames the query from to the name to, which has to be valid. Its versions keep their IDs, and thus their
+// state, results and sink positions. Its readers keep running too.
 //
-// SQL is not rewritten, so the caller has to replace the statements that have the old name. Until then, such a plain
-// view does not work.
+// SQL text is not rewritten, so the caller has to replace the statements that use the old name. Until then, plain views
+// that use it do not work.
 func (ed *editor) Rename(ctx context.Context, from, to string) error {
 	if err := ed.compiler.version.Get().Require(feature.RenamedQueries); err != nil {
-		return fault.New(fault.Conflict, codeIncompatible, "%v", err) // not retryable, so that the caller may do without
+		return fault.New(fault.Conflict, codeIncompatible, "%v", err) // not retryable, so that callers can fall back
 	}
 	return ed.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if _, err := ed.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
@@ -44,7 +44,7 @@ func (ed *editor) Rename(ctx context.Context, from, to string) error {
 	})
 }
 
-// checkContinues returns an error unless the caller may change q, and the state of its jobs fits the entry next.
+// checkContinues returns an error unless the caller may change q, and the state of q's jobs fits the entry next.
 func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, next catalogue.Entry) error {
 	if authz.CheckQuery(ctx, q) != nil {
 		return fault.New(fault.Forbidden, "forbidden", "a query that the token does not cover reads it")
@@ -64,14 +64,15 @@ func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, next c
 	return nil
 }
 
-// IsReproducible reports whether q and its dependents can be computed again without a loss, and q has no sink.
+// IsReproducible reports whether q has no sink, and q and its dependents can be recomputed without losing rows.
 func (ed *editor) IsReproducible(q *catalogue.Query) bool {
 	all, err := ed.catalogue.WithDependents([]string{q.Name})
 	loses := func(v *catalogue.Query) bool { return ed.losses.Of(v, v, "") != "" }
 	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
 }
 
-// nameChange rewrites the entries of a renamed query and of its readers. first is its catalogue.Entry.FirstName.
+// nameChange rewrites the entries of a renamed query and of its readers. first is the query's original name, see
+// catalogue.Entry.FirstName.
 type nameChange struct{ from, to, first string }
 
 func (n nameChange) entry(e catalogue.Entry) catalogue.Entry {
@@ -102,8 +103,8 @@ func (n nameChange) version(v catalogue.Version) catalogue.Version {
 	return v
 }
 
-// withNewNames returns the entry with which q continues under the spec text, if that only calls renamed queries by
-// their new names.
+// withNewNames returns the entry with which q keeps its state under the spec text. ok is false unless text differs only
+// in using the new names of renamed queries.
 func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool) {
 	if q.Rebuild != nil || q.SQL.OldNames() == nil || !slices.Equal(spec.ChangedMembers(q.Spec, text), []string{"sql"}) {
 		return e, false
@@ -119,7 +120,7 @@ func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Ent
 	return e, true
 }
 
-// resolvesToQuery reports whether name means a query in SQL.
+// resolvesToQuery reports whether SQL resolves name to a query, and not to a declaration or a topic.
 func (c *cascade) resolvesToQuery(name string) bool {
 	q, err := c.catalogue.Find(name)
 	topic, isTopic := c.compiler.topics.Topic(name)

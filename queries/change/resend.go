@@ -13,20 +13,20 @@ import (
 	"leat/queries/spec"
 )
 
-// Deployment scripts send all their specs again each time they run. That has to succeed even if a spec would now be
-// refused as a new one, because a topic, a schema, a setting of the node or a check of Leat has changed since.
+// Deployment scripts resend all their specs each time they run. That has to succeed even if a spec would now be refused
+// for a new query, because a topic, a schema, a node setting or a validation rule has changed since.
 
-// resend identifies the call to which a spec was sent again.
+// resend identifies the call that received a resent spec.
 type resend uint8
 
 const (
 	resendCreate  resend = iota // changes nothing
 	resendEdit                  // stores the text, and ends a rebuild
-	resendRebuild               // like resendEdit, but a rebuild with this spec continues; it cannot start one
+	resendRebuild               // like resendEdit, but a rebuild with this spec continues; none is started
 )
 
 // handleResend finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and
-// the reasons for the refusal become warnings. Otherwise it returns refusal.
+// the compile errors become warnings. Otherwise it returns refusal.
 func (ed *editor) handleResend(
 	ctx context.Context, call resend, body []byte, refusal error,
 ) (name string, warnings spec.Warnings, existing bool, err error) {

@@ -10,14 +10,15 @@ import (
 	"leat/queries/spec"
 )
 
-// SourceTopics returns the topics of sources that a query reads, also through other queries. One may be listed twice.
+// SourceTopics returns the source-owned topics that a query reads, directly or through other queries. The list may have
+// duplicates.
 func (s *Service) SourceTopics(of *spec.Writer) (topics []bus.Topic, _ error) {
 	err := s.eachSourceTopic(of, func(_ *catalogue.Query, topic bus.Topic) { topics = append(topics, topic) })
 	return topics, err
 }
 
-// HasToFollow reports whether a query, or one that it reads, has yet to follow a change of the table of a source. It
-// leaves out paused queries, and those that cannot be examined.
+// HasToFollow reports whether a query, or one upstream of it, has not yet adapted to a change of a source table. It
+// ignores paused queries, and those that cannot be examined.
 func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 	var readers []*catalogue.Query
 	_ = s.eachSourceTopic(of, func(q *catalogue.Query, topic bus.Topic) {
@@ -35,7 +36,7 @@ func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 	})
 }
 
-// eachSourceTopic calls take with each of SourceTopics, and the query that names it.
+// eachSourceTopic calls take for each of SourceTopics, with the query that reads the topic directly.
 func (s *Service) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, bus.Topic)) error {
 	for names, i := []string{of.Name}, 0; i < len(names); i++ {
 		q, err := s.catalogue.Readable(names[i])

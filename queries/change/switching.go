@@ -12,15 +12,15 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// Rebuilding returns those of some queries that have yet to switch to a new version, each after those that it reads. A
-// query that is paused or has been deleted does not count. If a rebuild has failed, the error has the state
-// ObjectNotInPrerequisiteState.
+// Rebuilding returns the named queries that have not yet switched to their new version, in dependency order. It ignores
+// paused and deleted queries. If a rebuild has failed, the error has the SQLSTATE ObjectNotInPrerequisiteState.
 func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	list, err := r.inDependencyOrder(names)
 	if err != nil {
 		return nil, err
 	}
-	// A writer is looked at before its readers, so a switch in between is seen in one of them.
+	// Writers are checked before their readers. If a writer switches during the loop, either it or its reader is therefore
+	// still seen as pending.
 	for _, q := range list {
 		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
 			continue
@@ -45,7 +45,7 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	return pending, nil
 }
 
-// WithWriters returns the name of a query, and those of the queries that it reads directly or through others.
+// WithWriters returns name and the names of all queries that it reads, directly or indirectly.
 func (r *redefiner) WithWriters(name string) []string {
 	names := []string{name}
 	for i := 0; i < len(names); i++ {
@@ -62,7 +62,7 @@ func (r *redefiner) WithWriters(name string) []string {
 	return names
 }
 
-// inDependencyOrder returns those of some queries that exist, each after those that it reads.
+// inDependencyOrder returns the named queries that exist, with writers before their readers.
 func (r *redefiner) inDependencyOrder(names []string) ([]*catalogue.Query, error) {
 	wanted := map[string]bool{}
 	for _, name := range names {
@@ -72,8 +72,8 @@ func (r *redefiner) inDependencyOrder(names []string) ([]*catalogue.Query, error
 	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return !wanted[q.Name] }), err
 }
 
-// Unsettled returns the names of the queries that do not run with the present definitions yet, and those of all
-// queries, views and tables on which they depend.
+// Unsettled returns the names of the queries that do not run with the current definitions yet. It also includes all
+// queries, views and tables that they depend on.
 func (r *redefiner) Unsettled() (map[string]bool, error) {
 	all, err := r.catalogue.All()
 	byName, names := map[string]*catalogue.Query{}, map[string]bool{}
@@ -104,7 +104,7 @@ func (r *redefiner) Unsettled() (map[string]bool, error) {
 	return names, err
 }
 
-// isSettled reports whether a query runs with the present definitions of itself and of all that it reads directly.
+// isSettled reports whether q runs with the current definitions of itself and of its direct inputs.
 func (r *redefiner) isSettled(q *catalogue.Query) bool {
 	writer, err := r.catalogue.Outdated(q)
 	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && r.compiler.tables.Outdated(q) == ""
@@ -116,10 +116,10 @@ func errRebuildFailed(name, cause string) error {
 		"change, or go back to the earlier definition.")
 }
 
-// AwaitSwitch waits until fewer of some queries are Rebuilding, and returns the remaining ones. If ctx ends first, it
-// returns them all, without an error.
+// AwaitSwitch waits until at least one of the named queries is no longer Rebuilding, and returns the remaining ones. If
+// ctx ends first, it returns them all, without an error.
 func (r *redefiner) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
-	const failureCheck = 50 * time.Millisecond // neither a failure nor the end of the old logs changes the catalogue
+	const failureCheck = 50 * time.Millisecond // failures and retired logs do not change the catalogue, so poll
 	if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
 		return nil, err
 	}

@@ -19,15 +19,14 @@ import (
 	"leat/queries/spec"
 )
 
-// A job stops when a table no longer fits its plan, so the query keeps its last result. The node that runs the job then
-// does the first of these that is possible:
+// A job stops when a source table no longer fits its plan, so the query keeps its last result. The node that runs the
+// job then takes the first of these steps that applies:
 //
-//   - If the change does not affect the rows so far, the query gets the present description of the table and continues
-//     with its state, see adopt.go. That holds for columns that it only passes on, for a longer varchar, and for a
-//     further label of an enum.
-//   - If the spec still has its meaning and nothing is lost by computing the results again, the query is rebuilt.
-//   - If the state fits the new type, the query continues with it, and only the further rows get that type.
-//   - The status says what the user has to edit.
+//   - If the change does not affect existing rows, the query adopts the new table definition and keeps its state, see
+//     adopt.go. Examples are a column that it only passes through, a longer varchar, and a new enum label.
+//   - If the spec still has the same meaning and recomputing the results loses nothing, the query is rebuilt.
+//   - If the state fits the new type, the query keeps it, and only later rows get the new type.
+//   - Otherwise the status says what the user has to edit.
 
 // tableFollower takes the steps above for the jobs of this node. Only the goroutine of the rebuilder calls it, so this
 // node never adapts a query and advances its rebuild at the same time.
@@ -41,8 +40,8 @@ type tableFollower struct {
 	compiler     *compiler
 }
 
-// blockedMonitor returns the monitor of a version whose job waits on this node because of a change of its tables, or
-// nil.
+// blockedMonitor returns the monitor of version v if its job is blocked on this node by a table change. Otherwise it
+// returns nil.
 func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 	if r := tf.runs.Find(v.ID); r != nil && r.Monitor().TablesHaveChanged() {
 		return r.Monitor()
@@ -50,7 +49,7 @@ func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 	return nil
 }
 
-// followTables acts on a change of the tables of a query. changed is true if the catalogue may have another entry now.
+// followTables reacts to a change of q's source tables. changed is true if the entry of q may have been updated.
 func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
 	if v := newest(q); tf.blockedMonitor(v) != nil {
@@ -72,7 +71,7 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 	return false, nil
 }
 
-// followChange makes version v of a query follow its tables, or returns what the user has to do.
+// followChange adapts version v of q to its changed tables. If it cannot, it returns advice for the user.
 func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query) (advice string, err error) {
 	old, err := tf.catalogue.Compile(ctx, v)
 	if err != nil {
@@ -99,8 +98,8 @@ func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query
 		subject.Definition(), subject.Rebuild(), obstacle), nil
 }
 
-// followColumns makes the newest version of a query follow a change of columns or keys, or returns the reason why it
-// cannot. old is its plan.
+// followColumns adapts the newest version of q to changed columns or keys, or returns the reason why it cannot. old is
+// the plan of that version.
 func (tf *tableFollower) followColumns(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables, change tablechange.Change,
 ) (obstacle string, err error) {
@@ -134,7 +133,8 @@ func (tf *tableFollower) followColumns(
 	return obstacle, err
 }
 
-// rebuildForChange rebuilds a query whose spec fits the present tables, or returns the reason why that may do harm.
+// rebuildForChange starts a rebuild of q, whose spec fits the current tables. If a rebuild might do harm, it returns
+// the reason instead.
 func (tf *tableFollower) rebuildForChange(
 	ctx context.Context, q *catalogue.Query, change tablechange.Change, dependents []*catalogue.Query,
 ) (obstacle string, err error) {
@@ -146,7 +146,7 @@ func (tf *tableFollower) rebuildForChange(
 			return fmt.Sprintf("query %q would have to be rebuilt, and %s", one.Name, loss), nil
 		}
 	}
-	if err = tf.startRebuild(ctx, q); isRefusal(err) { // such as a schema that the topic of the sink does not accept
+	if err = tf.startRebuild(ctx, q); isRefusal(err) { // for example, the sink topic rejects the new schema
 		return err.Error(), nil
 	}
 	if err == nil {
@@ -155,13 +155,13 @@ func (tf *tableFollower) rebuildForChange(
 	return "", err
 }
 
-// isRefusal reports whether an error says that a spec cannot be used, so that another attempt would not help.
+// isRefusal reports whether err rejects a spec permanently, so that a retry would not help.
 func isRefusal(err error) bool {
 	f := fault.As(err)
 	return f != nil && (f.Kind == fault.Invalid || f.Kind == fault.Unprocessable || f.Code == codeHasReaders)
 }
 
-// lossByRebuild returns the reason why a rebuild may not lead to the results that a version would have had, or "".
+// lossByRebuild returns the reason why rebuilding version v might lose or duplicate rows, or "".
 func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	if v.Parsed == nil {
 		return "" // it does not run

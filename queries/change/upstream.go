@@ -15,9 +15,10 @@ import (
 	"leat/queries/spec"
 )
 
-// A source {"query": NAME} that is not a stage reads the result log of another query, its writer. The version of the
-// reader stores a description of the writer's version, see spec.Writer. When the writer gets another version, the
-// reader is rebuilt, see followWriters. Changes that would break a reader are refused, see readerguard.go.
+// A source {"query": NAME} that is not a stage reads the result log of another query. That upstream query is called the
+// writer, and the downstream one the reader. The reader stores a description of the writer's version, see spec.Writer.
+// When the writer gets a new version, the reader is rebuilt, see followWriters. Changes that would break a reader are
+// refused, see readerguard.go.
 
 // queryResolver implements spec.Others with the queries of the catalogue.
 type queryResolver struct {
@@ -65,7 +66,8 @@ func (o queryResolver) Names() (names []string) {
 	return names
 }
 
-// pinnedResolver implements spec.Others for an edit, after which a query continues to read the same versions.
+// pinnedResolver implements spec.Others. It prefers the versions that a query already reads, and looks up all other
+// names.
 type pinnedResolver struct {
 	pinned spec.Pinned
 	queryResolver
@@ -79,7 +81,7 @@ func (e pinnedResolver) Writer(name, reader string) (*spec.Writer, error) {
 	return e.queryResolver.Writer(name, reader)
 }
 
-// describe returns the description of a version for its readers, and its plan.
+// describe returns the description that the readers of version v store, and the plan of v.
 func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (*spec.Writer, *plan.Plan, error) {
 	p, err := queries.Compile(ctx, v)
 	if err != nil {

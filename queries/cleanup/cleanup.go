@@ -51,16 +51,17 @@ type Cleaner struct {
 	Logs *semaphore.Weighted
 }
 
-// logTopics returns the topics of all logs that a version may have.
+// logTopics returns the topics of all logs that the version with the given ID may have.
 func logTopics(id string) []string {
 	return append(output.Topics(id), output.View.Topic(id), output.Keyed.Topic(id))
 }
 
-// cleanupTimeout limits how long cleaning up may delay other queries if a shard has no quorum.
+// cleanupTimeout limits how long a cleanup may delay other queries if a shard has no quorum.
 const cleanupTimeout = 5 * time.Second
 
-// CleanUp deletes what remains of deleted queries. list has the existing ones, as of a sequence of the catalogue. If
-// the catalogue changes, CleanUp returns early, so that jobs start and stop first; that change leads to another call.
+// CleanUp deletes the data of deleted queries. list has the existing queries as of the given catalogue sequence. If the
+// catalogue changes meanwhile, CleanUp returns early, so that jobs start and stop first. That change triggers another
+// call.
 func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequence uint64) error {
 	wanted := map[string]bool{}
 	for _, q := range list {
@@ -85,8 +86,8 @@ func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequenc
 	return failed
 }
 
-// CleanUpDiscarded deletes those logs of discarded versions that a sweep does not need, if this node ran them. Their
-// jobs must have been stopped.
+// CleanUpDiscarded deletes the logs of discarded versions in the shards that this node leads, except the logs that a
+// sweep needs. The jobs of these versions must have been stopped.
 func (cl *Cleaner) CleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
 	var unused []string
 	for _, q := range list {
@@ -106,7 +107,7 @@ func (cl *Cleaner) CleanUpDiscarded(ctx context.Context, list []*catalogue.Query
 	return cl.deleteLogs(ctx, unused)
 }
 
-// deleteLogs deletes those of the logs that exist.
+// deleteLogs deletes the given log topics. It ignores those that do not exist.
 func (cl *Cleaner) deleteLogs(ctx context.Context, topics []string) error {
 	if err := cl.Logs.Acquire(ctx, 1); err != nil {
 		return fmt.Errorf("delete the log %q: %w", topics[0], err)
@@ -121,8 +122,8 @@ func (cl *Cleaner) deleteLogs(ctx context.Context, topics []string) error {
 	return nil
 }
 
-// cleanUpOne deletes what remains of a query, if this node leads its shard. Only the leader can be sure that the job
-// has stopped and will not create the logs again. It is safe to repeat after an error.
+// cleanUpOne deletes the data of the version that the cleanup record doc names, if this node leads its shard. Only the
+// leader can be sure that the job has stopped and will not recreate the logs. It is safe to retry after an error.
 func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	left, err := bus.DecodeDoc[catalogue.Cleanup](doc)
 	if err != nil {
@@ -140,7 +141,7 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: DocumentKeys(left.ID)}}
 	if left.KV != "" {
-		shard, prefix := cl.Spaces.Space(left.KV) // with the prefix, it is refused while the namespace moves
+		shard, prefix := cl.Spaces.Space(left.KV) // deleting prefix makes this fail during a move of the namespace
 		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
 	} else if left.KVShard != 0 {
 		txns = append(txns, bus.Txn{Shard: left.KVShard, Deletes: sink.Keys(left.ID)})
@@ -153,7 +154,7 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	return nil
 }
 
-// DocumentKeys returns the keys of the documents in the shard of a version.
+// DocumentKeys returns the keys of the documents that the version with the given ID has in its shard.
 func DocumentKeys(id string) []string {
 	return append(sink.Keys(id), checkpoint.Key(id), failure.Key(id), monitor.ReportKey(id), view.CopyKey(id))
 }

@@ -15,18 +15,19 @@ import (
 	"leat/queries/runner/failure"
 )
 
-// Strays are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard
-// may create a log or copy a checkpoint after the query was deleted. Another cleanup is scheduled for them.
+// Orphans are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard
+// may create a log or copy a checkpoint after the query was deleted. A periodic scan schedules another cleanup for
+// them.
 
 const (
-	// orphanScanInterval is the shortest interval at which a node looks for strays.
+	// orphanScanInterval is the shortest interval between two scans for orphans.
 	orphanScanInterval = 2 * time.Second
-	// versionsPerInterval is the number of stored versions that make the interval longer by orphanScanInterval. A search
-	// reads the documents of them all, so this keeps its cost per second the same on a node with many queries.
+	// Every versionsPerInterval stored versions add one orphanScanInterval to the interval. A scan reads the documents of
+	// all versions, so this keeps its cost per second constant on a node with many queries.
 	versionsPerInterval = 100
 )
 
-// RunOrphanScan looks for strays in the shards that this node leads, until ctx ends.
+// RunOrphanScan periodically looks for orphans in the shards that this node leads, until ctx ends.
 func (cl *Cleaner) RunOrphanScan(ctx context.Context) {
 	cl.Node.Sleep(ctx, orphanScanInterval)
 	cl.Node.Repeat(ctx, orphanScanInterval, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
@@ -43,7 +44,7 @@ func (cl *Cleaner) RunOrphanScan(ctx context.Context) {
 		})
 }
 
-// scheduleOrphans writes a cleanup record for each of some versions that has been deleted.
+// scheduleOrphans writes a cleanup record for each version in stored that has been deleted.
 func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Cleanup) (err error) {
 	if stored, err = cl.onlyDeleted(stored); err != nil || len(stored) == 0 {
 		return err
@@ -64,8 +65,8 @@ func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Clean
 	})
 }
 
-// versionsWithData returns the versions that have logs or documents in the shards that this node leads, each with one
-// of these shards.
+// versionsWithData returns the versions that have logs or documents in a shard that this node leads. Each is listed
+// once, with one such shard.
 func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // by ID
 	for topic, shard := range cl.Topics.InternalTopics() {
@@ -95,7 +96,7 @@ func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 	return all, nil
 }
 
-// onlyDeleted returns those of the versions that are neither in the catalogue nor waiting for their cleanup.
+// onlyDeleted returns the versions that are neither in the catalogue nor already scheduled for cleanup.
 func (cl *Cleaner) onlyDeleted(versions []catalogue.Cleanup) ([]catalogue.Cleanup, error) {
 	list, err := cl.Catalogue.All()
 	if err != nil {

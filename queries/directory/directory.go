@@ -11,7 +11,7 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Directory looks up which queries there are, and what they read and write. It reads only the catalogue.
+// Directory looks up queries, and what they read and write. It reads only the catalogue.
 type Directory struct {
 	catalogue *catalogue.Catalogue
 }
@@ -19,8 +19,8 @@ type Directory struct {
 // New returns the Directory of a catalogue.
 func New(queries *catalogue.Catalogue) *Directory { return &Directory{catalogue: queries} }
 
-// TopicReaders returns the names of the queries that read one of the topics, sorted. A query counts if its current
-// version does, or the one that is being built.
+// TopicReaders returns the sorted names of the queries that read one of the topics, in their current version or in a
+// rebuild.
 func (d *Directory) TopicReaders(topics []string) (names []string, err error) {
 	all, err := d.catalogue.All()
 	if all == nil { // an entry that cannot be decoded does not run, so it reads nothing
@@ -39,7 +39,7 @@ func (d *Directory) TopicReaders(topics []string) (names []string, err error) {
 	return names, nil
 }
 
-// Readers returns the names of the queries that read a query.
+// Readers returns the names of the queries that read the named query.
 func (d *Directory) Readers(name string) (names []string, err error) {
 	readers, err := d.catalogue.Readers(name)
 	for _, q := range readers {
@@ -48,7 +48,8 @@ func (d *Directory) Readers(name string) (names []string, err error) {
 	return names, err
 }
 
-// QueriesNaming returns the queries whose SQL names a table, a view or a query, also through a view.
+// QueriesNaming returns the queries whose SQL refers to the named table, view or query, directly or through a plain
+// view.
 func (d *Directory) QueriesNaming(name string) (names []string) {
 	is := func(t *sqltable.Definition) bool {
 		return t.Name == name && t.Kind != sqltable.Stage && t.Kind != sqltable.Namespace
@@ -65,8 +66,8 @@ func (d *Directory) QueriesNaming(name string) (names []string) {
 	return names
 }
 
-// Touched returns what a query reads and writes, nothing if its spec can no longer be parsed. If there is no such
-// query, the error is NotFound "unknown_query".
+// Touched returns what a query reads and writes. The result is empty if its spec can no longer be parsed. If there is
+// no such query, the error is NotFound "unknown_query".
 func (d *Directory) Touched(name string) (authz.Touched, error) {
 	q, err := d.catalogue.Find(name)
 	if err != nil {
@@ -75,8 +76,8 @@ func (d *Directory) Touched(name string) (authz.Touched, error) {
 	return authz.TouchedByQuery(q), nil
 }
 
-// Jobs returns the shard of each version that has a job unless it is paused or has ended, by ID. If a query cannot be
-// read, it returns the others and an error.
+// Jobs returns the shard of each current or rebuilding version, by ID. That includes paused and completed ones. If a
+// query cannot be read, Jobs returns the others and an error.
 func (d *Directory) Jobs() (map[string]uint64, error) {
 	list, err := d.catalogue.All()
 	shards := make(map[string]uint64, len(list))

@@ -8,8 +8,9 @@ import (
 	"leat/queries/plan"
 )
 
-// WritersByEventTime returns the plans of the queries whose watermark a plan waits for, also indirectly, and that need
-// a record in each partition to move it. It leaves out those with steps that wait, because they get their own advice.
+// WritersByEventTime returns the plans of the direct and indirect upstream queries whose watermark p waits for, and
+// that need a record in each partition to advance it. It omits queries with waiting steps of their own, because they
+// get their own advice.
 func WritersByEventTime(ctx context.Context, queries *catalogue.Catalogue, p *plan.Plan) (list []*plan.Plan) {
 	if waits, _ := p.Waits(); !waits {
 		return nil

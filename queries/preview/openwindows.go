@@ -18,18 +18,19 @@ import (
 	"leat/queries/results/output"
 )
 
-// maxOpenBytes is the largest state from which OpenWindows reads, because it restores a copy of it.
+// maxOpenBytes is the largest state that OpenWindows accepts, because it restores a copy of the state in memory.
 const maxOpenBytes = 64 << 20
 
-// OpenRows are the rows that the open windows of a query would give if its sources ended where it last saved its state.
+// OpenRows are the rows that the open windows of a query would emit if its input ended at its last saved state.
 type OpenRows struct {
 	Rows      []json.RawMessage // by window, the oldest first
-	Truncated bool              // there are more
+	Truncated bool              // there are more rows than the limit
 	Watermark *int64            // windows that end at or before it are closed; nil before the first event time
 }
 
-// OpenWindows returns up to limit rows of windows that are still open. It restores the state that was last saved
-// into a run that stores nothing and closes every window, so it works on every node that has a copy of the state.
+// OpenWindows returns up to limit rows of windows that are still open. It restores the last saved state into a
+// temporary job, which closes every window and stores nothing. So it works on every node that has a replica of the
+// state.
 //
 // Errors are faults: NotFound "unknown_query"; Unprocessable "not_grouped" for a query without windows, and
 // "state_too_large" if there is too much to copy; and those of the log.
@@ -59,7 +60,7 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 		if err == nil {
 			return OpenRows{Rows: rows.rows, Truncated: rows.full, Watermark: at.Advanced}, nil
 		}
-		// The state log may have been trimmed since then, because there is a new snapshot of the state.
+		// The query may have written a new snapshot and trimmed its state log meanwhile. If so, try again.
 		newer, _, moved := checkpoint.Load(pv.docs, q.Shard, q.ID)
 		if ctx.Err() != nil || moved != nil || !newer.TrimmedSince(&at) {
 			return OpenRows{}, fmt.Errorf("open windows of query %q: %w", name, err)
@@ -83,10 +84,10 @@ func hasWindows(q *catalogue.Query) bool {
 	})
 }
 
-// errEnoughRows ends a run whose further rows are not needed.
+// errEnoughRows stops the job when the limit of rows has been reached.
 var errEnoughRows = errors.New("enough rows")
 
-// flushWindows continues from a checkpoint as if all sources ended there, and returns the rows.
+// flushWindows runs a job from the checkpoint at as if all inputs ended there, and returns its rows.
 func (pv *Previewer) flushWindows(
 	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *checkpoint.Checkpoint, limit int,
 ) (rows *previewRows, err error) {
@@ -122,7 +123,8 @@ func (pv *Previewer) flushWindows(
 	return rows, err
 }
 
-// stateCopy lets a job read the logs of a query, but not write to them. The job commits from one goroutine.
+// stateCopy lets a job read the logs of a query, and intercepts its writes. It needs no lock, because the job commits
+// from one goroutine.
 type stateCopy struct {
 	engine.Topics
 

@@ -29,32 +29,32 @@ import (
 	"leat/queries/workload"
 )
 
-// The limits of a preview: the records it reads from all topics, and the rows it returns.
+// The limits of a preview. MaxRecords counts the records of all topics together.
 const (
 	MaxRecords      = 10_000
 	maxPreviewBytes = 4 << 20 // maximum size of the returned rows
-	maxPreviewState = 1 << 30 // maximum memory of its state, which the queries of the node would lack
+	maxPreviewState = 1 << 30 // maximum memory for state, which is taken from running queries
 
 	maxPreviewFailures = 20 // maximum number of returned late rows, and of dead letters
 )
 
-// Result is the output of a query for the last records of its sources.
+// Result is the output of a spec for the last records of its inputs.
 type Result struct {
 	// Rows are the first rows of the results; Counts.Out counts all of them.
 	Rows   []json.RawMessage
 	Counts checkpoint.RowCounts
-	// Late and DeadLetters are the first of these rows, at most maxPreviewFailures each.
+	// Late and DeadLetters are the first late rows and dead letters, at most maxPreviewFailures of each.
 	Late, DeadLetters []json.RawMessage
-	// Truncated is true if the time was up before all records had been read. Rows of windows that
-	// were open then are missing.
+	// Truncated is true if the deadline passed before all records had been read. The rows of windows that were still open
+	// are then missing.
 	Truncated bool
-	// Gaps has a sentence for each reason why Rows are not all rows that the query would have now.
+	// Gaps has one sentence for each reason why Rows may differ from the results of a real query.
 	Gaps []string
-	// Mistakes are the warnings of a new query that also concern these rows. Those about waiting for records do not.
+	// Mistakes are the warnings that Create would give for the spec, except those about waiting for records.
 	Mistakes spec.Warnings
 }
 
-// Config has what a Previewer needs.
+// Config configures a Previewer.
 type Config struct {
 	Node       supervisor.Node
 	Topics     engine.Topics
@@ -66,7 +66,7 @@ type Config struct {
 	StateBytes int64          // limit of the state of one job
 	// Values returns the namespaces for lookups, whose reads stop waiting when ctx ends. Its result may be nil.
 	Values func(ctx context.Context) engine.Values
-	// Names returns the names with which a spec reads the present queries and tables.
+	// Names returns the environment in which a spec resolves the current queries and tables.
 	Names func(ctx context.Context) plan.Names
 	// AwaitWriters is runner.Runner.AwaitWriters.
 	AwaitWriters func(ctx context.Context, reads spec.Pinned) error
@@ -160,8 +160,8 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	}, nil
 }
 
-// withMemoryLimits makes the memory of a job count for the task of ctx. Without a task, it counts like the state of a
-// query.
+// withMemoryLimits charges the memory of a job to the workload task in ctx. Without a task, the job shares the state
+// budget of the running queries.
 func (pv *Previewer) withMemoryLimits(ctx context.Context, c engine.Config) engine.Config {
 	if account := workload.NewAccount(ctx); account != nil {
 		c.Meter = account.Set
@@ -181,9 +181,8 @@ func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compile
 	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
 }
 
-// CompileRun returns the plan that runs a spec once over all records, and warnings about likely mistakes. The spec
-// needs no name and no bound on its state. The limits of authz.WithAccess and authz.WithSchemasOf apply. Errors are
-// faults.
+// CompileRun returns a plan that runs a spec once over all records, and warnings about likely mistakes. The spec needs
+// no name and no bound on its state. The limits of authz.WithAccess and authz.WithSchemasOf apply. Errors are faults.
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
 	names := pv.config.Names(ctx)
 	names.Limited = true
@@ -206,7 +205,7 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 	return compiled.OverAllRecords(), warnings, nil
 }
 
-// SampleOf returns rows of a query, from which the types of their members are inferred.
+// SampleOf returns sample rows of draft, from which SQL infers the types of their fields.
 func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]byte, err error) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
@@ -217,14 +216,15 @@ func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]b
 	return rows, err
 }
 
-// startAtLast makes a source begin at its last records. gap describes the earlier ones; it is "" if there are none.
+// startAtLast makes source s start at its last records. gap is a notice about the skipped records, or "" if there are
+// none.
 func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
 	start, err := sample.Reader{Topics: topics, Records: topics}.LastRecords(s.Topic, records)
 	if err != nil {
 		return "", err
 	}
 	s.Start = spec.Start{Kind: spec.StartOffset, Offsets: start}
-	var skipped int64 // offsets, of which compaction may have removed some
+	var skipped int64 // an upper bound, because compaction may have removed some
 	for number, offset := range start {
 		p, err := topics.Partition(s.Topic, number)
 		if err != nil {
@@ -244,7 +244,8 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap strin
 		usertext.Thousands(skipped)), nil
 }
 
-// sourceGap says that a source does not have all of its rows yet; "" if it has. copying is from engine.AtCuts.
+// sourceGap returns a notice if source s does not have all of its rows yet, and otherwise "". copying lists the topics
+// that engine.AtCuts reports as incomplete.
 func (pv *Previewer) sourceGap(s *plan.Source, copying []string) string {
 	if slices.Contains(copying, s.Topic) || !s.Cuts && pv.isIncomplete(s) {
 		return fmt.Sprintf(`topic %q does not have the whole table yet; %s shows how far its source is`,
@@ -264,7 +265,7 @@ func (pv *Previewer) sourceGap(s *plan.Source, copying []string) string {
 	return ""
 }
 
-// isIncomplete reports whether s reads the table of a source during a copy, or a column of it during a backfill.
+// isIncomplete reports whether s reads a source table that is being copied, or a column that is being backfilled.
 func (pv *Previewer) isIncomplete(s *plan.Source) bool {
 	topic, _ := pv.topics.Topic(s.Topic)
 	if !topic.Owned {
@@ -279,8 +280,8 @@ func (pv *Previewer) isIncomplete(s *plan.Source) bool {
 	return err == nil && (!part.Whole || s.ReadsAny(part.PendingColumns))
 }
 
-// boundedPlan returns a copy of a plan that reads what its sources have, and does not withdraw rows. It has no
-// limit on its memory, because such a run cannot continue on disk as the query does.
+// boundedPlan returns a copy of p that stops at the current end of its inputs, and emits only final rows. The copy has
+// no memory limit of its own, because a preview cannot spill to disk as the query would.
 func boundedPlan(p *plan.Plan) *plan.Plan {
 	bounded := *p
 	bounded.Changes, bounded.MaxStateBytes = false, 0
@@ -291,7 +292,7 @@ func boundedPlan(p *plan.Plan) *plan.Plan {
 	return &bounded
 }
 
-// previewRows keeps the first rows up to its limits.
+// previewRows collects rows until it reaches limit or maxPreviewBytes.
 type previewRows struct {
 	limit int
 	rows  []json.RawMessage

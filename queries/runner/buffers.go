@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// Busy jobs get 1/jobShare of the pool, and busy sinks 1/sinkShare. The rest is for idle ones, for shared records and
-	// for the local stores.
+	// Busy jobs get 1/jobShare of the pool, and busy sinks 1/sinkShare. The rest is for idle jobs and sinks, for shared
+	// decoded records, and for the local stores.
 	jobShare, sinkShare = 2, 8
-	// minBufferBytes is the lowest bound that Config.StateBytes puts on the buffers of jobs.
+	// Config.StateBytes also limits the buffers of jobs, but never to less than minBufferBytes.
 	minBufferBytes = 32 << 20
 	maxFeedBytes   = 64 << 20
 )
@@ -24,7 +24,8 @@ type buffers struct {
 	feeds       *feeds.Cache
 }
 
-// newBuffers also bounds the buffers by the limit for state, because a node with a low one is meant to be small.
+// newBuffers also limits the buffers by c.StateBytes, because a node with a low state limit is meant to use little
+// memory.
 func newBuffers(c *Config) buffers {
 	pool, limit := c.Memory.Pool(memory.QueryBuffers), max(cmp.Or(c.StateBytes, memory.Unlimited), minBufferBytes)
 	return buffers{

@@ -18,18 +18,18 @@ import (
 // A query that crashes its node does so again after each restart, because it continues with the same records. In a
 // cluster it also crashes the next node that runs it. The crashGuard ends such a loop:
 //
-//   - From its start until it has caught up with its sources, a run is listed in the CrashLog of the node.
-//   - After a crash, the node counts it in the catalogue for the queries that were listed. So the crashes of all nodes
-//     add up.
-//   - From isolateAfter crashes on, a query starts only when no other one is catching up on the node. That separates
-//     the query that is to blame from those that happened to start with it.
-//   - From pauseAfter crashes on, a query is paused if no other one was listed.
-//   - A query that catches up loses its count.
+//   - A run is listed in the node's CrashLog from its start until it has caught up with its inputs.
+//   - After a crash, the node increments the crash count of each listed query. The counts are in the catalogue, so the
+//     crashes of all nodes add up.
+//   - After isolateAfter crashes, a query starts only when no other query is catching up on the node. That separates
+//     the faulty query from those that happened to start with it.
+//   - After pauseAfter crashes, a query is paused if it was the only one listed.
+//   - When a query catches up, its count is reset.
 
-// CrashLog keeps a list of IDs beyond the end of the process.
+// CrashLog stores a list of version IDs that survives a crash of the process.
 type CrashLog interface {
-	// Crash returns how the previous process crashed, such as "ran out of memory", and the list that it had then. The
-	// list is empty if that process was stopped, or was killed for no reason that the node can see.
+	// Crash returns how the previous process crashed, such as "ran out of memory", and its last list. The list is empty if
+	// that process was stopped, or was killed for an unknown reason.
 	Crash() (cause string, ids []string)
 	// Set replaces the list. It takes ownership of ids.
 	Set(ids []string)
@@ -38,21 +38,21 @@ type CrashLog interface {
 const (
 	isolateAfter = 2
 	pauseAfter   = 3
-	// pauseAllAfter is the count at which a query is paused although others were catching up, too.
+	// pauseAllAfter is the count at which a query is paused even if it was not the only one listed.
 	pauseAllAfter = 6
 )
 
 const (
-	// settleInterval is how often runs are checked, and how long a node has to survive after one has caught up.
+	// settleInterval is how often runs are polled. It is also how long a run stays listed after it has caught up.
 	settleInterval = 250 * time.Millisecond
 	// maxCatchUpTime is the time after which a run is removed from the list although it is still behind.
 	maxCatchUpTime = 10 * time.Minute
-	// isolationWait is the longest that an isolated query waits after the start of another one. It doubles with each
-	// further crash.
+	// isolationWait is the longest that an isolated query waits for other runs to catch up, counted from the last start of
+	// a run. It doubles with each further crash.
 	isolationWait = 30 * time.Second
 )
 
-// isolated reports whether a version has to start alone. c may be nil.
+// isolated reports whether the version with the given ID has to start alone. c may be nil.
 func isolated(c *catalogue.Crashes, id string) bool {
 	return c != nil && c.ID == id && c.Count >= isolateAfter
 }
@@ -84,7 +84,7 @@ type crashGuard struct {
 	catalogue *catalogue.Catalogue
 	cause     string
 	suspects  []string      // IDs of the versions that were listed when the previous process crashed
-	counted   chan struct{} // closed once that crash is in the catalogue
+	counted   chan struct{} // closed once that crash is counted in the catalogue
 
 	mu         sync.Mutex
 	catchingUp []string // IDs, in the order in which their runs started
@@ -102,7 +102,7 @@ func newCrashGuard(c *Config) *crashGuard {
 	return g
 }
 
-// countCrash counts the crash of the previous process. It tries until it has succeeded or ctx ends.
+// countCrash records the crash of the previous process in the catalogue. It retries until it succeeds or ctx ends.
 func (g *crashGuard) countCrash(ctx context.Context) {
 	if len(g.suspects) == 0 {
 		return
@@ -147,7 +147,7 @@ func (g *crashGuard) suspectedQueries() []*catalogue.Query {
 	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return !slices.ContainsFunc(g.suspects, q.Has) })
 }
 
-// addCrash adds the crash of the previous process to the entries of the suspects.
+// addCrash increments the crash counts of the suspects in transaction t.
 func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) {
 	t.Frees = true // a full disk must not keep the suspects from starting
 	suspected := g.suspectedQueries()
@@ -175,8 +175,8 @@ func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err erro
 	return len(t.Puts) == 0, nil
 }
 
-// watch lets a run start, and keeps it in the list until it has caught up. From then on it clears the query's count of
-// crashes. It returns when the run is stopped. unlist has to be called after the run has ended.
+// watch admits run r, and keeps it in the crash log until it has caught up. From then on it resets the query's crash
+// count. It returns when the run is stopped. The caller has to call unregister after the run has ended.
 func (g *crashGuard) watch(r *Run) {
 	if g.crashes == nil {
 		close(r.admitted)
@@ -196,7 +196,7 @@ func (g *crashGuard) watch(r *Run) {
 	g.unregister(r)
 	for {
 		select {
-		case <-r.crashCounted: // possibly for an old crash, which another node has counted only now
+		case <-r.crashCounted: // possibly an old crash that another node has only now counted
 			g.retry(r.Context(), func() error { return g.clearCrashes(r) })
 		case <-r.Context().Done():
 			return
@@ -204,7 +204,7 @@ func (g *crashGuard) watch(r *Run) {
 	}
 }
 
-// admit waits until a run may start, and lists it. It returns false if the run is not to start.
+// admit waits until run r may start, and registers it. It returns false if the run must not start.
 func (g *crashGuard) admit(r *Run) bool {
 	id, c := r.query.ID, r.query.Crashes
 	if slices.Contains(g.suspects, id) {
@@ -216,7 +216,7 @@ func (g *crashGuard) admit(r *Run) bool {
 		if q, err := g.catalogue.Find(r.query.Name); err == nil {
 			c = q.Crashes
 			if q.Paused {
-				return false // reconcile stops the run
+				return false // Apply stops the run
 			}
 		}
 	}
@@ -238,8 +238,8 @@ func (g *crashGuard) admit(r *Run) bool {
 	return false
 }
 
-// register adds a run to the list. It returns false instead if other runs are listed and the last one started less than
-// patience ago.
+// register adds a run to the crash log. It returns false instead if other runs are listed and the last of them started
+// less than maxWait ago.
 func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -252,7 +252,7 @@ func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	return true
 }
 
-// unregister removes a run from the list, if it is there.
+// unregister removes a run from the crash log, if it is there.
 func (g *crashGuard) unregister(r *Run) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -262,7 +262,7 @@ func (g *crashGuard) unregister(r *Run) {
 	}
 }
 
-// clearCrashes clears the count of crashes of a run that has caught up.
+// clearCrashes resets the crash count of a run that has caught up.
 func (g *crashGuard) clearCrashes(r *Run) error {
 	change := func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if q.Paused || q.Crashes == nil || q.Crashes.ID != r.query.ID {

@@ -16,21 +16,21 @@ import (
 	"leat/queries/runner/failure"
 )
 
-// During a backlog, a checkpoint may be a few seconds ahead of its saved state, see checkpoint.DeferredState.
-// A job saves the state when it is stopped. If it crashes or fails instead, another job has to compute the state again.
-// That job needs the records since the last save, and the spec with which they were processed. It runs as soon as the
-// query has failed or is paused. Until it has succeeded, Replayed keeps these records from being deleted.
+// During a backlog, a checkpoint may be a few seconds ahead of the saved state, see checkpoint.DeferredState. A job
+// saves its state when it is stopped. If it crashes or fails instead, another job has to recompute the state, from the
+// records since the last save and with the spec that processed them. That happens as soon as the query has failed or is
+// paused. Until it has succeeded, ReplayGuard keeps these records from being deleted.
 
 // originOf returns engine.Config.Origin for a version.
 func originOf(q *catalogue.Query) json.RawMessage {
 	return bus.EncodeDoc(catalogue.Version{}.WithSpecOf(&q.Version))
 }
 
-// saveOwner ends the name of the owner of a job that only saves a deferred state.
+// saveOwner is the suffix of the owner name of a job that only saves deferred state.
 const saveOwner = "-save"
 
-// saveDeferred computes the deferred state of a version and saves it. It uses the spec that origin describes,
-// without the limits on state. The query may have failed at one of them, and this state is no larger than it was.
+// saveDeferred recomputes the deferred state of version q and saves it, using the spec in origin. It ignores the state
+// limits: the query may have failed at one of them, and the recomputed state is no larger than the original.
 func (u *Runner) saveDeferred(
 	ctx context.Context, q *catalogue.Query, config engine.Config, origin json.RawMessage,
 ) error {
@@ -47,7 +47,8 @@ func (u *Runner) saveDeferred(
 	return engine.NewJob(config).SaveDeferred(ctx)
 }
 
-// saveAfterFailure saves the state of a version whose last job, the given attempt, has failed permanently.
+// saveAfterFailure saves the state of version q after its job has failed permanently. attempt is the number of that
+// job.
 func (u *Runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attempt int) {
 	save := func() (err error) {
 		defer u.node.Recover(fmt.Sprintf("saving the state of query %q", q.Name), &err)
@@ -58,7 +59,8 @@ func (u *Runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attem
 	}
 }
 
-// saveTask saves the state of a paused version if its job could not, as when it was paused soon after a crash.
+// saveTask returns the task that saves the state of a paused version if its job could not, for example because it was
+// paused right after a crash.
 func (u *Runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 	save := func(ctx context.Context) {
 		attempt := 0
@@ -90,12 +92,12 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 		return err
 	}
 	saved, _, err := checkpoint.Load(u.docs, q.Shard, q.ID)
-	// The query may be paused because it crashes the node, so an interrupted save is not begun again.
+	// Saving may be what crashes the node, so a save that was interrupted is not started again.
 	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
 		attempt == 1 && strings.HasSuffix(saved.Owner, saveOwner) {
 		return err
 	}
-	// A new job would make the record of this failure invalid, and the next resume needs it.
+	// A new job would invalidate the failure record, which the next resume needs in order to skip deleted records.
 	if failed, err := failure.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
 		return err
 	}

@@ -14,8 +14,8 @@ import (
 
 const maxFailureBytes = 4096
 
-// recordFailure stores why a query of this node has failed. It returns when that is done, the
-// query is stopped or another node has begun to run it.
+// recordFailure stores err as the reason why run r has failed. It retries until that succeeds, the run is stopped, or
+// another node has claimed the query.
 func (u *Runner) recordFailure(r *Run, err error) {
 	text, deleted := output.Truncate(err.Error(), maxFailureBytes), fault.KindOf(err) == fault.OutOfRange
 	for {
@@ -35,8 +35,8 @@ func (u *Runner) recordFailure(r *Run, err error) {
 	}
 }
 
-// generation returns the last generation that this node has run, or, if it has not claimed one,
-// the one that it found. own is false if another node has claimed a later one.
+// generation returns the last generation that this node has claimed. If it has claimed none, it returns the generation
+// that it found at the start. own is false if another node has claimed a later one.
 func (u *Runner) generation(r *Run) (generation uint64, own bool) {
 	found := r.found.Load()
 	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)

@@ -20,7 +20,7 @@ import (
 	"leat/queries/spec"
 )
 
-// AwaitWriters returns when some queries have started, so that their logs exist.
+// AwaitWriters waits until the upstream queries in reads have started, so that their logs exist.
 func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
 	for i := range reads {
 		started := func(*catalogue.Query, *checkpoint.Checkpoint) (bool, error) { return true, nil }
@@ -31,9 +31,9 @@ func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return nil
 }
 
-// awaitCaughtUp returns when the queries that a version reads have caught up, each with what the ones before it have
-// written by then. A query that has caught up once and is now paused or has failed does not keep its readers from
-// starting.
+// awaitCaughtUp waits until the upstream queries of version v have caught up. It works from the top of the chain down,
+// so each query has to process what its own upstream queries have written by then. A query that caught up once and is
+// now paused or failed does not block its readers. done has the IDs that were already visited.
 func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, done map[string]bool) error {
 	for i := range v.Reads {
 		w := &v.Reads[i]
@@ -45,7 +45,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesFingerprint(q) {
-				return false, nil // it has adopted other columns, which its results do not have yet
+				return false, nil // it has adopted new columns, which its results do not have yet
 			}
 			if saved.Completed || q.Parsed == nil || q.Paused || failure.Exists(u.docs, q) {
 				return saved.CatchUp == nil, nil
@@ -56,7 +56,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 				}
 				r.monitor.AwaitsWriter(w.Name)
 			}
-			// A query over a source may be held at an older cut, and its readers can begin with that.
+			// A query over a source may be blocked at an older cut. Its readers can start from that cut.
 			return saved.CatchUp == nil && (saved.FollowsSource() || saved.HasRead(backlog)), err
 		})
 		r.monitor.AwaitsWriter("")
@@ -67,7 +67,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 	return nil
 }
 
-// backlogOf returns how far a query has to read its inputs to have all that they have acknowledged.
+// backlogOf returns the offsets that q has to reach in order to have read all acknowledged records of its inputs.
 func (u *Runner) backlogOf(ctx context.Context, q *catalogue.Query) ([][]log.Offset, error) {
 	inputs := q.Parsed.Topics()
 	for _, input := range inputs {
@@ -78,7 +78,7 @@ func (u *Runner) backlogOf(ctx context.Context, q *catalogue.Query) ([][]log.Off
 	return u.config.Moments.Backlog(inputs)
 }
 
-// awaitWriter waits until a query has a checkpoint that is ready.
+// awaitWriter waits until the upstream query w has a checkpoint for which ready returns true.
 func (u *Runner) awaitWriter(
 	ctx context.Context, w *spec.Writer, ready func(*catalogue.Query, *checkpoint.Checkpoint) (bool, error),
 ) error {
@@ -115,9 +115,9 @@ func errOutdated(writer string) error {
 	return fault.New(fault.Unavailable, "not_ready", "query %q has just been rebuilt or restarted", writer)
 }
 
-// openSources waits until the job of a run can read the queries among its sources, and returns its topics and writers.
-// A query over tables also waits for them to catch up, because it must not write rows that follow from half a table. So
-// does a rebuild, which must not replace the current version before it has all rows.
+// openSources waits until the job of r can read its upstream queries, and returns its topics and writers. A query over
+// tables also waits until they have caught up, because it must not emit results of half a table. So does a rebuild at
+// its first start, because it must not replace the current version before it has all rows.
 func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, engine.Writers, error) {
 	ctx := r.Context()
 	if p.Tables || starts && r.query.Role == catalogue.Building {
@@ -143,8 +143,8 @@ func (w jobWriters) Writer(ctx context.Context, source int) (engine.Writer, erro
 	return w.OfJob.Writer(ctx, source)
 }
 
-// ignoreIfOutdated returns the error of a job. If its query has been deleted, or one that it reads has been rebuilt or
-// restarted, the error is only a consequence of that, and the job has not failed.
+// ignoreIfOutdated returns the job's error err, unless the query has been deleted, or an upstream query has been
+// rebuilt or restarted. Then err is only a consequence and not a failure, so it blocks until the run is stopped.
 func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	if err == nil {
 		return nil
@@ -154,12 +154,12 @@ func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 		return err
 	}
 	r.monitor.JobEnded()
-	<-r.Context().Done() // its sinks go on until the rebuild replaces it
+	<-r.Context().Done() // the sinks keep running until a rebuild replaces this version
 	return context.Cause(r.Context())
 }
 
-// tablesFingerprint returns a text that identifies the keys and columns of the tables that a version reads at cuts,
-// directly or through other queries. It is empty if there are none.
+// tablesFingerprint returns a hash of the keys and columns of the source tables that version v reads at cuts, directly
+// or through other queries. It is empty if there are none.
 func tablesFingerprint(v *catalogue.Query) string {
 	var shapes []any
 	for _, s := range v.Parsed.Topics() {
@@ -177,8 +177,8 @@ func tablesFingerprint(v *catalogue.Query) string {
 	return fmt.Sprintf("%016x", hash.Sum64())
 }
 
-// awaitMirrors precedes the first checkpoint of a query. It waits until the mirrors in which the query has to find a
-// start or an end have all records of their brokers.
+// awaitMirrors runs before the first checkpoint of a query. If the query needs a start or end offset in a mirror, it
+// waits until that mirror has all records of its Kafka topic.
 func (u *Runner) awaitMirrors(r *Run, p *plan.Plan) error {
 	defer r.monitor.AwaitsMirror(bus.Topic{})
 	for i := range p.Sources {

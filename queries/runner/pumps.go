@@ -17,8 +17,8 @@ import (
 	"leat/queries/spec"
 )
 
-// startSinks starts a goroutine for each target that the versions of a query write to. The goroutine first copies the
-// rows of the earlier versions, so that the target receives the rows in order.
+// startSinks starts one goroutine for each target that the versions of q write to. Each goroutine copies the rows of
+// earlier versions first, so that the target receives all rows in order.
 func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 	type place struct{ log, target, address string }
 	r.earlier = q.Earlier
@@ -45,8 +45,8 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 	}
 }
 
-// pump copies rows to a sink until the query is stopped or, for an earlier version, all rows have been written. A
-// permanent error makes the query fail, unless it concerns an earlier version.
+// pump copies rows to sink s until the run is stopped. For a replaced version, it returns when all rows have been
+// written. A permanent error makes the query fail, unless s belongs to a replaced version.
 func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	v, to := s.Version, s.To
 	end, ok := u.awaitLogEnd(r, s)
@@ -82,8 +82,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 			err = p.Run(r.Context())
 			return p.Progressed(), err
 		},
-		// A conflict is worth another attempt: another pump has written the progress, or the object to create exists by
-		// now.
+		// A conflict is retried: another pump has written the progress, or the object to create exists by now.
 		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			if shouldReport(err, backoff) {
@@ -116,8 +115,8 @@ func (r rounds) Whole() (*log.Offset, error) {
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
 
-// awaitLogEnd waits until the end of an earlier version's log is known. The log of the current version has none. ok is
-// false if the query is stopped first.
+// awaitLogEnd waits until the final offset of a replaced version's log is known. For the current version, end is
+// math.MaxInt64. ok is false if the run is stopped first.
 func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (end log.Offset, ok bool) {
 	if s.Version.Role != catalogue.Replaced {
 		return math.MaxInt64, true

@@ -16,7 +16,7 @@ import (
 	"leat/queries/spec"
 )
 
-// ReplayGuard tells retention and compaction which records queries need for computing a deferred state again, see
+// ReplayGuard tells retention and compaction which records queries need in order to recompute deferred state, see
 // deferredstate.go. It is safe for concurrent use.
 type ReplayGuard struct {
 	clock     engine.Clock
@@ -33,13 +33,13 @@ func NewReplayGuard(
 	return &ReplayGuard{clock: clock, topics: topics, docs: docs, catalogue: queries, startedAt: clock.Now()}
 }
 
-// maxCommitGap is more than the time between two commits of a query that is working through a backlog.
+// maxCommitGap is an upper bound on the time between two commits of a query that is working through a backlog.
 const maxCommitGap = 3 * time.Second
 
-// Replayed returns the records of some topics that queries would have to read again if they crashed now.
+// Replayed returns the offset ranges in the given topics that queries would have to reread if they crashed now.
 //
-// A query that is not committing cannot save its state when it finds later records deleted. So its ranges do not end
-// at its checkpoint, but include all later records. If the checkpoint cannot be read, they include all records.
+// If a query is not committing, its ranges also include all records after its checkpoint, because it could not save its
+// state if it found those deleted. If the checkpoint cannot be read, the ranges include all records.
 func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
 	all, _ := g.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
@@ -73,8 +73,8 @@ func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.Top
 	return ranges
 }
 
-// replaysOf returns the records that a version needs to compute its deferred state. A partition occurs once for each
-// source that reads it.
+// replaysOf returns the offset ranges that version v needs to recompute its deferred state. A partition occurs once for
+// each source that reads it.
 func replaysOf(
 	topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
@@ -95,7 +95,7 @@ func replaysOf(
 	}
 }
 
-// addPossibleReplays adds all records of the sources of a version, unless its plan never defers its state.
+// addPossibleReplays adds all records of v's inputs to ranges, unless its plan never defers state.
 func (g *ReplayGuard) addPossibleReplays(
 	ctx context.Context, ranges map[bus.TopicPartition][]bus.OffsetRange, v *catalogue.Query,
 ) {
@@ -103,7 +103,7 @@ func (g *ReplayGuard) addPossibleReplays(
 		return
 	}
 	for _, source := range v.Parsed.Topics() {
-		topic, _ := g.topics.Topic(source.Topic) // one that is gone has no partitions
+		topic, _ := g.topics.Topic(source.Topic) // a deleted topic has no partitions
 		for partition := range topic.Partitions {
 			at := bus.TopicPartition{Topic: source.Topic, Partition: partition}
 			ranges[at] = append(ranges[at], bus.OffsetRange{To: math.MaxInt64})
@@ -111,8 +111,8 @@ func (g *ReplayGuard) addPossibleReplays(
 	}
 }
 
-// isCommitting reports whether a job of a version has recently written this checkpoint, and is still running as far as
-// this node knows.
+// isCommitting reports whether the job of v wrote the checkpoint saved recently, and is still running as far as this
+// node knows.
 func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)
 	failed, err := failure.Load(g.docs, v, saved.Generation)
@@ -120,7 +120,7 @@ func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpo
 		g.clock.Now().Sub(at) <= maxCommitGap
 }
 
-// ReplayWarning returns the warning for a failed or paused version whose state has not been saved; "" if it has been.
+// ReplayWarning returns a warning if the failed or paused version v has unsaved state, and otherwise "".
 func ReplayWarning(topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint) string {
 	var names []string
 	for at := range replaysOf(topics, v, saved) {

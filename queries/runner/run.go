@@ -22,20 +22,21 @@ const (
 	StateFailed    = "failed"
 )
 
-// Run is the run of a query in this process.
+// Run is the execution of one version of a query on this node: its job and its sinks.
 type Run struct {
 	*supervisor.Group
 	query        *catalogue.Query
 	current      atomic.Bool   // set when the version becomes the current one and its sinks are started
-	found        atomic.Uint64 // generation of the query before a job of this run claims it
+	found        atomic.Uint64 // the stored generation before this run's job claimed the query
 	admitted     chan struct{} // closed when its job and its sinks may start
-	crashCounted chan struct{} // signals that the catalogue counts crashes for it
+	crashCounted chan struct{} // signals that the catalogue has a crash count for it
 	ended        chan struct{} // closed when the query has completed or failed
 	read         chan struct{} // closed by markRead, once another query reads this one
 	markRead     func()
 	monitor      *monitor.Monitor
 	ticket       *turns.Ticket
-	// earlier has the versions whose remaining rows its sinks write. Only the goroutine of the supervisor uses it.
+	// earlier has the replaced versions whose remaining rows the sinks still write. Only the supervisor's goroutine uses
+	// it.
 	earlier []*catalogue.Query
 
 	mu      sync.Mutex
@@ -54,8 +55,8 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	}
 }
 
-// hasMoved reports whether one of the earlier versions is no longer in the shard in which the sinks look for it. now
-// has them as the catalogue does.
+// hasMoved reports whether one of the replaced versions has moved to another shard since the sinks started. now has
+// these versions as they are in the catalogue.
 func (r *Run) hasMoved(now []*catalogue.Query) bool {
 	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
 		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
@@ -91,15 +92,15 @@ func (r *Run) end(state string, err error) {
 	r.state, r.err = state, err
 }
 
-// State returns one of the states of a query, and the error if the run has failed.
+// State returns StateRunning, StateCompleted or StateFailed. err is set if the run has failed.
 func (r *Run) State() (state string, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.state, r.err
 }
 
-// Notify returns a channel that is closed when grown is, or when the run ends. All callers with
-// the same next share a channel and a goroutine.
+// Notify returns a channel that is closed when grown is closed or the run ends. Callers that wait for the same offset
+// next share one channel and one goroutine.
 func (r *Run) Notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

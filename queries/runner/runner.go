@@ -32,7 +32,7 @@ import (
 	"leat/queries/sink"
 )
 
-// Config has what a Runner needs. The fields without a comment are explained in queries.Config.
+// Config configures a Runner. The fields of the first group are explained in queries.ManagerConfig.
 type Config struct {
 	Node       supervisor.Node
 	Topics     engine.Topics
@@ -66,8 +66,8 @@ type Config struct {
 	ViewGrows func(id string) bool
 }
 
-// Runner runs queries on this node: a job for each query, and a pump for each of its sinks, which copies rows to it. It
-// alone starts and stops runs. Others may look one up with Find.
+// Runner runs queries on this node. Each query has a job, and a pump for each sink, which copies rows to the sink's
+// target. Only the Runner starts and stops runs; others may look one up with Find.
 type Runner struct {
 	*waker
 	config    Config
@@ -115,7 +115,7 @@ func (u *Runner) Len() int { return u.runs.Len() }
 // TablesChanged returns a channel that receives a value when a job has found that its source tables have changed.
 func (u *Runner) TablesChanged() <-chan struct{} { return u.tablesChanged }
 
-// Apply starts and stops jobs so that each query in a list has one, if this node leads its shard.
+// Apply starts and stops runs, so that exactly the unpaused queries in list whose shard this node leads are running.
 func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	var tasks []supervisor.Task[*Run]
 	var saves []supervisor.Task[struct{}]
@@ -135,7 +135,7 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	u.saves.Apply(ctx, saves)
 }
 
-// task describes the run of a version. A resume or an edit increments Resumes, so the run is then started again.
+// task returns the supervisor task that runs version q. A resume or an edit increments Resumes, which restarts the run.
 func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
 	return supervisor.Task[*Run]{
 		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
@@ -154,12 +154,12 @@ func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
 	}
 }
 
-// update tells a run what the catalogue says about its version now. The sinks start once it is the current version.
+// update applies the current catalogue entry q to run r. The sinks start once q is the current version.
 func (u *Runner) update(r *Run, q *catalogue.Query) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
-	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // after an error, the next change tries again
+	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // after an error, the next change retries
 		r.markRead()
 	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {
@@ -170,11 +170,11 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 	}
 }
 
-// publishInterval is how often the report of a run is compared with its document.
+// publishInterval is how often a run's report is stored, if it has changed.
 const publishInterval = 2 * time.Second
 
-// publish shares the report of a run with the other nodes until the run is stopped. Meanwhile, a query with an urgent
-// sink counts as watched.
+// publish periodically stores the report of run r for the other nodes, until the run is stopped. It also marks a query
+// with an urgent sink as watched.
 func (u *Runner) publish(r *Run) {
 	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
 	node := u.node
@@ -189,7 +189,7 @@ func (u *Runner) publish(r *Run) {
 	})
 }
 
-// supervise runs jobs of a query until it is completed, has failed permanently or is stopped.
+// supervise runs the job of r, with retries, until it completes, fails permanently or is stopped.
 func (u *Runner) supervise(r *Run) {
 	if !r.awaitAdmission() {
 		return
@@ -216,7 +216,7 @@ func (u *Runner) supervise(r *Run) {
 		},
 	})
 	if err != nil && r.Context().Err() == nil {
-		// This comes first, so that a query that is seen to have failed has saved its state.
+		// Save before reporting the failure, so that a query that shows as failed has saved its state.
 		u.saveAfterFailure(r.Context(), r.query, attempt)
 	}
 	switch {
@@ -230,14 +230,14 @@ func (u *Runner) supervise(r *Run) {
 	}
 }
 
-// shouldReport reports whether a retried error is logged and shown in the status. Errors are expected while the
-// query moves to another shard, so those are only reported once the backoff has reached its maximum.
+// shouldReport reports whether a retried error is logged and shown in the status. Errors are expected while the query
+// moves to another shard, so those are only reported once the backoff has reached its maximum.
 func shouldReport(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }
 
-// shouldReclaim reports whether another node has claimed a query that should run here. This node claims it again,
-// unless the other node is now responsible; then the query is stopped here.
+// shouldReclaim reports whether err says that another node has claimed the query, and a retry should claim it back. If
+// the other node has become the leader, the supervisor stops this run instead.
 func (u *Runner) shouldReclaim(err error) bool {
 	return u.node.Leaders != nil && bus.IsFenced(err)
 }
@@ -245,7 +245,7 @@ func (u *Runner) shouldReclaim(err error) bool {
 func (u *Runner) runJob(r *Run, attempt int) error {
 	saved, _, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
 	if err != nil || saved.Completed {
-		return err // the run had already ended before this process started; its source topic may have been deleted
+		return err // a completed query needs no job, and its input may have been deleted
 	}
 	r.found.Store(saved.Generation)
 	failed, err := failure.Load(u.docs, r.query, saved.Generation)
@@ -280,7 +280,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	return engine.NewJob(config).Run(r.Context())
 }
 
-// jobConfig returns the part of the configuration of a job that does not depend on a run.
+// jobConfig returns the parts of a job's configuration that do not depend on a Run.
 func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,

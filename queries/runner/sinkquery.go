@@ -62,7 +62,7 @@ func (f sinkQuery) Identity(ctx context.Context) (*sink.Identity, error) {
 	return p.Sinks[at].Identity, nil
 }
 
-// sampleTimeout limits how long a sample delays the first files.
+// sampleTimeout limits how long sampling may delay the first files of a sink.
 const sampleTimeout = 10 * time.Second
 
 func (f sinkQuery) Sample(ctx context.Context) []json.RawMessage {

@@ -13,7 +13,7 @@ import (
 	"leat/queries/sink"
 )
 
-// addSweep prepares the sink of a version for sweeps, if the view of the version defines the keys of that sink.
+// addSweep configures the sink of version v for sweeps, if the sink's keys are those of v's view.
 func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	if config.Sink.Log != output.Results || !v.Sweeps() {
 		return
@@ -30,7 +30,7 @@ func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	}
 }
 
-// awaitsSweep reports whether the sink of the current version will delete the keys that only an earlier one has.
+// awaitsSweep reports whether the current version's sink will sweep the keys that only the version earlier has written.
 func (u *Runner) awaitsSweep(earlier *catalogue.Query) bool {
 	q, err := u.catalogue.Find(earlier.Name)
 	return err == nil && q.AwaitsSweep(earlier.ID)

@@ -9,10 +9,10 @@ import (
 	"leat/queries/results/retention"
 )
 
-// growingView begins the warning about a view that grows with ever new keys.
+// growingView is the prefix of the warning about a view whose number of keys grows without bound.
 const growingView = "the view keeps the last row of every key for ever"
 
-// viewWarning returns the warning for a version whose view keeps growing; "" if it does not, or is bounded.
+// viewWarning returns a warning if the view of q keeps growing and no retention bounds it. Otherwise it returns "".
 func (u *Runner) viewWarning(q *catalogue.Query) string {
 	if q.Parsed == nil || !u.config.ViewGrows(q.ID) {
 		return ""

@@ -10,11 +10,12 @@ import (
 
 const (
 	// watchDuration is how long a query counts as watched after a call of Watch. Subscribers repeat that call at least
-	// with each of their heartbeats.
+	// once per heartbeat.
 	watchDuration = 30 * time.Second
-	// watchRenewInterval is the time after which Watch tells the job of a query again.
+	// watchRenewInterval is the interval at which Watch notifies the same job again.
 	watchRenewInterval = 2 * time.Second
-	// wakeTimeout limits how long a node waits for another one to wake a job. A distant one gets the hint later.
+	// wakeTimeout limits how long a node waits for another node to wake a job. A distant node still gets the request, but
+	// later.
 	wakeTimeout = 5 * time.Millisecond
 )
 
@@ -24,8 +25,8 @@ type Nodes interface {
 	WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration)
 }
 
-// waker tells the job of a query that somebody is waiting for its results, on whichever node it runs. Without that, the
-// job may first wait for its turn, see package turns. It is safe for concurrent use.
+// waker notifies the job of a query, on whichever node it runs, that a client is waiting for its results. Otherwise the
+// commit rate limit may delay the job, see package turns. It is safe for concurrent use.
 type waker struct {
 	findRun   func(id string) *Run // nil if the version does not run on this node
 	nodes     Nodes                // nil if there are no others
@@ -33,13 +34,13 @@ type waker struct {
 	catalogue *catalogue.Catalogue
 
 	mu sync.Mutex
-	// told has the IDs of the versions whose jobs have been told since notifiedSince that they are watched.
+	// notified has the IDs of the versions that Watch has notified since notifiedSince.
 	notified      map[string]bool
 	notifiedSince time.Time
 }
 
-// WakeJob wakes the job of a version if it runs on this node. If watch is not 0, the job instead counts as watched for
-// that long. It is for the calls of other nodes.
+// WakeJob wakes the job of the version with the given ID, if it runs on this node. If watch is not 0, it marks the job
+// as watched for that long instead. Other nodes call it.
 func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 	r := w.findRun(id)
 	switch {
@@ -52,7 +53,7 @@ func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 	return r != nil
 }
 
-// Wake makes the job of a version process and commit what has arrived.
+// Wake makes the job of a version process and commit its pending records.
 func (w *waker) Wake(ctx context.Context, id string, shard uint64) { w.notifyJob(ctx, id, shard, 0) }
 
 func (w *waker) notifyJob(ctx context.Context, id string, shard uint64, watch time.Duration) {
@@ -64,7 +65,7 @@ func (w *waker) notifyJob(ctx context.Context, id string, shard uint64, watch ti
 	w.nodes.WakeJobAt(ctx, shard, id, watch)
 }
 
-// Watch says that somebody follows the results of a version. That also holds for the queries that it reads.
+// Watch records that a client follows the results of version v. That also applies to the queries that v reads.
 func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
 	if !w.needsRenewal(v.ID) {
 		return
@@ -77,8 +78,7 @@ func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
 	}
 }
 
-// needsRenewal reports whether it is time to tell the job of a version that it is watched, and records that this
-// happens.
+// needsRenewal reports whether the job with the given ID has to be notified again, and marks it as notified.
 func (w *waker) needsRenewal(id string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

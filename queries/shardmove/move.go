@@ -13,8 +13,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// Mover moves queries to another shard, where its leader runs them. A query runs in the old shard until its logs are
-// fenced there. What it writes after that without appending to a log is lost, and computed again in the new shard.
+// Mover moves queries to another shard, whose leader then runs them. A query keeps running in the old shard until its
+// logs are fenced there. Documents that it writes after that are lost, and the job in the new shard recomputes them.
 type Mover struct {
 	topics    output.Creator
 	catalogue *catalogue.Catalogue
@@ -25,8 +25,8 @@ func New(topics output.Creator, queries *catalogue.Catalogue) Mover {
 	return Mover{topics: topics, catalogue: queries}
 }
 
-// Logs returns the topics of the logs of each query, also those that do not exist yet. A query whose versions are in
-// several shards has a list for each of these.
+// Logs returns one list of log topics for each query, including logs that do not exist yet. A query whose versions are
+// in several shards has one list per shard.
 func (m Mover) Logs() (all [][]string) {
 	list, _ := m.catalogue.All() // a query that cannot be decoded stays where it is
 	for _, q := range list {
@@ -40,7 +40,7 @@ func (m Mover) Logs() (all [][]string) {
 	return all
 }
 
-// movedLogs returns the topics that move together: the logs of all versions of a query that are in a shard.
+// movedLogs returns the topics that move together: the logs of all versions of q that are in shard.
 func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 	for _, v := range q.Versions() {
 		if v.Shard != shard {
@@ -54,7 +54,7 @@ func movedLogs(q *catalogue.Query, shard uint64) (topics []string) {
 	return topics
 }
 
-// idsOf returns the IDs of the versions to which logs belong.
+// idsOf returns the IDs of the versions that own the given log topics.
 func idsOf(logs []string) (ids []string) {
 	for _, topic := range logs {
 		_, id, _ := strings.Cut(topic, "/")
@@ -64,7 +64,7 @@ func idsOf(logs []string) (ids []string) {
 	return slices.Compact(ids)
 }
 
-// DocumentsOf returns the keys of the documents that are kept in the shard of logs.
+// DocumentsOf returns the keys of the documents that have to move together with logs.
 func (Mover) DocumentsOf(logs []string) (keys []string) {
 	for _, id := range idsOf(logs) {
 		keys = append(keys, cleanup.DocumentKeys(id)...)
@@ -72,9 +72,9 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 	return keys
 }
 
-// Move gives another shard to the queries of logs. It calls copyLogs with all of their logs, and again if the catalogue
-// changes meanwhile. Then it changes the catalogue and the topic table in one transaction. If a query is deleted
-// meanwhile, package cleanup finds what the move has created or copied since.
+// Move moves the queries that own logs to the shard to. It calls copyLogs with all of their logs, and calls it again if
+// the catalogue changes meanwhile. Then it updates the catalogue and the topic table in one transaction. If a query is
+// deleted meanwhile, the orphan scan of package cleanup finds what the move has left behind.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // never shrinks: a fenced log has to move
 	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
@@ -110,8 +110,8 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 	return nil
 }
 
-// entryAfterMove returns the entry with another shard for those of the discarded versions that have one of the IDs, and
-// whether there are any. Discarded versions only move if the query was restarted after its move had begun.
+// entryAfterMove returns the entry of q in which the discarded versions listed in ids are in the shard to. moved is
+// false if there are none. A discarded version only moves if the query was restarted after the move began.
 func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
 	e = q.Entry
 	e.Discarded = slices.Clone(e.Discarded)
@@ -123,8 +123,8 @@ func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.En
 	return e, moved
 }
 
-// reassign adds the versions of a query that are in a shard to the transaction of a move. It creates the missing logs,
-// because a job in the old shard could otherwise create them there later.
+// reassign adds the versions of q that are in the shard from to the move transaction t, and updates entry e. It creates
+// missing logs, because a job in the old shard could otherwise create them there later.
 func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, from uint64, e *catalogue.Entry) error {
 	for _, topic := range movedLogs(q, from) {
 		if err := output.Open(ctx, m.topics, topic, from); err != nil {

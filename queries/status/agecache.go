@@ -13,14 +13,14 @@ import (
 	"leat/queries/monitor"
 )
 
-// How long readers of a view get the same age. Computing it costs several times as much as reading a row by its key.
-// The time for a stale result is shorter, so that its new rows are not called stale.
+// How long a computed age is cached. Computing it costs several times as much as reading a row by its key. A stale age
+// expires sooner, so that new rows are not reported as stale.
 const (
 	freshAgeTTL = 200 * time.Millisecond
 	staleAgeTTL = 10 * time.Millisecond
 )
 
-// ageCache has the last age of each view that has been read. It is safe for concurrent use.
+// ageCache has the last computed age of each view that has been read. It is safe for concurrent use.
 type ageCache struct {
 	byName sync.Map // of *ageCacheEntry
 }
@@ -32,7 +32,7 @@ type ageCacheEntry struct {
 
 type computedAge struct {
 	age
-	revision uint64 // of the query
+	revision uint64 // catalogue revision of the query
 	expires  time.Time
 }
 
@@ -40,7 +40,7 @@ type computedAge struct {
 // query. It is cheap enough to be called for every read of a view.
 func (ar *ageReader) Stale(name string) *monitor.Stale {
 	outage := ar.Outage(name)
-	if outage != nil && outage.Reason == string(bus.DiskHangs) { // the rest may block
+	if outage != nil && outage.Reason == string(bus.DiskHangs) { // the reads below may block
 		return outage
 	}
 	q, err := ar.catalogue.Find(name)
@@ -50,7 +50,7 @@ func (ar *ageReader) Stale(name string) *monitor.Stale {
 	return withOutage(ar.StaleOf(q), outage)
 }
 
-// StaleOf is Stale for a query that has been looked up, without outages. Statements confirm their shards instead.
+// StaleOf is like Stale, but ignores outages. It is for SQL statements, which check their shards themselves.
 func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	entry, ok := ar.cache.byName.Load(q.Name)
 	if !ok {
@@ -76,14 +76,14 @@ func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	if next.cause.Reason != "" {
 		ttl = staleAgeTTL
 	}
-	// A computation is slow while a shard elects a leader. Most calls have to be fast even then.
+	// Computing is slow while a shard elects a leader. The result is then cached longer, so that most calls stay fast.
 	done := ar.node.Clock.Now()
 	next.expires = done.Add(max(ttl, 10*done.Sub(now)))
 	v.last.Store(next)
 	return next.stale(done)
 }
 
-// PruneAges forgets the queries that are not in a list, which is sorted by name.
+// PruneAges drops the cached ages of all queries that are not in list. list has to be sorted by name.
 func (ar *ageReader) PruneAges(list []*catalogue.Query) {
 	ar.cache.byName.Range(func(name, _ any) bool {
 		_, found := slices.BinarySearchFunc(list, name.(string), func(q *catalogue.Query, name string) int {

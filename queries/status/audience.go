@@ -13,16 +13,16 @@ import (
 	"leat/queries/monitor"
 )
 
-// Audience is a client whose token is limited to some names. Its methods return copies of statuses, errors and messages
-// without the names of the queries, topics and transactions that the token does not cover. A nil *Audience may see
-// everything.
+// Audience redacts responses for a client whose token is limited to some names. Its methods return copies of statuses,
+// errors and messages without the names of the queries, topics and transactions that the token does not cover. A nil
+// *Audience may see everything.
 //
-// Names are removed from finished messages, because those are cached, stored, and written by other nodes before their
-// reader is known. So a message has to refer to another object as `query "name"`, `view "name"`, `topic "name"` or
+// Names are removed from finished messages, because messages are cached, stored and written by other nodes before the
+// client is known. So a message has to refer to another object as `query "name"`, `view "name"`, `topic "name"` or
 // `transaction "name"`, and an error has to list the queries that it names in the detail "readers".
 type Audience struct {
 	Touched func(query string) (authz.Touched, error)
-	// CoversQuery reports whether the token covers a query that touches these things.
+	// CoversQuery reports whether the token covers a query that touches the given topics and subjects.
 	CoversQuery func(authz.Touched) bool
 	// CoversName reports whether the token covers a topic or a transactional ID.
 	CoversName func(name string) bool
@@ -39,15 +39,15 @@ func (a *Audience) Hides(query string) bool {
 
 var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?) ("(?:[^"\\]|\\.)*")`)
 
-// command matches the name of a query in a statement or a call that a message advises. Releases up to 0.6 have stored
-// messages with commands.
+// command matches the name of a query in a statement or a call that a message recommends. It also matches CLI commands,
+// because releases up to 0.6 stored messages that contain them.
 var command = regexp.MustCompile(`(MATERIALIZED VIEW |[A-Z] /queries/|leat query [a-z-]+ |WHERE name = ')` +
 	`((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+)(?:\.+[\w-]+)*)`)
 
 // argument matches the name of a topic or a transactional ID in a call of package howto.
 var argument = regexp.MustCompile(`([A-Z] /broker/topics/|/retention \{"topic":"|/abort \{"transactional_id":")([\w.-]+)`)
 
-// Text returns a message with words such as "another query" in place of foreign names.
+// Text returns message with hidden names replaced by words such as "another query".
 func (a *Audience) Text(message string) string {
 	if a == nil {
 		return message
@@ -112,7 +112,7 @@ func (a *Audience) Stale(s *monitor.Stale) *monitor.Stale {
 	return &shown
 }
 
-// Status returns the status of a query that the token covers.
+// Status redacts s, the status of a query that the token covers.
 func (a *Audience) Status(s Status) Status {
 	if a == nil {
 		return s
@@ -132,8 +132,8 @@ func (a *Audience) Status(s Status) Status {
 	return s
 }
 
-// Error replaces an error that names a foreign reader. The whole message is replaced, because it may also quote the
-// spec of that reader.
+// Error replaces an error that names a hidden reader. The whole message is replaced, because it may also quote the spec
+// of that reader.
 func (a *Audience) Error(err error) error {
 	f := fault.As(err)
 	if f == nil {

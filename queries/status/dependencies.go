@@ -12,7 +12,7 @@ import (
 	"leat/queries/runner/failure"
 )
 
-// addDependencies adds the readers of a query to its status, and what it has to know about the queries that it reads.
+// addDependencies adds the readers of q to its status, and warnings about the upstream queries that it reads.
 func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	if q.Role == catalogue.Current {
 		if s.Readers, err = sr.config.Readers(q.Name); err != nil {
@@ -20,7 +20,7 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 		}
 	}
 	if q.Reads != nil && q.Parsed.Rows.OverTables() && s.Checkpoint.Generation == 0 && s.State == runner.StateRunning {
-		s.CatchingUp = &checkpoint.CatchUp{} // see openSources
+		s.CatchingUp = &checkpoint.CatchUp{} // the runner waits for its writers to catch up
 	}
 	for i := range q.Reads {
 		w, err := sr.catalogue.Find(q.Reads[i].Name)
@@ -51,13 +51,13 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	return nil
 }
 
-// addSourceWait adds a warning to the status of a reader if its writer, or a query before that, waits for a source.
+// addSourceWait adds a warning to the reader's status s if writer, or a query upstream of it, is waiting for a source.
 func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
 	seen := map[string]bool{writer.Name: true}
 	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
 		q := pending[0]
 		saved, _, err := checkpoint.Load(sr.docs, q.Shard, q.ID)
-		if err != nil || saved.Whole == nil || q.Paused { // without rounds, it waits for no cut
+		if err != nil || saved.Whole == nil || q.Paused { // only a query that runs in rounds waits for a cut
 			continue
 		}
 		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // its own status has the error

@@ -29,7 +29,8 @@ type Sample struct {
 	Lag          int64 `json:"lag"` // records left to read
 }
 
-// history keeps samples of all queries in memory. Each node has its own, which begins when the node starts.
+// history keeps samples of all queries in memory. Each node has its own history, which starts empty when the node
+// starts.
 type history struct {
 	catalogue *catalogue.Catalogue
 	status    func(q *catalogue.Query, withAges bool) (Status, error)
@@ -82,7 +83,7 @@ func (h *history) RunHistory(ctx context.Context) {
 				failed = fmt.Errorf("query %q: %w", q.Name, err)
 				continue
 			}
-			kept := h.samples[q.ID] // only written here
+			kept := h.samples[q.ID] // no lock: only this goroutine writes the map
 			next[q.ID] = append(slices.Clip(kept[max(0, len(kept)-maxSamples+1):]), s)
 		}
 		h.mu.Lock()

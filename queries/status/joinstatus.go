@@ -7,7 +7,7 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// JoinStatus counts the rows for which a join of streams has found no partner so far.
+// JoinStatus counts the rows for which a stream join has found no match so far.
 type JoinStatus struct {
 	Step          string `json:"step"` // ID in the plan
 	UnmatchedLeft int64  `json:"unmatched_left"`
@@ -22,7 +22,7 @@ func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
 		if len(rows) == 0 {
 			continue
 		}
-		// In the middle of its output, a spilled join may have subtracted a row that it has yet to add.
+		// While it emits rows, a spilled join may subtract a row before adding it, so a count can be negative.
 		s := JoinStatus{Step: step, UnmatchedLeft: max(0, rows[0])}
 		if len(rows) > 1 {
 			s.UnmatchedRight = new(max(0, rows[1]))

@@ -19,8 +19,9 @@ import (
 	"leat/queries/runner"
 )
 
-// WhyNoRows explains to a reader who is at the end of the results why there is no next row. It returns nil if the query
-// has completed with rows, or if its status cannot be read; the reader's other calls report that error.
+// WhyNoRows explains to a client that has read all results why there is no next row. It returns nil if the query has
+// completed with rows. It also returns nil if the status cannot be read, because the client's other calls report that
+// error.
 func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	q, err := sr.catalogue.Find(name)
 	if err != nil {
@@ -34,7 +35,7 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == runner.StatePaused:
 		return new(monitor.PausedWait(name))
-	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()): // else the records decide on the advice
+	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()): // otherwise NoRows advises
 		return &s.Waiting[held]
 	}
 	ctx = readscope.WithLocalMetadata(ctx) // an empty view must not wait for a majority
@@ -92,7 +93,8 @@ func (sr *Reader) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, e
 	return sr.catalogue.Compile(ctx, q)
 }
 
-// sourcePartitions assigns the partitions of a status, which are in the order of the plan, to their sources.
+// sourcePartitions pairs each partition in all with its source in the plan. all has to be in the order of the plan's
+// sources.
 func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monitor.Partition) {
 	source := -1
 	for _, p := range all {
@@ -113,7 +115,7 @@ func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monito
 	return list
 }
 
-// firstFailure returns the reason of the first dead letter of the present spec, or "" if it cannot be read.
+// firstFailure returns the reason in the first dead letter of the current version, or "" if it cannot be read.
 func (sr *Reader) firstFailure(q *catalogue.Query) string {
 	var letter output.Reject
 	dead, err := results.ReadLog(sr.topics, output.Dead.Topic(q.ID), 0, 1)

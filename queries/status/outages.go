@@ -15,12 +15,13 @@ type Health interface {
 	Outages() map[uint64]bus.Serving
 	// ServingChanged returns a channel that is closed soon after Outages has changed.
 	ServingChanged() <-chan struct{}
-	// Age returns the duration of an outage. Unlike Config.Clock, it is monotonic.
+	// Age returns how long an outage has lasted. It uses a monotonic clock, unlike the clock of the node.
 	Age(since time.Time) time.Duration
 	Locate(topic string, partition int32) (bus.Location, bool)
 }
 
-// Outage is like Stale, but its only causes are shards that this node cannot serve. So it differs between nodes.
+// Outage is like Stale, but considers only shards that this node cannot serve. Its result can therefore differ between
+// nodes.
 func (ar *ageReader) Outage(name string) *monitor.Stale {
 	if ar.health == nil {
 		return nil
@@ -31,7 +32,7 @@ func (ar *ageReader) Outage(name string) *monitor.Stale {
 		if err != nil {
 			return false
 		}
-		// A job on another node still gets its input from a shard that only this node has lost.
+		// If only this node has lost the shard, a job on another node still gets its input.
 		stopsJob := outages[shard].Reason == bus.NoLeader || ar.node.Leads(q.Shard)
 		return q.Shard == shard || stopsJob && ar.readsShard(q, shard, map[string]bool{})
 	})
@@ -68,8 +69,8 @@ func (ar *ageReader) readsShard(q *catalogue.Query, shard uint64, visited map[st
 	return false
 }
 
-// withOutage combines the results of StaleOf and Outage. The outage is the better explanation, because the other cause
-// comes from data that is out of date.
+// withOutage combines the results of StaleOf and Outage. An outage takes precedence as the cause, because the other
+// cause is derived from outdated data.
 func withOutage(stale, outage *monitor.Stale) *monitor.Stale {
 	if outage == nil {
 		return stale

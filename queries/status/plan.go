@@ -13,8 +13,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// Plan returns the plan of a query, with the figures of the last epoch, in the format json, text or
-// mermaid. The format "types" gives the codecs.StoredType of its rows. It may wait for registered schemas.
+// Plan returns the plan of a query with the statistics of its last epoch, in the format json, text or mermaid. The
+// format "types" gives the codecs.StoredType of its rows instead. Plan may wait for the schema registry.
 func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error) {
 	q, err := sr.catalogue.Find(name)
 	if err != nil {
@@ -80,14 +80,14 @@ func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]
 		if err != nil {
 			return nil, err
 		}
-		earlier := parts.Last().Base // rows of versions whose steps are not counted
+		earlier := parts.Last().Base // rows of earlier versions, which the steps do not count
 		list[plan.SinkStep(s.Log)] = plan.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
 	}
 	return list, nil
 }
 
-// InferredMessages returns the Protobuf messages that a version reads without naming them, by topic. It leaves out the
-// first message of a file, and returns nothing if the version does not compile.
+// InferredMessages returns the Protobuf message types that version v has inferred for its inputs, by topic. It omits a
+// type that is the first in its file, and returns nil if v does not compile.
 func (sr *Reader) InferredMessages(ctx context.Context, v *catalogue.Query) map[string]string {
 	if !slices.ContainsFunc(v.Formats, func(pin string) bool { return formats.PinnedMessage(pin) != "" }) {
 		return nil

@@ -19,12 +19,12 @@ import (
 	"leat/queries/spec"
 )
 
-// progressReader adds to the status of a query what its checkpoint and the logs say.
+// progressReader fills in the parts of a status that come from the checkpoint and the logs.
 type progressReader struct {
 	topics    Topics
 	clock     engine.Clock
 	startedAt time.Time // when this node started
-	// buffers has values of *[]byte. The age of a record takes a read of its whole frame, and clients poll the status.
+	// buffers pools values of *[]byte. Finding the age of a record reads its whole frame, and clients poll the status.
 	buffers sync.Pool
 }
 
@@ -60,7 +60,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 	}
 }
 
-// stateSize returns the figures about the state that a checkpoint has.
+// stateSize returns the size of the state according to the checkpoint saved.
 func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 	s := StateSize{StateBytes: saved.StateBytes, StateMemoryBytes: saved.StateBytes}
 	if k := saved.Keyed; k != nil {
@@ -75,9 +75,9 @@ func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 	return s
 }
 
-// isStalled reports whether records have been waiting for a query, or it has been waiting for its first checkpoint,
-// while it has committed nothing for a long time. It needs no report from the node that should run the query. The time
-// before this node started does not count, because the whole cluster may have been down.
+// isStalled reports whether a query has committed nothing for a long time, although it has a backlog or no checkpoint
+// yet. It needs no report from the node that should run the query. The time before this node started does not count,
+// because the whole cluster may have been down.
 func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
 	since := max(saved.MeasuredMs, s.CreatedMs, r.startedAt.UnixMilli())
@@ -85,7 +85,7 @@ func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool
 		slices.ContainsFunc(s.Partitions, func(p PartitionStatus) bool { return p.LagMs > limit }))
 }
 
-// logBytes returns the size of a log on the disk of this node, with those of earlier versions.
+// logBytes returns the size of one of q's logs on this node's disk, including the logs of earlier versions.
 func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int64) {
 	for _, v := range q.WithEarlier() {
 		if p, err := r.topics.Partition(of.Topic(v.ID), 0); err == nil { // an error means that the log does not exist
@@ -95,7 +95,7 @@ func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int6
 	return bytes
 }
 
-// deletedRecordWarnings warns of records that have been deleted while a paused query had yet to read them.
+// deletedRecordWarnings warns about unread records that were deleted while the query was paused.
 func (r *progressReader) deletedRecordWarnings(partitions []PartitionStatus) (warnings spec.Warnings) {
 	for _, p := range partitions {
 		now, err := r.topics.Partition(p.Topic, p.Partition)
@@ -109,7 +109,7 @@ func (r *progressReader) deletedRecordWarnings(partitions []PartitionStatus) (wa
 	return warnings
 }
 
-// futureWatermarkWarnings warns of watermarks that are more than a day ahead of the log, because rows with correct
+// futureWatermarkWarnings warns about watermarks that are more than a day in the future, because rows with correct
 // event times are then late.
 func (r *progressReader) futureWatermarkWarnings(q *catalogue.Query, partitions []PartitionStatus) (warnings spec.Warnings) {
 	limit := r.clock.Now().UnixMilli() + (24 * time.Hour).Milliseconds()
@@ -124,8 +124,9 @@ func (r *progressReader) futureWatermarkWarnings(q *catalogue.Query, partitions 
 	return warnings
 }
 
-// partitions returns the status of all source partitions. A partition holds back the watermark if its own is the
-// lowest. An idle one does so only if no active one is as low, as when its marker waits for a confirmation from Kafka.
+// partitions returns the status of all input partitions. A partition holds back the query's watermark if its own
+// watermark is the lowest. An idle partition counts only if it is strictly lower than all active ones, as when its idle
+// marker waits for a confirmation from Kafka.
 func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool) []PartitionStatus {
 	list := []PartitionStatus{}
 	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
@@ -164,8 +165,8 @@ func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Che
 	return list
 }
 
-// lag returns how many records are left to read; 0 if that is unknown. It counts those that have been deleted, but not
-// aborted ones. held is the transaction that withholds further records, or nil.
+// lag returns the number of records left to read, or 0 if that is unknown. It counts deleted records, but not aborted
+// ones. held is the open transaction that holds back further records, or nil.
 func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgress) (records int64, held *bus.Hold) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {
@@ -183,7 +184,7 @@ func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgre
 	return min(offsets, now.Deleted(s.Offset)+visible), held
 }
 
-// age returns the age of the first record from an offset on; 0 if it is unknown.
+// age returns the age of the first record at or after the offset from, or 0 if it is unknown.
 func (r *progressReader) age(topic string, p int32, from log.Offset) (ms int64) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {

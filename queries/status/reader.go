@@ -24,7 +24,7 @@ type Topics interface {
 	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
 }
 
-// Config has what a Reader needs.
+// Config configures a Reader.
 type Config struct {
 	Node        supervisor.Node
 	Topics      Topics

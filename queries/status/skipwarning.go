@@ -19,7 +19,8 @@ func skipWarning(query string, s *SinkStatus) string {
 		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
 }
 
-// otherTypeAdvice continues skipWarning if the last skipped row may come from a record of another type.
+// otherTypeAdvice returns a suffix for skipWarning if the last skipped row may come from a record of an unexpected
+// message type.
 func otherTypeAdvice(q *catalogue.Query, s *SinkStatus) string {
 	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !strings.HasPrefix(s.LastSkip.Reason, "member ") {
 		return ""

@@ -11,7 +11,7 @@ import (
 	"leat/queries/runner"
 )
 
-// SQLStatus describes the member "sql" of a query, for clients that cannot read SQL.
+// SQLStatus describes the "sql" field of a query, for clients that cannot parse SQL.
 type SQLStatus struct {
 	Columns []SQLColumn `json:"columns"`
 	Topics  []string    `json:"topics,omitempty"`  // that it reads
@@ -21,12 +21,12 @@ type SQLStatus struct {
 	Waits  bool   `json:"waits,omitempty"` // rows wait for the watermark
 }
 
-// SQLColumn is a member of the results.
+// SQLColumn is a column of the results.
 type SQLColumn struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
-	// Role is set if the rows are groups: "group", "window_start", "window_end", "aggregate", or for a single aggregate
-	// the name of its function.
+	// Role is set if the rows are groups. It is "group", "window_start" or "window_end", the function name for a plain
+	// aggregate call, or "aggregate" for an expression over aggregates.
 	Role string `json:"role,omitempty"`
 }
 
@@ -82,7 +82,7 @@ func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	return role
 }
 
-// addDefinitions adds what the status says about the definitions and the name of the current version of a query.
+// addDefinitions adds the warnings that q runs with an outdated definition, or shares its name with a topic.
 func (sr *Reader) addDefinitions(s *Status, q *catalogue.Query) {
 	s.Outdated = sr.config.Tables.Outdated(q)
 	if s.Outdated == "" && s.Rebuild != nil && s.Rebuild.State == runner.StateFailed && q.SQL != nil {

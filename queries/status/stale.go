@@ -25,29 +25,29 @@ import (
 	"leat/queries/spec"
 )
 
-// The age of a result follows from replicated data only, so that every node reports the same. A result is as old as the
-// oldest of its inputs:
+// The age of a result is computed from replicated data only, so that every node reports the same. A result is as old as
+// its oldest input:
 //
-//   - An input of which the query has applied everything is as old as the cut of its source, or as the result of the
-//     query that writes it. Checkpoint.WholeMs cannot tell that, because an idle query commits no epochs.
-//   - A table that is being copied or has stopped is as old as the last cut that had it.
-//   - The topic of a Kafka source is as old as the oldest confirmation of its partitions.
-//   - An input with changes that the query has not applied is as old as the first of them.
-//   - A topic in which a transaction has been open for a long time is as old as that transaction.
+//   - A fully applied input is as old as the latest cut of its source, or as the result of the query that writes it.
+//     Checkpoint.WholeMs cannot be used for this, because an idle query commits no epochs.
+//   - A table that is being copied or has stopped is as old as the last cut that included it.
+//   - A mirror of a Kafka topic is as old as the oldest confirmation of its partitions.
+//   - An input with unapplied changes is as old as the first of them.
+//   - A topic with a long-running open transaction is as old as that transaction.
 //
-// Only queries that read such a topic or the topics of a source, directly or through other queries, have an age.
+// A query has an age only if it reads, directly or indirectly, a topic of a source or a topic with such a transaction.
 
 // age is the age of one result.
 type age struct {
 	tracked bool  // the query has an age; if not, the other fields are zero
 	first   bool  // the query has no result yet
 	asOfMs  int64 // see monitor.Stale
-	// cause is zero if the result is fresh. query names the other query that it is about, if it is about one.
+	// cause is zero if the result is fresh. If the cause lies in an upstream query, query is the name of that query.
 	cause monitor.Wait
 	query string
-	// source is the first of the causes that concern a source as a whole.
+	// source is the most important cause that concerns a whole source.
 	source monitor.Wait
-	// stalled is monitor.Stale.Stalled. It includes the causes in the queries that this one reads.
+	// stalled is monitor.Stale.Stalled. It also reflects causes in upstream queries.
 	stalled bool
 }
 
@@ -66,7 +66,7 @@ func (a *age) addCause(cause monitor.Wait, query string) {
 	a.stalled = a.stalled || cause.Stalls()
 }
 
-// stale returns nil unless the query has a result, and that is stale.
+// stale returns nil if the query has no result yet, or if its result is fresh.
 func (a *age) stale(now time.Time) *monitor.Stale {
 	if a.cause.Reason == "" || a.first {
 		return nil
@@ -80,7 +80,7 @@ func (a *age) stale(now time.Time) *monitor.Stale {
 	return s
 }
 
-// ageReader tells how old the results of queries are. It is safe for concurrent use.
+// ageReader reports how old the results of queries are. It is safe for concurrent use.
 type ageReader struct {
 	node           supervisor.Node
 	topics         Topics
@@ -92,7 +92,7 @@ type ageReader struct {
 	cache          ageCache
 }
 
-// ageCalculator computes the ages of results at one moment. It reads each source and each query once.
+// ageCalculator computes the ages of results at one instant. It reads each source and each query once.
 type ageCalculator struct {
 	*ageReader
 	now     time.Time
@@ -156,8 +156,8 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 	return a
 }
 
-// ownCause says why a query does not apply the changes of its inputs, or returns the zero Wait. behind is the age of
-// the first change that it has not applied.
+// ownCause says why q does not apply the changes of its inputs, or returns the zero Wait. behind is the age of the
+// first unapplied change.
 func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
@@ -165,7 +165,7 @@ func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoin
 	if f, _ := failure.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
 	}
-	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status has the error
+	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status reports the error
 	if report.Held && len(report.Waits) > 0 {
 		return report.HeldCause()
 	}
@@ -189,7 +189,8 @@ type input struct {
 // followsCuts reports whether the query applies the input only up to its cuts.
 func (in *input) followsCuts() bool { return in.Table && in.saved.FollowsSource() }
 
-// applied returns the offset before which the result has the changes. The input has one partition.
+// applied returns the offset of the first change that the result does not reflect. The input must have exactly one
+// partition.
 func (in *input) applied() log.Offset {
 	p := &in.read.Partitions[0]
 	switch {
@@ -201,8 +202,8 @@ func (in *input) applied() log.Offset {
 	return p.Offset
 }
 
-// addInput adds the age of an input, and the cause if that is stale. It returns the time of the first change of the
-// input that the query has not applied, or 0 if there is none.
+// addInput merges the age of input in into a, with the cause if the input is stale. It returns the time of the input's
+// first unapplied change, or 0 if there is none.
 func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
 	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
@@ -271,7 +272,7 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 	if err != nil {
 		return 0, err
 	}
-	// The time of the last round is a safe substitute for a time that is unknown, but it may be much too early.
+	// The time of the last round is a safe fallback for an unknown time, though it may be much too early.
 	lastRoundMs := in.saved.MeasuredMs
 	if in.saved.WholeMs != 0 {
 		lastRoundMs = p.LocalMs(in.saved.WholeMs)
@@ -329,7 +330,7 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 	if err != nil {
 		return 0, err
 	}
-	if writer.ID != in.Writer.ID { // the input ended when the entry of the writer got another version
+	if writer.ID != in.Writer.ID { // the input ended when the writer got a new version
 		entry, err := g.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+writer.Name)
 		if err != nil || len(in.Writer.Sources) == 0 {
 			return 0, err
@@ -373,7 +374,7 @@ func (g *ageCalculator) firstUnapplied(in *input) (first log.Record, ok bool) {
 	return first, ok && first.Offset == from
 }
 
-// addStale adds the age of a stale result to a status. A cause in a source is also a reason for the query to wait.
+// addStale sets s.Stale. If a source is the cause, it is also added to s.Waiting.
 func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	g := ar.newAgeCalculator()
 	a := g.of(q)
@@ -387,12 +388,13 @@ func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	}
 }
 
-// failedRebuildCause describes a reader that cannot be rebuilt for the new version of its writer.
+// failedRebuildCause describes a reader whose rebuild for the new version of its writer has failed with the error
+// problem.
 func failedRebuildCause(topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {
 		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)
-		if now == nil { // the message does without
+		if now == nil { // the renames are optional
 			continue
 		}
 		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {

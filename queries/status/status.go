@@ -33,11 +33,11 @@ type Status struct {
 	Rows       checkpoint.RowCounts `json:"rows"`
 	Partitions []PartitionStatus    `json:"partitions"`
 	Joins      []JoinStatus         `json:"joins,omitempty"`
-	// CatchingUp is present while a query over tables writes nothing because of a backlog, and while it writes the rows
-	// that follow from it.
+	// CatchingUp is present while a query over tables holds back its output to work through a backlog, and while it then
+	// emits the resulting rows.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
 	Draining   bool                `json:"-"`                   // see checkpoint.Checkpoint.Draining
-	Restoring  bool                `json:"restoring,omitempty"` // it is reading its state, as after the start of a node
+	Restoring  bool                `json:"restoring,omitempty"` // it is loading its state, as after a node start
 	Sinks      []SinkStatus        `json:"sinks,omitempty"`
 	Busy       float64             `json:"busy"`              // fraction of the time in which the steps are working
 	Readers    []string            `json:"readers,omitempty"` // the queries that read its results
@@ -50,9 +50,9 @@ type Status struct {
 	DeadBytes    int64 `json:"dead_letter_bytes"`
 	// ViewWarning says that the view keeps growing with new keys. It is also in Warnings.
 	ViewWarning string `json:"view_warning,omitempty"`
-	// Outdated says that the query runs with an earlier definition of itself or of what it reads. It is also in Warnings.
+	// Outdated says that the query runs with an old definition of itself or of an input. It is also in Warnings.
 	Outdated string `json:"outdated,omitempty"`
-	// NameWarning says that a topic has the name of the query. It is also in Warnings.
+	// NameWarning says that a topic has the same name as the query. It is also in Warnings.
 	NameWarning string `json:"name_warning,omitempty"`
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
@@ -63,7 +63,7 @@ type Status struct {
 	CreatedMs  int64            `json:"created_ms"`
 	Spec       json.RawMessage  `json:"spec"`
 	SQL        *SQLStatus       `json:"sql,omitempty"` // absent unless the spec has "sql"
-	// Table says that the results are a table: rows replace and withdraw each other, and the view has the present ones.
+	// Table is true if the results are a table: rows replace and withdraw earlier ones, and the view has the current rows.
 	Table bool `json:"table,omitempty"`
 	// Changes says that a result may replace or withdraw an earlier one, as in a table or with "emit": "changes".
 	Changes bool `json:"changes,omitempty"`
@@ -77,40 +77,42 @@ type Status struct {
 	Touched authz.Touched `json:"-"`
 }
 
-// NowStatus has the value of now(). An idle query commits no epochs, so it is then that of the last change.
+// NowStatus has the value of now() in a query. An idle query commits no epochs, so its value is that of the last
+// change.
 type NowStatus struct {
 	TimeMs int64  `json:"time_ms"`
-	DueMs  *int64 `json:"due_ms,omitempty"` // when the next row enters or leaves; absent if none will
+	DueMs  *int64 `json:"due_ms,omitempty"` // when a row next enters or leaves the result; absent if none will
 }
 
 // StateSize describes the state of a query.
 type StateSize struct {
-	StateBytes int64 `json:"state_bytes"` // memory that it takes if none of it is on disk
-	// StateMemoryBytes is the memory that it takes now; 0 if the query does not run.
+	StateBytes int64 `json:"state_bytes"` // memory that the state would take if none of it were on disk
+	// StateMemoryBytes is the memory that the state takes now. It is 0 if the query is not running.
 	StateMemoryBytes int64 `json:"state_memory_bytes"`
 	// StateDiskBytes is the size of the keys and values that can be read from disk, which "max_disk_bytes" limits.
 	StateDiskBytes int64 `json:"state_disk_bytes"`
 	StateMisses    int64 `json:"state_misses"`            // reads from disk, since the query was created
 	StateSpilled   bool  `json:"state_spilled,omitempty"` // some of it is only on disk
-	// StateWarning says that it is close to a limit at which the query fails. It is also in Warnings.
+	// StateWarning says that the state is close to a limit at which the query fails. It is also in Warnings.
 	StateWarning string `json:"state_warning,omitempty"`
 }
 
-// CopyStatus describes this node's local copy of the keyed state. The figures may be a few seconds old.
+// CopyStatus describes this node's local copy of the keyed state. The values may be a few seconds old.
 type CopyStatus struct {
-	DiskBytes int64 `json:"bytes"`    // of its files
+	DiskBytes int64 `json:"bytes"`    // size of its files
 	Lag       int64 `json:"lag"`      // records of the log that a job would have to read at its start
 	Rebuilds  int64 `json:"rebuilds"` // how often it was discarded since the node started
 }
 
-// PartitionStatus is how far one source partition has been read. Lag is the number of records left up to the end of the
-// partition, or to the stop of a bounded run. LagMs is the age of the first of them by append time. Holds means that
-// the partition holds back the watermark of the query. Idle means that its watermark is ignored because it had no new
-// records for the idle timeout.
+// PartitionStatus is the progress of a query in one input partition.
+//
+// Lag is the number of records up to the end of the partition, or up to the stop offset of a bounded run. LagMs is the
+// age of the first of these, by append time. Holds is true if the partition holds back the query's watermark. Idle is
+// true if its watermark is ignored, because it had no new records for the idle timeout.
 type PartitionStatus struct {
 	Topic     string `json:"topic"`
-	Query     string `json:"query,omitempty"`  // whose results the topic has, if the source is another query
-	Source    string `json:"source,omitempty"` // that owns the topic, see package source
+	Query     string `json:"query,omitempty"`  // the upstream query, if the topic has its results
+	Source    string `json:"source,omitempty"` // the source that owns the topic, see package source
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"`
@@ -118,7 +120,7 @@ type PartitionStatus struct {
 	Watermark *int64 `json:"watermark"` // null before the first event time
 	Holds     bool   `json:"holds"`
 	Idle      bool   `json:"idle"`
-	// FollowsLogTime means that the watermark moves without new records, as soon as a row waits for it.
+	// FollowsLogTime is true if the watermark advances with log time, without new records, whenever a row waits for it.
 	FollowsLogTime bool `json:"follows_log_time,omitempty"`
 	// HeldBy is the open transaction that withholds further records. Lag does not count these.
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
@@ -126,9 +128,10 @@ type PartitionStatus struct {
 	guided bool // see checkpoint.PartitionProgress
 }
 
-// CheckpointStatus describes the last committed epoch: its number; the generation of the job, which grows with every
-// start; the sum of the first offsets of the two logs with its state, which grows when either is trimmed; and the size
-// of both.
+// CheckpointStatus describes the last committed epoch.
+//
+// Generation grows with every start of a job. StateFrom is the sum of the first offsets of the two state logs, so it
+// grows when either is trimmed. StateLogBytes is the size of both logs.
 type CheckpointStatus struct {
 	Epoch         uint64 `json:"epoch"`
 	Generation    uint64 `json:"generation"`
@@ -136,12 +139,12 @@ type CheckpointStatus struct {
 	StateLogBytes int64  `json:"state_log_bytes"`
 }
 
-// SinkStatus is how far a log of the query has been written to a target.
+// SinkStatus is the progress of one sink in copying a log of the query to its target.
 type SinkStatus struct {
 	Log        output.Log // results, late, dead
-	Kind, Name string     // of the target; in JSON they form one member, such as "kv": "latest"
+	Kind, Name string     // of the target; in JSON they form one field, such as "kv": "latest"
 	SinkProgress
-	warnings []string // they are shown among those of the query
+	warnings []string // shown among the warnings of the query
 }
 
 // SinkProgress is the part of SinkStatus that does not depend on the kind of the target.
@@ -153,7 +156,7 @@ type SinkProgress struct {
 	Error    string     `json:"error,omitempty"` // why the next rows cannot be written yet
 }
 
-// SinkStatusSchema describes the JSON of a SinkStatus, which has a member that is named after the kind.
+// SinkStatusSchema returns the JSON Schema of a SinkStatus, which has one field named after the kind of the sink.
 func SinkStatusSchema(kinds sink.Kinds) map[string]any {
 	text, number := map[string]any{"type": "string"}, map[string]any{"type": "integer"}
 	skip := map[string]any{"type": "object", "required": []any{"offset", "reason"},
@@ -185,7 +188,7 @@ func (sr *Reader) Get(ctx context.Context, name string) (Status, error) {
 	return sr.fullStatus(ctx, q)
 }
 
-// fullStatus is like StatusOf, but also reads source records, for the age of the backlog and for warnings.
+// fullStatus is like StatusOf, but also reads input records, for the age of the backlog and for warnings.
 func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
 	for _, v := range q.Jobs() {
 		if r := sr.config.Runs.Find(v.ID); r != nil {
@@ -198,7 +201,7 @@ func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, e
 // List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
 // waiting if one of its shards is unavailable, and otherwise as failed.
 func (sr *Reader) List(ctx context.Context) []Status {
-	queries, _ := sr.catalogue.All() // reconcile reports entries that cannot be decoded
+	queries, _ := sr.catalogue.All() // the runner logs entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
 		list = append(list, sr.Listed(ctx, q))
@@ -206,7 +209,7 @@ func (sr *Reader) List(ctx context.Context) []Status {
 	return list
 }
 
-// Listed returns the element of List for a query.
+// Listed returns the status of q as List shows it.
 func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
 	s, err := sr.fullStatus(ctx, q)
 	switch {
@@ -225,8 +228,8 @@ func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
 	return s
 }
 
-// StatusOf returns the status of a query. LagMs and Stale are only set if ages is true, because they require reading
-// records.
+// StatusOf returns the status of version q. LagMs and Stale are only set if withAges is true, because they require
+// reading records.
 func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
@@ -314,7 +317,8 @@ func (sr *Reader) LatestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint,
 	return c, version, err
 }
 
-// addWaits adds the sinks, and what keeps them or the query from advancing. r is nil if the query does not run here.
+// addWaits adds the status of the sinks, and the reasons why they or the query are not advancing. r is nil if the query
+// does not run on this node.
 func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *checkpoint.Checkpoint) (err error) {
 	var now monitor.Report
 	switch {
@@ -361,8 +365,8 @@ func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *
 	return err
 }
 
-// isJustClaimed reports whether a job has recently written the checkpoint of a query, as it does before it restores the
-// state. Its report may not have been published yet.
+// isJustClaimed reports whether a job has recently written the checkpoint of q. A new job does that before it restores
+// the state, possibly before it has published a report.
 func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
 	doc, err := sr.docs.Doc(q.Shard, checkpoint.Key(q.ID))
 	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
@@ -376,7 +380,7 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 	}
 	s.ResultsFrom = parts.Last().Base
 	replacing := q.Rebuild
-	if parts.Last().Topic != output.Results.Topic(q.ID) { // the results do not contain its rows yet
+	if parts.Last().Topic != output.Results.Topic(q.ID) { // the old version has not been retired yet
 		replacing = q.WithVersion(q.Version, catalogue.Building)
 	}
 	if replacing == nil {

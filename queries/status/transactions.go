@@ -10,21 +10,23 @@ import (
 	"leat/queries/runner"
 )
 
-// blockingTxn is the oldest of the open transactions that withhold records from a query. Hold is nil if there is none.
+// blockingTxn is the oldest open producer transaction that holds back records from a query. Hold is nil if there is
+// none.
 type blockingTxn struct {
 	topic string
-	query string // the earlier query of a chain that reads the topic; "" if this query does
+	query string // the upstream query that reads the topic; "" if this query reads it directly
 	*bus.Hold
 }
 
-// add takes another partition into account. h may be nil.
+// add records h, a transaction in topic, if it is older than the one recorded so far. h may be nil.
 func (in *blockingTxn) add(topic string, h *bus.Hold) {
 	if h != nil && (in.Hold == nil || h.StartedMs < in.StartedMs) {
 		*in = blockingTxn{topic: topic, Hold: h}
 	}
 }
 
-// isOld reports whether the transaction is worth a warning. A healthy producer nearly always has a young one.
+// isOld reports whether the transaction has been open long enough for a warning. A healthy producer nearly always has a
+// recent one.
 func (in blockingTxn) isOld(now time.Time) bool {
 	return in.Hold != nil && now.Sub(time.UnixMilli(in.StartedMs)) >= monitor.StaleAfter
 }
@@ -41,8 +43,8 @@ func (in blockingTxn) wait() *monitor.Wait {
 	return &w
 }
 
-// awaitedTransaction returns the oldest transaction that a query waits for. That may also be one in the input of an
-// earlier query, whose results or sink it reads.
+// awaitedTransaction returns the oldest transaction that q waits for. It may also be in the input of an upstream query
+// whose results or sink topic q reads.
 func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blockingTxn) {
 	if s.State != runner.StateRunning {
 		return in
@@ -66,8 +68,8 @@ func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blocking
 	return in
 }
 
-// writersOf returns the queries whose results or sinks a query follows without end. It omits those that cannot be read,
-// because their own status has that error.
+// writersOf returns the queries whose results or sink topics q reads continuously. It omits those that cannot be read,
+// because their own status reports that error.
 func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	if q.Parsed == nil {
 		return nil
@@ -87,7 +89,7 @@ func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	return list
 }
 
-// blockingTxnOf returns the oldest transaction in the topics that a query follows without end.
+// blockingTxnOf returns the oldest open transaction in the topics that q reads continuously.
 func blockingTxnOf(topics Topics, q *catalogue.Query) (in blockingTxn) {
 	if q.Parsed == nil {
 		return in

@@ -33,7 +33,7 @@ func newItemScene(t *testing.T, v store.Column, values ...string) *itemScene {
 	return s
 }
 
-// put gives the items 1, 2 and so on these values.
+// put sets column v of the items 1, 2 and so on to the given values.
 func (s *itemScene) put(values ...string) {
 	for i, v := range values {
 		row := fmt.Appendf(nil, `{"id":%d,%q:%s}`, i+1, s.table.Columns[1].Name, v)
@@ -43,7 +43,7 @@ func (s *itemScene) put(values ...string) {
 	s.check(s.writer.Flush())
 }
 
-// migrate describes the table again, and copies its rows.
+// migrate stores a new definition of the table, and copies its rows.
 func (s *itemScene) migrate(change func(*store.Table), values ...string) {
 	s.table = s.writer.Tables()[0].Table()
 	s.table.Columns, s.table.State, s.table.Copied = slices.Clone(s.table.Columns), store.Copying, int64(len(values))
@@ -81,7 +81,8 @@ func (s *itemScene) wait() {
 
 const salesTable = `"tables":{"sales":{"columns":{"item":"integer","at":"timestamptz"},"event_time":"at"}}`
 
-// createVariant creates the query q, and w if it reads that. Each is SQL or the members of a spec, and " | " separates them.
+// createVariant creates the query q, and its upstream query w if there is one. Each is given as SQL or as the fields of
+// a spec, separated by " | ".
 func (s *itemScene) createVariant(way, suffix string) {
 	s.t.Helper()
 	parts := strings.Split(way, " | ")
@@ -101,7 +102,7 @@ func specOfWay(name, text string) string {
 	return sqlSpec(name, text)
 }
 
-// result returns the sorted rows of a table or a stream. Equal numbers have the same text.
+// result returns the sorted rows of a table or a stream. Numbers are normalized, so that equal ones have the same text.
 func (s *itemScene) result(name string) string {
 	s.t.Helper()
 	q, err := s.catalogue.Find(name)
@@ -121,7 +122,7 @@ func (s *itemScene) result(name string) string {
 	return strings.Join(rows, " ")
 }
 
-// wantCurrent checks that a query has the rows of a new one with the same spec, and that nothing is wrong with it.
+// wantCurrent checks that a query is healthy, and has the same rows as a new query with its spec.
 func (s *itemScene) wantCurrent(way, part string) {
 	s.t.Helper()
 	s.createVariant(way, "2")
@@ -133,7 +134,7 @@ func (s *itemScene) wantCurrent(way, part string) {
 	}
 }
 
-// wantStopped checks that a query has kept its rows, and says why.
+// wantStopped checks that a query has stopped with its old rows, and that its status says why.
 func (s *itemScene) wantStopped(rows, reason string) {
 	s.t.Helper()
 	if got := s.result("q"); got != rows {
@@ -153,7 +154,7 @@ const (
 		"right":{"topic":"shop.t","table":{"ttl":"36500d"}}},"select":{"v":"right.v"}`
 )
 
-// streamVariants read the column v in all records of the table.
+// streamVariants are queries that read column v from the table's change stream.
 var streamVariants = map[string]string{
 	"as_of":             "SELECT item, v FROM " + asOf,
 	"as_of in groups":   "SELECT v, count(*) AS n FROM " + asOf + " GROUP BY v",
@@ -167,7 +168,7 @@ var streamVariants = map[string]string{
 	"stream in SQL": `"tables":{"shop.t":{"table":false}},"sql":"SELECT v FROM shop.t"`,
 }
 
-// tableVariants read the column v at cuts. Those with sales cannot be rebuilt.
+// tableVariants are queries that read column v at cuts. Those that also read sales cannot be rebuilt.
 var tableVariants = map[string]string{
 	"table":           "SELECT * FROM shop.t",
 	"join":            "SELECT item, v FROM " + withSale,
@@ -198,7 +199,8 @@ func eachWay(t *testing.T, name string, test func(t *testing.T, way string), way
 	}
 }
 
-// TestWiderTypes: every kind of query goes on when a column gets a wider type, and has the new values in full.
+// TestWiderTypes: every kind of query keeps running when a column gets a wider type, and does not truncate the new
+// values.
 func TestWiderTypes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -264,7 +266,8 @@ func TestWiderTypes(t *testing.T) {
 	}
 }
 
-// TestMoreDecimalPlaces: the rows of a group are retracted one by one, with more places than they were added with.
+// TestMoreDecimalPlaces: the rows of a group are retracted one by one, with more decimal places than they were added
+// with.
 func TestMoreDecimalPlaces(t *testing.T) {
 	t.Parallel()
 	finer := store.Column{Name: "v", Type: store.Decimal, Declared: "numeric(10,4)", Precision: 10, Scale: 4}
@@ -342,8 +345,8 @@ func TestMigrationWithIncompatibleState(t *testing.T) {
 	}
 }
 
-// TestStreamsOverRenamedColumns: a query over all records finds a column under each of its names, and stops when the
-// column is gone.
+// TestStreamsOverRenamedColumns: a query over the change stream finds a column under each of its past names, and stops
+// when the column is dropped.
 func TestStreamsOverRenamedColumns(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -401,7 +404,7 @@ func TestStreamsOverRenamedColumns(t *testing.T) {
 	}
 }
 
-// TestStreamWithoutState: it follows any change of a type with which its spec is valid.
+// TestStreamWithoutState: a stateless query follows any change of a type, as long as its spec stays valid.
 func TestStreamWithoutState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -412,7 +415,7 @@ func TestStreamWithoutState(t *testing.T) {
 	})
 }
 
-// relabel returns a change of the labels in the column v. Each label is followed by its new text.
+// relabel returns a migration that renames enum labels of column v. The arguments are pairs of old and new label.
 func relabel(labels ...string) func(*store.Table) {
 	return func(d *store.Table) {
 		for pair := range slices.Chunk(labels, 2) {
@@ -421,8 +424,8 @@ func relabel(labels ...string) func(*store.Table) {
 	}
 }
 
-// TestRenamedLabels: a query that names a label stops when that changes. It continues when the change is undone, or
-// when it gets the new label.
+// TestRenamedLabels: a query that uses an enum label stops when the label is renamed. It continues when the rename is
+// undone, or when its spec gets the new label.
 func TestRenamedLabels(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -486,8 +489,8 @@ func TestRenamedLabels(t *testing.T) {
 	}, others)
 }
 
-// TestLabelsOfOldRecords: undoing a rename does not help a query over all records, because some of them have the other
-// label. It needs both.
+// TestLabelsOfOldRecords: undoing a rename does not help a query over the change stream, because some records have the
+// other label. The query has to name both labels.
 func TestLabelsOfOldRecords(t *testing.T) {
 	t.Parallel()
 	eachWay(t, "undone", func(t *testing.T, way string) {

@@ -17,7 +17,7 @@ import (
 
 // The tests in this file make a mistake, take the remedy from the message, and check the rows that follow from it.
 
-// diagnostics returns the refusal or the warnings for a spec. It checks that a preview has the same warnings.
+// diagnostics returns the error or the warnings for a spec. It checks that a preview has the same warnings.
 func (m *managed) diagnostics(text string) string {
 	m.t.Helper()
 	warnings, err := m.Validate(m.t.Context(), []byte(text))
@@ -32,7 +32,7 @@ func (m *managed) diagnostics(text string) string {
 	return strings.Join(warnings, "\n")
 }
 
-// remedyIn returns the groups of a pattern in a message.
+// remedyIn returns the submatches of a regular expression in a message.
 func remedyIn(t *testing.T, message, pattern string) []string {
 	t.Helper()
 	found := regexp.MustCompile(pattern).FindStringSubmatch(message)
@@ -42,7 +42,7 @@ func remedyIn(t *testing.T, message, pattern string) []string {
 	return found[1:]
 }
 
-// wantRowsWithoutWarnings creates the query q, which has to have no warning, and checks its rows.
+// wantRowsWithoutWarnings creates the query q, and checks its rows and that it has no warnings.
 func (m *managed) wantRowsWithoutWarnings(members string, want ...string) {
 	m.t.Helper()
 	text := named("q", members)
@@ -106,7 +106,7 @@ func TestAdviceForTimesInText(t *testing.T) {
 		groups := func(aggregates, e string) string {
 			return selects(e) + `,"window":{"tumbling":"1d"},"aggregate":{` + aggregates + `}`
 		}
-		// The operands in <> are those to convert.
+		// The operands in <> are those that the remedy converts.
 		for members, want := range map[string]string{
 			selects("<b> - <a>"): "90000", selects("<b> / <a>"): "91", selects("<b> % 1000"): "0", selects("-<a>"): "-1000",
 			selects("abs(<a>)"): "1000", selects("int(<a>)"): "1000", selects("float(<a>)"): "1000",
@@ -148,7 +148,7 @@ func TestAdviceForChangesWithoutTable(t *testing.T) {
 		changes.Add([]byte("1"), []byte(`{"op":"u","after":{"id":1}}`))
 		s.fill("changes")
 		s.check(s.bus.AppendBlock("changes", 0, changes))
-		// The remedy is put at the @, and what is in <> is left out then.
+		// The remedy replaces the @, and the text in <> is removed with it.
 		const (
 			table   = `{"topic":"shop.t","until":"end"@}`
 			events  = `{"topic":"events","until":"end"}`
@@ -193,7 +193,7 @@ func TestAdviceForTablesAtOtherTimes(t *testing.T) {
 		on     = `"join":{"on":[["id","id"]],"left":`
 		v      = `},"select":{"v":"right.v"}`
 	)
-	// The members of the table that the remedy replaces are at the @.
+	// @ marks the fields of "table" that the remedy replaces.
 	table := func(topic string) string { return `,"right":{"topic":"` + topic + `","until":"end",@}` }
 	for _, c := range []struct {
 		members, ttl string
@@ -286,8 +286,8 @@ func TestAdviceForPlainRowsInAnEnvelope(t *testing.T) {
 	}
 }
 
-// TestNoNeedlessWarnings: the records of a topic say nothing against comparisons of typed times, or of members that
-// steps add.
+// TestNoNeedlessWarnings: the records of a topic cause no warnings about comparisons of typed times, or about fields
+// that steps add.
 func TestNoNeedlessWarnings(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -316,8 +316,8 @@ func TestNoNeedlessWarnings(t *testing.T) {
 	})
 }
 
-// TestOnlyTheCauseIsReported: whether an unknown stage has a stream or a table cannot be told, so its readers get no
-// problems that depend on that.
+// TestOnlyTheCauseIsReported: an unknown stage may be a stream or a table, so its readers get no follow-up errors that
+// depend on which it is.
 func TestOnlyTheCauseIsReported(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -24,9 +24,9 @@ func hasWarning(warnings []string, parts ...string) bool {
 	return false
 }
 
-// TestSemantics01AllIdle: a file in one partition gives the rows that its event times have passed, in every step that
-// waits. The status says how to get the last ones, and each way works. A partition that wakes is judged against the
-// marker, also by the next owner.
+// TestSemantics01AllIdle: with a file loaded into one partition, every waiting step emits the rows whose event time has
+// passed. The status says how to get the remaining rows, and each remedy works. When an idle partition gets records
+// again, they are compared with the idle marker, also after a restart.
 func TestSemantics01AllIdle(t *testing.T) {
 	t.Parallel()
 	const (
@@ -98,7 +98,7 @@ func testAllIdle(t *testing.T, text, remedy string) {
 	}
 }
 
-// TestShortGapIsNoWarning: a pause between records is ordinary while the clock has not passed the open window.
+// TestShortGapIsNoWarning: a gap between records causes no warning until the clock has passed the open window.
 func TestShortGapIsNoWarning(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -112,14 +112,15 @@ func TestShortGapIsNoWarning(t *testing.T) {
 		if s := m.status("q"); s.Rows.Out != 1 || len(s.Warnings) > 0 {
 			t.Errorf("%+v, %q", s.Rows, s.Warnings)
 		}
-		time.Sleep(time.Hour) // of the bubble
+		time.Sleep(time.Hour) // virtual time
 		if s := m.status("q"); !hasWarning(s.Warnings, "idle_advance") {
 			t.Errorf("after an hour: %q", s.Warnings)
 		}
 	})
 }
 
-// TestEditOfWatermarkOptions: the members that only decide how the watermark moves can be added, changed and removed, on any side.
+// TestEditOfWatermarkOptions: options that only control the watermark can be added, changed and removed, on either side
+// of a join.
 func TestEditOfWatermarkOptions(t *testing.T) {
 	t.Parallel()
 	const side = `{"topic":"in","event_time":"t"%s}`
@@ -145,8 +146,8 @@ func TestEditOfWatermarkOptions(t *testing.T) {
 	}
 }
 
-// TestAllRecordsBeyondMaxAhead: a partition whose records are all beyond "max_ahead" follows their append times, also if the query
-// is started again in between.
+// TestAllRecordsBeyondMaxAhead: if all records of a partition are beyond "max_ahead", its watermark follows their
+// append times, also across a restart.
 func TestAllRecordsBeyondMaxAhead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

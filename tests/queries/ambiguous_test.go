@@ -8,7 +8,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestHyphenatedFieldNames: the last records tell when host-name is likely a field.
+// TestHyphenatedFieldNames: the last records show when host-name probably means a field, and not a subtraction.
 func TestHyphenatedFieldNames(t *testing.T) {
 	t.Parallel()
 	m := previewManager(querytest.Bus(t, []string{`{"host-name":"web","host":5,"name":3,"a":{"x-y":1},"Date Time":"x","items":[{"sku":1}]}`}))
@@ -40,7 +40,7 @@ func TestHyphenatedFieldNames(t *testing.T) {
 	}
 }
 
-// TestMistakenUnits: numbers and times that are valid, and that other languages or other records mean otherwise.
+// TestMistakenUnits covers numbers and times that are valid, but whose author probably meant another unit.
 func TestMistakenUnits(t *testing.T) {
 	t.Parallel()
 	m := previewManager(querytest.Bus(t, []string{

@@ -7,7 +7,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestAwaitBegin: a query that starts at the latest record reads all that is appended after AwaitBegin, or that warns.
+// TestAwaitBegin: a query that starts at the latest record reads everything that is appended after AwaitBegin, unless
+// AwaitBegin returns a warning.
 func TestAwaitBegin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// boundedRun is what a bounded query has written, and its counts.
+// boundedRun is the output of a bounded query, with its row counts.
 type boundedRun struct {
 	querytest.Written
 	Rows checkpoint.RowCounts

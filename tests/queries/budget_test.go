@@ -14,8 +14,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// TestSemantics04Budget: a query whose state goes beyond its budget fails and says why;
-// its rows so far are there, and the others go on.
+// TestSemantics04Budget: a query whose state exceeds its budget fails and says why. Its rows so far remain, and other
+// queries keep running.
 func TestSemantics04Budget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -84,8 +84,8 @@ func TestRebuildFailsBeforeTheCurrentVersion(t *testing.T) {
 	})
 }
 
-// TestSemantics04NodeBudget: of the queries of a node the one fails that would take more
-// state than all may together. The others go on, and so does this one once there is room.
+// TestSemantics04NodeBudget: the query that would exceed the node's total state limit fails. The others keep running,
+// and it can be resumed once there is room.
 func TestSemantics04NodeBudget(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -15,7 +15,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// stallingBus lets a test stop a job before it reads the topic "lines" from an offset on.
+// stallingBus lets a test block a job when it reads the topic "lines" at or after a given offset.
 type stallingBus struct {
 	*fakebus.Bus
 	from    log.Offset
@@ -33,7 +33,7 @@ func (b *stallingBus) Read(topic string, p int32, from log.Offset, maxBytes int,
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }
 
-// shop has orders in the topic "in", and their lines.
+// shop has orders in the topic "in", and their line items in the topic "lines".
 type shop struct {
 	t *testing.T
 	*stallingBus
@@ -47,7 +47,7 @@ func newShop(t *testing.T) shop {
 	return s
 }
 
-// add appends a record with each of some ids to the topics.
+// add appends one record for each id to the topics.
 func (s shop) add(from, to int, topics ...string) {
 	for _, topic := range topics {
 		for id := from; id < to; id++ {
@@ -79,8 +79,8 @@ func (m *managed) wantCatchingUp(name string, records int64) {
 	}
 }
 
-// TestCatchingUp: an alarm over two tables writes no false row while one of them is read far behind the other. That
-// holds at its start, for records that come meanwhile, after a restart in the middle, and after a pause.
+// TestCatchingUp: an alert over two tables emits no false row while one table is read far behind the other. This is
+// checked at the start, for records that arrive meanwhile, after a restart in the middle, and after a pause.
 func TestCatchingUp(t *testing.T) {
 	t.Parallel()
 	const anti = `"join":{"type":"anti","on":[["id","id"]],"left":{"query":"orders"},` +
@@ -127,8 +127,8 @@ func checkCatchingUp(t *testing.T, spec string) {
 	m.stop()
 }
 
-// TestRebuildWaitsForRows: the old spec keeps the results until the new one has written its rows, even if the backlog
-// of that one is less than a second old.
+// TestRebuildWaitsForRows: the old version stays current until the new one has written its rows, even if the new one's
+// backlog is less than a second old.
 func TestRebuildWaitsForRows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

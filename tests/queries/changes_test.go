@@ -12,8 +12,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// TestChanges: the present row of a group and window comes out with each epoch in which
-// it has changed, and not again when the window closes; the view has the latest.
+// TestChanges: a group's row is emitted in each epoch in which it has changed, and not again when its window closes.
+// The view has the latest row.
 func TestChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -36,7 +36,7 @@ func TestChanges(t *testing.T) {
 		m.wantResults(want...)
 		m.stop()
 
-		m = startManager(t, b, "two") // what is there comes out again
+		m = startManager(t, b, "two") // the existing rows are emitted again
 		want = append(want, row("b", 1, 10))
 		m.wantResults(want...)
 		querytest.Append(t, b, 0, `{"t":4,"k":"a"}`)
@@ -48,7 +48,7 @@ func TestChanges(t *testing.T) {
 	})
 }
 
-// TestChangesEvery: changes are so far apart, and the last one is not forgotten.
+// TestChangesEvery: changes are emitted at the given interval, and the last one is not lost.
 func TestChangesEvery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -72,8 +72,8 @@ func TestChangesEvery(t *testing.T) {
 	})
 }
 
-// TestSemantics04MaxStateBytes: at the limit the query fails and says why; others go on, and
-// resumed it goes on from the last epoch. Its only group has to stay in memory.
+// TestSemantics04MaxStateBytes: at the limit, the query fails and says why, and other queries keep running. When
+// resumed, it continues from its last epoch. It has only one group, which cannot spill.
 func TestSemantics04MaxStateBytes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -104,8 +104,8 @@ func TestSemantics04MaxStateBytes(t *testing.T) {
 	})
 }
 
-// TestSemantics04MaxStateBytesOfJoin: the state of a join without windows behind it is
-// bounded by the query too. It continues on disk, and fails at the limit of that.
+// TestSemantics04MaxStateBytesOfJoin: the query's limit also bounds a join that no window follows. The join spills, and
+// fails at the disk limit.
 func TestSemantics04MaxStateBytesOfJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -131,7 +131,7 @@ func TestSemantics04MaxStateBytesOfJoin(t *testing.T) {
 	})
 }
 
-// TestChangesOnlyOfSelectedFields: a record that changes nothing of the row gives none.
+// TestChangesOnlyOfSelectedFields: a record that changes no selected field emits no row.
 func TestChangesOnlyOfSelectedFields(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -151,8 +151,8 @@ func TestChangesOnlyOfSelectedFields(t *testing.T) {
 	})
 }
 
-// TestChangesOfSessionsWithOneKey: the key has the row of the latest session, even if an earlier one has changed since and
-// both end at once.
+// TestChangesOfSessionsWithOneKey: the key has the row of the latest session, even if an earlier one has changed since
+// and both end at once.
 func TestChangesOfSessionsWithOneKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

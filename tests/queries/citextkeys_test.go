@@ -109,7 +109,7 @@ func TestRegroupedViewStopsWhenItsKeyIsNoLongerUnique(t *testing.T) {
 	})
 }
 
-// wantStopped checks that a migration has stopped a query, and a part of the advice.
+// wantStopped checks that a migration has stopped a query, and that the advice contains a given text.
 func (s *sourceScene) wantStopped(name, advice string) {
 	s.t.Helper()
 	settle()

@@ -26,36 +26,36 @@ import (
 	"leat/queries/results/output"
 )
 
-// clusterNode is a node of a cluster in this process, with the queries that run there.
+// clusterNode is a real node in this process, with its manager.
 type clusterNode struct {
 	id          string
 	node        *cluster.Node
-	own         cluster.Services // of the node, with writes done wherever they are led
+	own         cluster.Services // the node's services, which forward writes to the leader
 	manager     *queries.Manager
 	catalogue   *catalogue.Catalogue
 	halt        func()
 	managerDone chan struct{} // closed once the manager has ended
-	ended       chan struct{} // closed once the node has
-	err         error         // of the node, once it has ended
+	ended       chan struct{} // closed once the node has ended
+	err         error         // the node's error, once it has ended
 	held        commitGate
 }
 
-// spaciousStorage is the storage of a node whose disk has room, whatever this machine has left.
+// spaciousStorage reports that the disk has room, however full this machine's disk is.
 type spaciousStorage struct{ *cluster.Storage }
 
 func (spaciousStorage) Shortage() int64 { return 0 }
 
-// commitGate holds a transaction of a query back once it is armed.
+// commitGate blocks the next epoch commit once it is armed.
 type commitGate struct {
 	queries.Documents
 	mu      sync.Mutex
 	armed   bool
 	arrived chan bus.Txn
 	release chan struct{}
-	outcome chan error // what became of it
+	outcome chan error // the result of the blocked commit
 }
 
-// Transact waits at the gate.
+// Transact blocks until release is closed, if the gate is armed.
 func (g *commitGate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	g.mu.Lock()
 	stop := g.armed && len(t.Appends) > 0
@@ -71,11 +71,11 @@ func (g *commitGate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 	return result, err
 }
 
-// testCluster are a cluster.
+// testCluster is a cluster of nodes in this process.
 type testCluster struct {
 	t       *testing.T
 	founder []membership.Node
-	all     map[string]*clusterNode // that run
+	all     map[string]*clusterNode // the running nodes
 	written int
 }
 
@@ -118,7 +118,7 @@ func (c *testCluster) listen() net.Listener {
 	return l
 }
 
-// open starts a node and its queries; nil where that fails.
+// open starts a node and its manager. It returns nil if that fails.
 func (c *testCluster) open(config cluster.Config) *clusterNode {
 	config.Dir, config.URL = c.t.TempDir(), "http://"+config.NodeID
 	node, err := cluster.Open(context.Background(), config)
@@ -171,7 +171,7 @@ func (c *testCluster) eventually(what string, check func() error) {
 	}
 }
 
-// change has whoever may change the members.
+// change runs a membership change on the leader of the metadata shard.
 func (c *testCluster) change(what func(context.Context, *cluster.Admin) error) {
 	c.t.Helper()
 	c.eventually("the members are changed", func() error {
@@ -186,7 +186,7 @@ func (c *testCluster) change(what func(context.Context, *cluster.Admin) error) {
 	})
 }
 
-// settled waits until all that run are the members, and vote.
+// settled waits until the voting members are exactly the running nodes.
 func (c *testCluster) settled() {
 	c.t.Helper()
 	for _, s := range c.all {
@@ -200,7 +200,7 @@ func (c *testCluster) settled() {
 	}
 }
 
-// any is a node that runs.
+// any returns one of the running nodes.
 func (c *testCluster) any() *clusterNode {
 	for _, s := range c.all {
 		return s
@@ -208,7 +208,7 @@ func (c *testCluster) any() *clusterNode {
 	return nil
 }
 
-// write appends records, each once, of event times that grow by one.
+// write appends n records with consecutive event times, each exactly once.
 func (c *testCluster) write(n int) {
 	c.t.Helper()
 	for range n {
@@ -235,7 +235,7 @@ func (c *testCluster) entry(s *clusterNode, name string) (e *catalogue.Query) {
 	return e
 }
 
-// owner is who runs a query, as its checkpoint has it on a node.
+// owner returns the node that runs query e, according to the checkpoint on node s.
 func (c *testCluster) owner(s *clusterNode, e *catalogue.Query) string {
 	doc, _ := s.own.Documents.Doc(e.Shard, checkpoint.Key(e.ID))
 	if doc.Version == 0 {
@@ -249,8 +249,7 @@ func (c *testCluster) owner(s *clusterNode, e *catalogue.Query) string {
 	return owner
 }
 
-// placed waits until every query is run by the node that leads its shard, and nowhere
-// else, and tells what each node runs.
+// placed waits until every query runs on the leader of its shard and nowhere else. It returns the queries of each node.
 func (c *testCluster) placed(names []string) map[string][]string {
 	c.t.Helper()
 	var by map[string][]string
@@ -274,8 +273,7 @@ func (c *testCluster) placed(names []string) map[string][]string {
 	return by
 }
 
-// remove takes a node out while it runs, and waits until it has ended. It runs no query
-// any more.
+// remove removes a running node from the cluster, and waits until it has ended and runs no queries.
 func (c *testCluster) remove(id string) {
 	c.t.Helper()
 	s := c.all[id]
@@ -301,7 +299,7 @@ func (c *testCluster) remove(id string) {
 	})
 }
 
-// wantSums waits until a node gives what one uninterrupted run gives: every window once.
+// wantSums waits until a topic has each window exactly once on node s.
 func (c *testCluster) wantSums(s *clusterNode, what, topic string) {
 	c.t.Helper()
 	var want []string
@@ -330,7 +328,7 @@ func (c *testCluster) wantRows(s *clusterNode, what, topic string, want []string
 	})
 }
 
-// createQueries makes the topics and so many queries that each data shard has one.
+// createQueries creates the topics, and then queries until each data shard has one.
 func (c *testCluster) createQueries() (names []string) {
 	c.t.Helper()
 	for _, topic := range []string{"numbers", "sums"} {
@@ -372,8 +370,7 @@ func (c *testCluster) join(id string) *clusterNode {
 	return s
 }
 
-// releaseAfterTakeover lets a transaction that is held back go on once another node has taken its query
-// over, as a witness sees it.
+// releaseAfterTakeover releases the blocked commit of node s once witness sees that another node has claimed the query.
 func (c *testCluster) releaseAfterTakeover(s, witness *clusterNode, held bus.Txn) {
 	defer close(s.held.release)
 	for {
@@ -389,10 +386,8 @@ func (c *testCluster) releaseAfterTakeover(s, witness *clusterNode, held bus.Txn
 	}
 }
 
-// TestQueriesMoveWithTheMembers: a node that is added gets queries to run; those of one
-// that is removed go on elsewhere, and it runs none any more: what it was about to commit
-// is refused. Every window of every query, and of what is written to a topic, is there
-// once.
+// TestQueriesMoveWithTheMembers: a new node gets queries to run. The queries of a removed node continue elsewhere, and
+// its pending commit is refused. Every window appears exactly once, in the results and in the sink topic.
 func TestQueriesMoveWithTheMembers(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -401,7 +396,7 @@ func TestQueriesMoveWithTheMembers(t *testing.T) {
 	c.write(40)
 	d := c.join("d")
 	c.write(40)
-	c.eventually("the new node runs a query", func() error { // by itself it may lead only the shard that came with it
+	c.eventually("the new node runs a query", func() error { // without a transfer, it may lead only its own new shard
 		by := c.placed(names)
 		for _, s := range c.all {
 			if len(by["d"]) > 0 || len(by[s.id]) == 0 {
@@ -445,7 +440,7 @@ func TestQueriesMoveWithTheMembers(t *testing.T) {
 	}
 }
 
-// invitation is what a node tells who is to join.
+// invitation returns what a new node needs in order to join.
 func (c *testCluster) invitation() *membership.Invitation {
 	c.t.Helper()
 	m, err := c.any().own.Admin.Membership(c.t.Context())

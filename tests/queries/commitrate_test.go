@@ -19,7 +19,7 @@ import (
 
 const totalSpec = `{"name":"q","sql":"SELECT count(*) AS n FROM \"in\""}`
 
-// busyNode is a node whose queries all read one topic, and together want far more commits than it allows.
+// busyNode is a node whose queries all read one topic, and together need far more commits than its rate limit allows.
 type busyNode struct {
 	*managed
 	other   *managed // runs no query
@@ -41,7 +41,7 @@ func startBusyNode(t *testing.T, count int) *busyNode {
 	return c
 }
 
-// send appends 20 records a second. It returns by how much time the stored results of a query have been behind at most.
+// send appends 20 records per second. It returns the largest delay of the stored results of query.
 func (c *busyNode) send(span time.Duration, query string) (behind time.Duration) {
 	const interval = 50 * time.Millisecond
 	for range span / interval {
@@ -71,7 +71,8 @@ func TestManyQueriesShareTheirCommits(t *testing.T) {
 	})
 }
 
-// TestThrottledQueriesCountAsCaughtUp: the crash guard and sweeps wait for that, and records arrive during every wait.
+// TestThrottledQueriesCountAsCaughtUp: the crash guard and sweeps depend on that, because new records arrive during
+// every wait for a commit.
 func TestThrottledQueriesCountAsCaughtUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -97,7 +98,8 @@ func TestLoneQueryDoesNotWait(t *testing.T) {
 	})
 }
 
-// TestFollowedQueriesGoFirst: that holds for subscribers on another node, and for the queries that they read indirectly.
+// TestFollowedQueriesGoFirst: queries with subscribers are not throttled. That includes subscribers on another node,
+// and upstream queries.
 func TestFollowedQueriesGoFirst(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -109,7 +111,7 @@ func TestFollowedQueriesGoFirst(t *testing.T) {
 		"view of a reader": func(c *busyNode) error {
 			c.on("two", c.Create, `{"name":"reader","sql":"SELECT max(n) AS n FROM q7"}`)
 			s, err := c.other.FollowView(c.t.Context(), "reader", view.Order{}, "")
-			for i := 0; i < 2 && err == nil; i++ { // the first call gives the present rows
+			for i := 0; i < 2 && err == nil; i++ { // the first call gives the current rows
 				err = s.Next(c.t.Context(), func(view.Change) error { return nil })
 			}
 			if err == nil {

@@ -42,8 +42,8 @@ func (l *fakeCrashLog) listed() []string {
 	return l.ids
 }
 
-// crashingValues has namespaces that take time to read. The time is the end of their name, and a name that begins with
-// "fatal" crashes the process then.
+// crashingValues has namespaces that are slow to read. The suffix of a name is the delay. If the name begins with
+// "fatal", the process crashes after that delay.
 type crashingValues struct {
 	queries.Values
 	crashed chan struct{}
@@ -65,7 +65,7 @@ func (v *crashingValues) Fresh(ctx context.Context, namespace string) error {
 	return ctx.Err()
 }
 
-// crashingCluster runs one process after the other. Each is on the next of its nodes, which keep their own crash logs.
+// crashingCluster runs one process at a time, on each of its nodes in turn. Each node has its own crash log.
 type crashingCluster struct {
 	t         *testing.T
 	bus       *fakebus.Bus
@@ -74,7 +74,7 @@ type crashingCluster struct {
 	harmless  bool // no namespace crashes the process any more
 }
 
-// newCrashingCluster creates a query for each namespace, with the same name and its index.
+// newCrashingCluster creates the queries q0, q1 and so on, each with a lookup in the namespace at that index.
 func newCrashingCluster(t *testing.T, nodes int, namespaces ...string) *crashingCluster {
 	c := &crashingCluster{t: t, bus: querytest.Bus(t, []string{`{"k":"a"}`}), logs: make([][]string, nodes)}
 	m := queries.NewManager(queries.ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: "creator"})
@@ -196,8 +196,8 @@ func TestResumeAfterCrashes(t *testing.T) {
 	})
 }
 
-// TestOtherCrashesPauseNothing: a node that crashes again and again for another reason does not blame queries that have
-// caught up, even if another node reports an old crash for them.
+// TestOtherCrashesPauseNothing: repeated crashes for another reason are not blamed on queries that have caught up, even
+// if another node reports an old crash for them.
 func TestOtherCrashesPauseNothing(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -38,7 +38,7 @@ func newFollowedTable(t *testing.T, b *fakebus.Bus) followedTable {
 	return followedTable{w.Tables()[0], t, w}
 }
 
-// write stores rows with the ids, whose time is 100 times the id. clockMs is 0 for a part of a transaction.
+// write stores one row for each id, with the time 100*id. clockMs is 0 if the transaction is not complete yet.
 func (f followedTable) write(state store.State, reason string, clockMs int64, ids ...int) {
 	f.Describe(store.Table{Name: "public.orders", State: state, Reason: reason, Key: []string{"id"},
 		Columns: []store.Column{{Name: "id", Type: store.Int}, {Name: "at", Type: store.Int}}})
@@ -52,7 +52,7 @@ func (f followedTable) write(state store.State, reason string, clockMs int64, id
 	if err = errors.Join(err, f.w.Flush()); err != nil {
 		f.t.Fatal(err)
 	}
-	time.Sleep(15 * time.Second) // of the bubble
+	time.Sleep(15 * time.Second) // virtual time
 }
 
 const countOfOrders = `{"name":"q","source":{"topic":"shop.orders","table":true},"aggregate":{"n":"count()"}}`

@@ -31,7 +31,7 @@ type keyed struct {
 
 func rec(key, value string) keyed { return keyed{key: key, value: value} }
 
-// dbz returns a change of Debezium. Empty rows are null, and more are further members of the envelope.
+// dbz returns a Debezium change event. An empty row becomes null, and more has further fields of the envelope.
 func dbz(key, op, before, after string, more ...string) keyed {
 	return rec(key, fmt.Sprintf(`{"before":%s,"after":%s,%s}`, cmp.Or(before, "null"), cmp.Or(after, "null"),
 		strings.Join(append(more, `"op":"`+op+`"`), ",")))
@@ -63,11 +63,11 @@ func (r keyed) appendTo(t *testing.T, b *fakebus.Bus, ms int64) {
 	}
 }
 
-// tableCase has records of a table and the rows that they leave.
+// tableCase has the records of a table, and the rows that result from them.
 type tableCase struct {
 	name    string
-	table   string // the member "table" of the source
-	rest    string // further members of the query
+	table   string // the field "table" of the source
+	rest    string // further fields of the query
 	records []keyed
 	want    string // the rows of the view
 	warning string // a part of the only warning; "" = there is none
@@ -79,8 +79,9 @@ const (
 	unchanged   = `"__debezium_unavailable_value"`
 )
 
-// checkTables runs each case with all records there from the start, and with a restart after each record. It does the
-// latter also for a query of release 0.3 and, if there are two partitions, with each of them far ahead of the other.
+// checkTables runs each case twice: with all records present from the start, and with a restart after each record. The
+// second form is repeated for a query of release 0.3 and, if there are two partitions, with each of them far ahead of
+// the other.
 func checkTables(t *testing.T, registry *formatstest.Registry, cases []tableCase) {
 	t.Helper()
 	for _, c := range cases {
@@ -148,7 +149,7 @@ func (c *tableCase) run(t *testing.T, registry *formatstest.Registry, order stri
 	return strings.Join(rows, " "), m.status("q")
 }
 
-// TestDeletionsByKey: a tombstone deletes the row that the key of its record stands for, however that is written.
+// TestDeletionsByKey: a tombstone deletes the row that its record key identifies, in any encoding of that key.
 func TestDeletionsByKey(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -200,7 +201,7 @@ func TestDeletionsByKey(t *testing.T) {
 	checkTables(t, formatstest.New(), cases[last:])
 }
 
-// TestFormsOfDeletion has the values that delete a row, and deletions that are hard to match.
+// TestFormsOfDeletion covers the values that delete a row, and deletions that are hard to match to their row.
 func TestFormsOfDeletion(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

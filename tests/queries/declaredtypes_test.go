@@ -57,7 +57,8 @@ func TestDeclaredTypesArePassedOn(t *testing.T) {
 	})
 }
 
-// TestEditOfAWriterKeepsTheTypesOfTables: the tables of a reader are described again from its stored definition.
+// TestEditOfAWriterKeepsTheTypesOfTables: when its writer is edited, a reader derives the types of its tables from its
+// stored definition.
 func TestEditOfAWriterKeepsTheTypesOfTables(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

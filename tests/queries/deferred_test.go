@@ -119,8 +119,8 @@ func TestDeferredStateProtectsRecords(t *testing.T) {
 	})
 }
 
-// TestPauseAfterACrashInABacklog: a query that is paused before it has recovered saves its state nevertheless. So the
-// records that it has read can be deleted.
+// TestPauseAfterACrashInABacklog: a query that is paused before it has recovered still saves its state, so that the
+// records it has read can be deleted.
 func TestPauseAfterACrashInABacklog(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -141,7 +141,7 @@ func TestPauseAfterACrashInABacklog(t *testing.T) {
 	})
 }
 
-// lossyReads is a bus on which reading fails permanently from some offset on, while that is not negative.
+// lossyReads is a bus whose reads fail permanently from a given offset on. A negative offset turns that off.
 type lossyReads struct {
 	*fakebus.Bus
 	from *atomic.Int64
@@ -155,7 +155,7 @@ func (b lossyReads) Read(topic string, p int32, from log.Offset, most int, buf [
 }
 
 // TestFailureInABacklogLosesNothing: whatever makes a query fail, the records that its status shows as read can be
-// deleted. The query has all rows once the cause is removed. The limits of memory stop it only without a local copy.
+// deleted. Once the cause is removed, the query has all rows. Memory limits only make it fail if it cannot spill.
 func TestFailureInABacklogLosesNothing(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

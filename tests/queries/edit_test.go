@@ -23,8 +23,8 @@ func (m *managed) edit(spec string) (existing bool, err error) {
 	return existing, err
 }
 
-// TestSemantics13EditKeepsState: rows after the last epoch go by the new spec and join those that
-// open windows have, also after restarts. The operators of the two plans have other numbers.
+// TestSemantics13EditKeepsState: the new spec processes the rows after the last epoch, and adds them to the open
+// windows, also after restarts. The operators are numbered differently in the two plans.
 func TestSemantics13EditKeepsState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -69,7 +69,7 @@ func TestSemantics13EditKeepsState(t *testing.T) {
 	})
 }
 
-// TestSemantics13EditRefused: what the state does not fit is named, and nothing changes.
+// TestSemantics13EditRefused: the error names the parts of the spec that the state does not fit, and nothing changes.
 func TestSemantics13EditRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -101,7 +101,7 @@ func TestSemantics13EditRefused(t *testing.T) {
 	})
 }
 
-// TestEditDistinct: rows that wait for their judgement survive an edit, unless it uses other fields than they have.
+// TestEditDistinct: rows that wait for deduplication survive an edit, unless the new spec uses fields that they lack.
 func TestEditDistinct(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -131,7 +131,8 @@ func TestEditDistinct(t *testing.T) {
 	})
 }
 
-// TestEditLag: rows that wait, and the last values of their keys, survive an edit that reads the fields in another order.
+// TestEditLag: rows that wait, and the last values of their keys, survive an edit that reads the fields in another
+// order.
 func TestEditLag(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -160,8 +161,8 @@ func TestEditLag(t *testing.T) {
 	})
 }
 
-// TestEditDistinctOrder: rows that wait have fields of the record, of the element, and of looked-up values, with which
-// edits may do anything that needs no others.
+// TestEditDistinctOrder: waiting rows store fields of the record, of the unnested element and of lookups. Any edit that
+// needs only these fields is allowed.
 func TestEditDistinctOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -332,8 +333,8 @@ func TestStatefulNodesAreStored(t *testing.T) {
 	})
 }
 
-// TestEditOfWaitingRows: the first rows of a stream are stored with the fields that the old spec uses. So a member can
-// be computed from another field only if all of them have been emitted.
+// TestEditOfWaitingRows: the first rows of a stream are stored with only the fields that the old spec uses. So an edit
+// may use another field only after all of them have been emitted.
 func TestEditOfWaitingRows(t *testing.T) {
 	t.Parallel()
 	for emit, accepted := range map[string]bool{"": true, `,"emit":{"changes":{"every":"1h"}}`: false} {

@@ -10,7 +10,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// stagedSpec adds up the counts of the keys in windows of windows.
+// stagedSpec counts keys in windows, and then sums these counts in larger windows.
 const stagedSpec = `{"name":"q","with":{"counts":{"source":{"topic":"in","event_time":"t"},
 	"group_by":["k"],"window":{"tumbling":"10ms"},"aggregate":{"n":"count()"}}},
 	"source":{"query":"counts"},"window":{"tumbling":"20ms"},"aggregate":{"total":"sum(n)"},"select":{"total":"total"}}`

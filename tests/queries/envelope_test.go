@@ -15,7 +15,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// orderColumns are the columns of a table with the Connect type and name of each.
+// orderColumns are the columns of a table, each with its Kafka Connect type and logical name.
 var orderColumns = [][3]string{
 	{"id", "int32", ""}, {"due", "int32", "time.Date"}, {"created", "int64", "time.MicroTimestamp"},
 	{"paid", "string", "time.ZonedTimestamp"}, {"opens", "int64", "time.MicroTime"}, {"took", "int64", "time.MicroDuration"},
@@ -29,7 +29,7 @@ var orders = [...]string{
 		`"doc":"\"plain\"","total":{"scale":2,"value":"AUU="},"note":"b"}`,
 }
 
-// jsonChange returns a change of the table with the columns in JSON with its schema.
+// jsonChange returns a change event for a table with the given columns, as JSON with an embedded schema.
 func jsonChange(columns [][3]string, op, before, after string) string {
 	var fields []string
 	for _, c := range columns {
@@ -63,7 +63,8 @@ func avroInsert(t *testing.T, id int, schema, row string) string {
 	return querytest.Avro(t, id, schema, `{"op":"c","after":`+row+`}`)
 }
 
-// startWithSchemas starts a manager for a topic with the records, which registers its schemas with put.
+// startWithSchemas starts a manager over a topic with the given records. The callback gets put, which registers a
+// schema.
 func startWithSchemas(t *testing.T, records func(put func(schema string) int) []string) (*managed, *fakebus.Bus) {
 	registry := formatstest.New()
 	b := querytest.Bus(t, records(func(schema string) int { return registry.Put("in-value", "AVRO", schema) }))
@@ -115,8 +116,8 @@ const (
 	changeTable  = `"source":{"topic":"in","table":{"envelope":"debezium","key":"id"}}`
 )
 
-// TestTypedExpressions: an expression gets the value that the database had or, if it converts the value itself, the one
-// that was sent.
+// TestTypedExpressions: an expression sees the value as the database had it. If the expression converts the value
+// itself, it sees the raw value.
 func TestTypedExpressions(t *testing.T) {
 	t.Parallel()
 	inBothFormats(t, func(t *testing.T, m *managed) {
@@ -207,7 +208,8 @@ func TestTypedSinkKey(t *testing.T) {
 	})
 }
 
-// TestEditThatNamesAWrapper: groups by converted values cannot go on with values in their wrappers.
+// TestEditThatNamesAWrapper: state that is grouped by converted values cannot be kept by an edit that groups by the raw
+// values.
 func TestEditThatNamesAWrapper(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
@@ -222,7 +224,8 @@ func TestEditThatNamesAWrapper(t *testing.T) {
 	}
 }
 
-// TestStreamOfChanges: heartbeats are no rows, and deletions are rows only for a query that can tell them apart.
+// TestStreamOfChanges: heartbeats produce no rows. Deletions do only if the query can distinguish them from other
+// changes.
 func TestStreamOfChanges(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -296,7 +299,7 @@ func TestAvroChanges(t *testing.T) {
 	})
 }
 
-// TestTypesOfRelease03: a query that release 0.3 stored gets the values as they were sent.
+// TestTypesOfRelease03: a query that release 0.3 stored gets the raw values.
 func TestTypesOfRelease03(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, nil)
@@ -380,7 +383,7 @@ func TestPresentRowType(t *testing.T) {
 	})
 }
 
-// TestWarningsAboutColumns: names and values that the changes make doubtful get a warning.
+// TestWarningsAboutColumns: names and values that do not match the recent change events get a warning.
 func TestWarningsAboutColumns(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

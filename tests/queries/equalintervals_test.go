@@ -15,8 +15,8 @@ func newSpansScene(t *testing.T) *sourceScene {
 	return newSourceScene(t, idKey, idColumn, store.Column{Name: "span", Type: store.Text, Meaning: store.Interval})
 }
 
-// TestGroupsHaveTheirOwnIntervals: of equal intervals, the output has one that a row of the table has. When that row
-// is gone, no view, stage, reader or sink keeps its interval.
+// TestGroupsHaveTheirOwnIntervals: equal intervals can be written differently. A group shows a form that one of its
+// rows has. When that row is deleted, no view, stage, reader or sink keeps its form.
 func TestGroupsHaveTheirOwnIntervals(t *testing.T) {
 	t.Parallel()
 	const from = `"source":` + timesTable

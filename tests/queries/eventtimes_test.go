@@ -10,7 +10,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestStatusHasNotices: what a number of the spec means is in the answer and in the status.
+// TestStatusHasNotices: the response and the status say how a bare number in the spec is interpreted.
 func TestStatusHasNotices(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -27,8 +27,8 @@ func TestStatusHasNotices(t *testing.T) {
 	})
 }
 
-// TestEpochSecondsAreNoticed: numbers that can only be seconds give a warning in the answer to
-// whoever posts the query and in its status, and none once the source says what they are.
+// TestEpochSecondsAreNoticed: event times that can only be seconds cause a warning in the response and in the status.
+// It disappears once the source names the unit.
 func TestEpochSecondsAreNoticed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -60,8 +60,8 @@ func TestEpochSecondsAreNoticed(t *testing.T) {
 	})
 }
 
-// TestOneTimeFromTheFuture makes every row behind it late, which the status says, unless
-// "max_ahead" bounds it.
+// TestOneTimeFromTheFuture: one event time in the future makes all later rows late, and the status says so. "max_ahead"
+// prevents that.
 func TestOneTimeFromTheFuture(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -89,7 +89,8 @@ func appendInt(i int64) []byte {
 	return b
 }
 
-// TestTimesWithoutAZone are dead letters that name the member which helps; it does.
+// TestTimesWithoutAZone: such times become dead letters. Their reason names an option, and that option fixes the
+// problem.
 func TestTimesWithoutAZone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -109,8 +110,8 @@ func TestTimesWithoutAZone(t *testing.T) {
 	})
 }
 
-// TestFunctionsOfTimesWithoutAZone: the parts of a time are those in its text, and its instant depends on the zone of the
-// source.
+// TestFunctionsOfTimesWithoutAZone: the parts of a time are those in its text, and its instant depends on the zone of
+// the source.
 func TestFunctionsOfTimesWithoutAZone(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -19,7 +19,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// The versions of a schema; v1 to v2 adds a field and widens another, v3 drops one.
+// Three versions of a schema: v2 adds a field and widens another, and v3 drops one.
 const (
 	eventV1 = `{"type":"record","name":"Event","fields":[{"name":"t","type":{"type":"long","logicalType":"timestamp-millis"}},` +
 		`{"name":"k","type":"string"},{"name":"v","type":"int"},{"name":"old","type":"string"}]}`
@@ -28,8 +28,8 @@ const (
 	eventV3 = `{"type":"record","name":"Event","fields":[{"name":"v","type":"long"},{"name":"k","type":"string"},{"name":"t","type":"long"}]}`
 )
 
-// TestTopicEvolves: a topic's schema changes under a running query, which goes on reading
-// as it began, over restarts of the process too, until it is restarted itself.
+// TestTopicEvolves: a topic's schema changes under a running query. The query keeps its pinned schema, also across
+// restarts of the process, until the query itself is restarted.
 func TestTopicEvolves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -42,7 +42,7 @@ func TestTopicEvolves(t *testing.T) {
 		rows := []string{`{"t":1,"k":"a","v":1,"old":"x"}`}
 		m.wantResults(rows...)
 
-		registry.Lag() // of this node behind the one that the schema is registered at
+		registry.Lag() // of this node behind the node that registers the schema
 		v2 := registry.Put("in-value", "AVRO", eventV2)
 		querytest.Append(t, b, 0, querytest.Avro(t, v2, eventV2, `{"t":2,"k":"b","v":2,"old":"y","extra":"z"}`), querytest.Avro(t, 0, eventV1, `{"t":3,"k":"c","v":3,"old":"z"}`))
 		rows = append(rows, `{"t":2,"k":"b","v":2,"old":"y"}`, `{"t":3,"k":"c","v":3,"old":"z"}`)
@@ -73,7 +73,7 @@ func TestTopicEvolves(t *testing.T) {
 	})
 }
 
-// A nested schema of which the second version widens what a query may or may not use.
+// Two versions of a nested schema. The second widens fields that a query may or may not use.
 const (
 	tripV1 = `{"type":"record","name":"Trip","fields":[{"name":"t","type":"long"},{"name":"legs","type":{"type":"array","items":
 		{"type":"record","name":"Leg","fields":[{"name":"from","aliases":["origin"],"type":"string"},{"name":"miles","type":"int"},
@@ -83,9 +83,8 @@ const (
 			{"name":"class","type":{"type":"enum","name":"Class","symbols":["Y","J"]}},{"name":"seat","type":"string"}]}}}]}`
 )
 
-// TestNestedEvolution: the schema of a topic changes below the top under a running query.
-// What the query does not use may become anything; for what it uses aliases and defaults
-// count all the same, and what of that does not fit is a warning.
+// TestNestedEvolution: nested fields of a schema change under a running query. Unused fields may change in any way. For
+// used fields, aliases and defaults apply, and an incompatible change causes a warning.
 func TestNestedEvolution(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -117,7 +116,7 @@ func TestNestedEvolution(t *testing.T) {
 	})
 }
 
-// TestRegistryUnavailable: while nobody can say whether a schema is registered the rows wait.
+// TestRegistryUnavailable: rows wait while the registry cannot be reached.
 func TestRegistryUnavailable(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -135,7 +134,7 @@ func TestRegistryUnavailable(t *testing.T) {
 			t.Errorf("status %+v", s)
 		}
 		registry.Break(nil)
-		for range 60 { // of the bubble
+		for range 60 { // virtual time
 			<-bubbleClock{}.After(supervisor.FirstBackoff)
 		}
 		m.wantResults(`{"k":"a"}`, `{"k":"b"}`)
@@ -157,7 +156,7 @@ func TestPreviewFormats(t *testing.T) {
 	querytest.WantRows(t, "preview", p.Rows, `{"k":"a","w":2}`, `{"k":"b","w":4}`)
 }
 
-// silentFormats are formats whose registry has stopped to answer.
+// silentFormats are formats whose registry does not respond.
 type silentFormats struct {
 	plan.Formats
 	silent atomic.Bool
@@ -171,7 +170,7 @@ func (f *silentFormats) Source(ctx context.Context, spec codecs.FormatSpec) (cod
 	return f.Formats.Source(ctx, spec)
 }
 
-// TestPlanningHonoursTheContext: a plan waits for schemas no longer than who asks for it.
+// TestPlanningHonoursTheContext: planning stops waiting for schemas when the caller's context ends.
 func TestPlanningHonoursTheContext(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

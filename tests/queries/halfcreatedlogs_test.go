@@ -18,13 +18,13 @@ import (
 	"leat/queries/spec"
 )
 
-// halfCreatedBus is a bus on which topics can be in the table and not open in their shard, as
-// they are while whoever makes them has done one and not yet the other.
+// halfCreatedBus is a bus on which a topic can be in the topic table, but not open in its shard. That is the state
+// between the two steps of creating a topic.
 type halfCreatedBus struct {
 	*fakebus.Bus
 	mu    sync.Mutex
 	named map[string]bool
-	fails map[string]int // how often making a log ends in the middle
+	fails map[string]int // how many creations of a log stop halfway
 }
 
 func (b *halfCreatedBus) half(name string) bool {
@@ -88,9 +88,8 @@ func (b *halfCreatedBus) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult
 	return b.Bus.Transact(ctx, t)
 }
 
-// TestHalfCreatedLog: a query gets going whose logs are in the table of topics and not
-// open in their shard, because the owner before was stopped while it made them. So do
-// its sinks.
+// TestHalfCreatedLog: a query and its sinks start even if the previous owner was stopped halfway through creating their
+// logs.
 func TestHalfCreatedLog(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []string{"results", "late", "dead", "state"} {
@@ -105,7 +104,7 @@ func TestHalfCreatedLog(t *testing.T) {
 					})
 					defer m.stop()
 					m.create(strings.TrimSuffix(liveSpec, "}") + sink + "}")
-					time.Sleep(time.Minute) // of the bubble: longer than the pauses between tries
+					time.Sleep(time.Minute) // virtual time, longer than the pauses between tries
 					m.wantResults(firstRow)
 					s := m.status("q")
 					if s.State != stateRunning || s.Error != "" || len(s.Sinks) > 0 && s.Sinks[0].Written != 1 {
@@ -120,8 +119,8 @@ func TestHalfCreatedLog(t *testing.T) {
 	}
 }
 
-// TestPartitionNotOpen: a source partition that its shard does not know on this node, now
-// or for a while, does not end a query whose topic is there.
+// TestPartitionNotOpen: a query does not fail if its topic exists, but a partition is temporarily not open on this
+// node.
 func TestPartitionNotOpen(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"leat/queries/status"
 )
 
-// TestHistory: a node has samples of the last hour, of every query that there is.
+// TestHistory: a node keeps the samples of the last hour.
 func TestHistory(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

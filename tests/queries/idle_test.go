@@ -26,14 +26,14 @@ import (
 const idleSpec = `{"name":"q","source":{"topic":"in","event_time":"t","idle_timeout":"30s"},"group_by":["k"],` +
 	`"window":{"tumbling":10},"aggregate":{"n":"count()"}}`
 
-// pass has log time go on by ms, and the job as much time and more to ask for it.
+// pass advances log time by ms, and gives the job enough time to notice.
 func pass(b *fakebus.Bus, ms int64) {
 	b.Pass(ms)
 	time.Sleep(time.Minute)
 	synctest.Wait()
 }
 
-// partitionsOf says of each partition its watermark and whether it holds or is idle.
+// partitionsOf describes each partition: its watermark, and whether it is idle or holds back the query.
 func partitionsOf(s status.Status) string {
 	var list []string
 	for _, p := range s.Partitions {
@@ -59,9 +59,9 @@ func (m *managed) wantPartitions(want string) {
 	}
 }
 
-// TestSemantics01IdlePartition: a partition without data stops holding back the windows once its
-// log time has moved on by the timeout; the time of the reader does not matter. When it gets data
-// again, its rows are judged against the marker, also by the next owner.
+// TestSemantics01IdlePartition: a partition without records stops holding back windows once its log time has advanced
+// by the timeout. The reader's clock does not matter. Later records of that partition are compared with the idle
+// marker, also after a restart.
 func TestSemantics01IdlePartition(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -104,8 +104,8 @@ func TestSemantics01IdlePartition(t *testing.T) {
 	})
 }
 
-// TestIdleAdvance: while no partition has new records, event time goes on with log time, so that sessions end; then
-// nothing is asked any more. A row that comes behind the marker is late, also for the next owner.
+// TestIdleAdvance: while no partition has new records, event time advances with log time, so that sessions end. After
+// that, the job stops polling. A row that is older than the idle marker is late, also after a restart.
 func TestIdleAdvance(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -137,7 +137,8 @@ func TestIdleAdvance(t *testing.T) {
 	})
 }
 
-// TestIdleAdvanceOfEndlessGroups: nothing waits for the watermark, so no epoch is committed while there is nothing to read.
+// TestIdleAdvanceOfEndlessGroups: nothing waits for the watermark, so no epoch is committed while there is nothing to
+// read.
 func TestIdleAdvanceOfEndlessGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -160,8 +161,8 @@ func TestIdleAdvanceOfEndlessGroups(t *testing.T) {
 	})
 }
 
-// lateQuiet is a bus on which partition 1 is quiet, partition 2 as well from the second time
-// on that it is asked about, and partition 0 never.
+// lateQuiet is a bus on which partition 1 is always quiet, partition 2 is quiet from the second call of Quiet on, and
+// partition 0 never is.
 type lateQuiet struct {
 	*fakebus.Bus
 	asked int
@@ -178,7 +179,7 @@ func (b *lateQuiet) Quiet(ctx context.Context, name string, p int32, spanMs int6
 	return spanMs, end, err
 }
 
-// leapClock leaps with each look at it, and its timers never fire.
+// leapClock jumps forward at each call of Now, and its timers never fire.
 type leapClock struct{ looks atomic.Int64 }
 
 func (c *leapClock) Now() time.Time {
@@ -186,8 +187,8 @@ func (c *leapClock) Now() time.Time {
 }
 func (c *leapClock) After(time.Duration) <-chan time.Time { return nil }
 
-// TestSemantics01MarkerInBetween: a marker that is set while closing windows takes several epochs
-// is applied at once, not only when the job wakes up the next time.
+// TestSemantics01MarkerInBetween: closing windows takes several epochs. An idle marker that is set meanwhile is applied
+// at once, and not at the job's next wake-up.
 func TestSemantics01MarkerInBetween(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -208,8 +209,8 @@ func TestSemantics01MarkerInBetween(t *testing.T) {
 	})
 }
 
-// TestSemantics01ReaderLagIsNotIdle: a partition that is held back with rows unread has
-// had no append for an hour, and still it is not idle.
+// TestSemantics01ReaderLagIsNotIdle: a partition with unread records is not idle, even if it has had no append for an
+// hour.
 func TestSemantics01ReaderLagIsNotIdle(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -237,7 +238,7 @@ func TestSemantics01ReaderLagIsNotIdle(t *testing.T) {
 	})
 }
 
-// TestSemantics01NoTimeoutNoClock: without the timeout nobody asks for log time.
+// TestSemantics01NoTimeoutNoClock: without an idle timeout, the job never asks for log time.
 func TestSemantics01NoTimeoutNoClock(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -253,8 +254,8 @@ func TestSemantics01NoTimeoutNoClock(t *testing.T) {
 	})
 }
 
-// TestSemantics01IdleSide: a side of a join without new records is idle like any partition. Rows
-// that it might still have matched are put out, and its later rows are judged against the marker.
+// TestSemantics01IdleSide: a side of a join without new records becomes idle like any partition. Rows that were waiting
+// for a match are emitted, and its later rows are compared with the idle marker.
 func TestSemantics01IdleSide(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -19,8 +19,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// interruptible is a query whose results are the same in every order of the conditions in its filter and of the members
-// in its select.
+// interruptible is a query whose results do not depend on the order of its filter conditions or of its selected fields.
 type interruptible struct {
 	spec            string // without these two
 	filter, members []string
@@ -125,8 +124,7 @@ func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, int
 	return rows, counts
 }
 
-// TestSemantics13Interruptions: whatever a query goes through, its results and counters are those of one that nobody
-// touches.
+// TestSemantics13Interruptions: after any interruptions, a query has the results and counters of an uninterrupted one.
 func TestSemantics13Interruptions(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -21,7 +21,7 @@ const typedAvro = `{"type":"record","name":"In","fields":[
 	{"name":"legs","type":{"type":"array","items":{"type":"record","name":"Leg","fields":[{"name":"e","type":"E"},
 		{"name":"ns","type":{"type":"long","logicalType":"timestamp-nanos"}}]}}}]}`
 
-// keptTypes abbreviates a type: a time has the digits of its unit, and - is a plain type.
+// keptTypes abbreviates a type. A time shows the digits of its unit, and "-" stands for a plain type.
 func keptTypes(t *codecs.Type) string {
 	var fields []string
 	for _, f := range t.Fields {

@@ -14,7 +14,7 @@ import (
 	"leat/queries/spec"
 )
 
-// laggingBus applies a pending write at the next barrier, as a follower does that lags.
+// laggingBus applies a pending write only at the next barrier, like a lagging follower.
 type laggingBus struct {
 	*fakebus.Bus
 	pending atomic.Pointer[func()]

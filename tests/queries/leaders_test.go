@@ -18,7 +18,7 @@ import (
 	"leat/queries/results/output"
 )
 
-// leadership tells which of two nodes leads everything.
+// leadership records which of two nodes leads all shards.
 type leadership struct {
 	mu      sync.Mutex
 	leader  string
@@ -33,7 +33,7 @@ func (s *leadership) move(to string) {
 	s.changed = make(chan struct{})
 }
 
-// nodeLeadership is the view of one node.
+// nodeLeadership is a leadership as one node sees it.
 type nodeLeadership struct {
 	*leadership
 	name string
@@ -57,7 +57,8 @@ func (s nodeLeadership) LeadersChanged() <-chan struct{} {
 	return s.changed
 }
 
-// startTwoNodes makes a bus with two rows. Node "one" leads; on starts a manager on a node.
+// startTwoNodes creates a bus with two rows. Node "one" is the leader. The returned function on starts the manager of a
+// node.
 func startTwoNodes(t *testing.T) (b *fakebus.Bus, s *leadership, on func(name string) *managed) {
 	b = querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"a"}`})
 	s = &leadership{leader: "one", changed: make(chan struct{})}
@@ -66,15 +67,14 @@ func startTwoNodes(t *testing.T) (b *fakebus.Bus, s *leadership, on func(name st
 	}
 }
 
-// TestQueriesFollowTheLeader: a query runs on the node that leads its shard and on no
-// other, goes on where it stopped when that changes, and is cleaned up after by the
-// one that leads.
+// TestQueriesFollowTheLeader: a query runs only on the leader of its shard. It continues where it stopped when the
+// leader changes, and the leader cleans up after it.
 func TestQueriesFollowTheLeader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		b, s, on := startTwoNodes(t)
 		one, two := on("one"), on("two")
-		two.create(liveSpec) // any node takes it
+		two.create(liveSpec) // any node accepts the call
 		runs := func(m *managed) bool { return m.Runs().Len() > 0 }
 		if !runs(one) || runs(two) {
 			t.Fatal("the query does not run where its shard is led")
@@ -104,8 +104,7 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 	})
 }
 
-// TestFencedQueryIsReclaimed: a node that took itself for the leader for a moment
-// and claimed the query does not stop it on the one that leads.
+// TestFencedQueryIsReclaimed: if a stale leader claims a query, the real leader claims it back.
 func TestFencedQueryIsReclaimed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -116,7 +115,7 @@ func TestFencedQueryIsReclaimed(t *testing.T) {
 		synctest.Wait()
 		claimElsewhere(t, b, m, "two")
 		querytest.Append(t, b, 0, `{"t":12,"k":"a"}`)
-		time.Sleep(time.Second) // of the bubble: longer than the first pause between tries
+		time.Sleep(time.Second) // virtual time, longer than the first pause between tries
 		m.wantResults(firstRow)
 		if st := m.status("q"); st.State != "running" || st.Checkpoint.Generation != 3 {
 			t.Errorf("status %+v", st)
@@ -136,8 +135,7 @@ func TestFencedQueryIsReclaimed(t *testing.T) {
 	})
 }
 
-// TestFailureIsKnownEverywhere: every node tells that a query has failed and why, whoever
-// runs it, until it is started again.
+// TestFailureIsKnownEverywhere: every node reports that a query has failed and why, until it is started again.
 func TestFailureIsKnownEverywhere(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
@@ -164,7 +162,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 				}
 				tt.do(t, b)
 				for range 2 { // the one that runs it, then the other
-					time.Sleep(time.Minute) // of the bubble
+					time.Sleep(time.Minute) // virtual time
 					for _, m := range []*managed{one, two} {
 						if st := m.status("q"); st.State != "failed" || !strings.Contains(st.Error, tt.reason) {
 							t.Errorf("it is %s: %s", st.State, st.Error)
@@ -188,7 +186,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 				if err := one.Delete(t.Context(), "q"); err != nil {
 					t.Fatal(err)
 				}
-				time.Sleep(time.Minute) // of the bubble
+				time.Sleep(time.Minute) // virtual time
 				if _, there := b.Topic("in"); !there {
 					if err := b.CreateTopic("in", 1); err != nil {
 						t.Fatal(err)
@@ -202,7 +200,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 	}
 }
 
-// claimElsewhere has the query "q" be claimed once more, as if by another node.
+// claimElsewhere claims the query "q" as another node would.
 func claimElsewhere(t *testing.T, b *fakebus.Bus, m *managed, owner string) {
 	t.Helper()
 	e, err := m.catalogue.Find("q")
@@ -224,14 +222,14 @@ func claimElsewhere(t *testing.T, b *fakebus.Bus, m *managed, owner string) {
 	}
 }
 
-// splitLeadership leads nothing but the queries, or all the rest.
+// splitLeadership leads either only the shard of the queries, or all other shards.
 type splitLeadership struct{ queries bool }
 
 func (p splitLeadership) Leads(shard uint64) bool         { return (shard == fakebus.DataShard) == p.queries }
 func (p splitLeadership) HasLeader(uint64) bool           { return true }
 func (p splitLeadership) LeadersChanged() <-chan struct{} { return nil }
 
-// slowBus takes its time to make a log, whatever becomes of who asked.
+// slowBus is slow to create a log, and ignores the caller's context meanwhile.
 type slowBus struct {
 	*fakebus.Bus
 	log            string
@@ -246,8 +244,8 @@ func (b *slowBus) CreateInternal(ctx context.Context, name string, shard uint64)
 	return b.Bus.CreateInternal(ctx, name, shard)
 }
 
-// TestCleanupByTheNodeThatRanTheQuery: nothing is left of a query that is deleted while the node that
-// runs it makes its logs, though another one leads the metadata.
+// TestCleanupByTheNodeThatRanTheQuery: a query is deleted while its node is still creating its logs. Nothing of it
+// remains, although another node leads the metadata shard.
 func TestCleanupByTheNodeThatRanTheQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -27,8 +27,7 @@ func (m *managed) must(call func(context.Context, string) error) {
 	synctest.Wait()
 }
 
-// TestPause: a paused query does nothing, also in the next process, and goes on
-// where it stood.
+// TestPause: a paused query does nothing, also after a restart of the process, and resumes where it stopped.
 func TestPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,7 +43,7 @@ func TestPause(t *testing.T) {
 		}
 		m.stop()
 		m = startManager(t, b, "two")
-		<-time.After(time.Minute) // of the bubble
+		<-time.After(time.Minute) // virtual time
 		if s := m.status("q"); s.State != "paused" || s.Rows.In != 3 || s.Checkpoint.Generation != 1 {
 			t.Errorf("status after a restart %+v", s)
 		}
@@ -91,7 +90,7 @@ func TestRestartResetsState(t *testing.T) {
 	})
 }
 
-// TestPauseAndResumeRetryAFailedQuery: a query that has failed for good has another chance.
+// TestPauseAndResumeRetryAFailedQuery: that includes a query whose error was permanent.
 func TestPauseAndResumeRetryAFailedQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -106,7 +105,7 @@ func TestPauseAndResumeRetryAFailedQuery(t *testing.T) {
 			return fakebus.Pass
 		})
 		querytest.Append(t, b, 0, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`)
-		<-time.After(time.Minute) // of the bubble
+		<-time.After(time.Minute) // virtual time
 		if s := m.status("q"); s.State != "failed" {
 			t.Fatalf("status %+v", s)
 		}
@@ -175,7 +174,7 @@ func (d *delayedDocs) notify() {
 	d.changed = make(chan struct{})
 }
 
-// TestResumeThroughAnotherNode: the node that runs a failed query starts it again, also if it
+// TestResumeThroughAnotherNode: the node that runs a failed query starts it again, even if it
 // learns of the pause only after the query has been resumed.
 func TestResumeThroughAnotherNode(t *testing.T) {
 	t.Parallel()
@@ -220,7 +219,7 @@ func TestLifecycleOfUnknownQueries(t *testing.T) {
 	}
 }
 
-// readCounter counts the readings of the source.
+// readCounter counts the reads of the input topic.
 type readCounter struct {
 	*fakebus.Bus
 	reads atomic.Int64
@@ -233,8 +232,7 @@ func (b *readCounter) Read(topic string, p int32, from log.Offset, most int, buf
 	return b.Bus.Read(topic, p, from, most, buf)
 }
 
-// TestResultsDoNotReadTheSource: what a page of results costs does not depend on how far
-// the query is behind.
+// TestResultsDoNotReadTheSource: the cost of reading results does not depend on the query's backlog.
 func TestResultsDoNotReadTheSource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -284,7 +282,7 @@ func TestResumeRetriesAFailedQuery(t *testing.T) {
 	})
 }
 
-// TestResumeAloneSkipsNoRecords: a request that is repeated, at any node, does not decide that records are given up.
+// TestResumeAloneSkipsNoRecords: repeating a resume request, on any node, never skips deleted records.
 func TestResumeAloneSkipsNoRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,12 +14,12 @@ import (
 	"leat/queries/status"
 )
 
-// startWithDisk starts a manager whose queries can continue on disk.
+// startWithDisk starts a manager whose queries can spill to disk.
 func startWithDisk(t *testing.T, b *fakebus.Bus, budget int64) *managed {
 	return startManager(t, b, "one", withCopies(b), func(c *queries.ManagerConfig) { c.StateBytes = budget })
 }
 
-// withCopies gives each job a local copy, as a node does, so that its state can continue on disk.
+// withCopies gives each job a local copy, as a node does, so that its state can spill to disk.
 func withCopies(b *fakebus.Bus) func(*queries.ManagerConfig) {
 	var copies sync.Map // by the ID of the query
 	return func(c *queries.ManagerConfig) {
@@ -94,7 +94,7 @@ func TestAdviceAtALimit(t *testing.T) {
 	}
 }
 
-// TestStatusOfStateOnDisk: at either limit of memory the query continues, and its status says where the state is.
+// TestStatusOfStateOnDisk: a query spills at either memory limit, and its status says where the state is.
 func TestStatusOfStateOnDisk(t *testing.T) {
 	t.Parallel()
 	const keys, memory = 4 * manyKeys, 512 << 10
@@ -116,7 +116,7 @@ func TestStatusOfStateOnDisk(t *testing.T) {
 	}
 }
 
-// TestDiskLimitWithoutKeyedState: a limit that guards nothing is a warning.
+// TestDiskLimitWithoutKeyedState: a disk limit causes a warning if the query has no state that could spill.
 func TestDiskLimitWithoutKeyedState(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -63,7 +63,7 @@ func startOnDisk(t *testing.T) *onDisk {
 	return d
 }
 
-// change gives all rows the next value.
+// change updates all rows to the next value.
 func (d *onDisk) change() {
 	d.rounds++
 	records := make([]string, onDiskKeys)

@@ -53,7 +53,7 @@ func (s quietTopics) wantAt(ms int64, rows int) {
 	}
 }
 
-// wantSilence checks that the queries neither commit nor ask for the log time once all of their state has expired.
+// wantSilence checks that the queries neither commit nor poll the log time once all their state has expired.
 func (s quietTopics) wantSilence() {
 	s.t.Helper()
 	s.bus.Pass(24 * 3_600_000)
@@ -76,8 +76,8 @@ const (
 	bothSides     = `"left":{"topic":"in"TIME},"right":{"topic":"other"TIME},"on":[["id","id"]]`
 )
 
-// TestRowsFollowLogTime: each kind of step writes its rows in the millisecond in which they become certain, without
-// any further record. So does a query that reads other queries.
+// TestRowsFollowLogTime: each kind of step emits its rows in the millisecond in which they become final, without any
+// further record. So does a query that reads other queries.
 func TestRowsFollowLogTime(t *testing.T) {
 	t.Parallel()
 	const in, fromW0 = `"source":{"topic":"in"TIME}`, `"source":{"query":"w0"}`
@@ -131,7 +131,8 @@ func TestRowsFollowLogTime(t *testing.T) {
 	}
 }
 
-// TestOtherTimesIgnoreLogTime: a time that a producer can set says nothing about the records that are still to come.
+// TestOtherTimesIgnoreLogTime: log time does not advance a watermark of producer-set times, because future records may
+// have any such time.
 func TestOtherTimesIgnoreLogTime(t *testing.T) {
 	t.Parallel()
 	for _, eventTime := range []string{"t", "produce_time()", "append_time", "append_time() - id"} {
@@ -146,7 +147,8 @@ func TestOtherTimesIgnoreLogTime(t *testing.T) {
 	}
 }
 
-// TestReaderWaitsForPausedWriter: the log time does not take a reader past rows that its writer has yet to write.
+// TestReaderWaitsForPausedWriter: log time does not move a reader's watermark past rows that its writer has not written
+// yet.
 func TestReaderWaitsForPausedWriter(t *testing.T) {
 	t.Parallel()
 	for _, hasRead := range []bool{false, true} {
@@ -206,8 +208,8 @@ func TestLogTimeBesideIdleTimeout(t *testing.T) {
 	})
 }
 
-// TestLogTimeBesideOtherSources: the last rows come if each other source has ended or advances while it is idle, also
-// where these sources meet in a writer.
+// TestLogTimeBesideOtherSources: the last rows are emitted if every other input has ended or advances while idle. That
+// also holds if the inputs are combined in an upstream query.
 func TestLogTimeBesideOtherSources(t *testing.T) {
 	t.Parallel()
 	const (
@@ -243,8 +245,8 @@ func TestLogTimeBesideOtherSources(t *testing.T) {
 	}
 }
 
-// TestAdviceForEmptyPartitions: the warning of a new query and the reason for its missing rows name the same setting,
-// which fits the records and is enough.
+// TestAdviceForEmptyPartitions: the warning at creation and the explanation of the missing rows recommend the same
+// setting, and that setting produces the rows.
 func TestAdviceForEmptyPartitions(t *testing.T) {
 	t.Parallel()
 	join := func(times string) string {

@@ -30,8 +30,8 @@ func (v *failingValues) ValueContext(ctx context.Context, namespace, key string)
 	return nil, 0, fault.New(fault.Unavailable, "no_quorum", "the shard has no leader")
 }
 
-// TestLookupWaitsForStore: if the store cannot be read, the query tries again, and no row is lost or a dead letter. A
-// read that waits does not keep the query from stopping.
+// TestLookupWaitsForStore: if the store cannot be read, the query retries, and no row is lost or becomes a dead letter.
+// A blocked read does not keep the query from stopping.
 func TestLookupWaitsForStore(t *testing.T) {
 	t.Parallel()
 	const lookup = `"lookup":{"kv":"ns","key":"k","as":"v"},`

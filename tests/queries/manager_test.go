@@ -248,7 +248,7 @@ func checkClean(t *testing.T, b *fakebus.Bus) {
 	}
 }
 
-// TestManagerCrashInDelete has every transaction of the clean-up fail once.
+// TestManagerCrashInDelete makes each transaction of the cleanup fail once.
 func TestManagerCrashInDelete(t *testing.T) {
 	t.Parallel()
 	for n := range 3 {
@@ -273,7 +273,7 @@ func TestManagerCrashInDelete(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			<-time.After(time.Minute) // of the bubble
+			<-time.After(time.Minute) // virtual time
 			checkClean(t, b)
 			m.stop()
 		})
@@ -322,13 +322,13 @@ func TestManagerRetries(t *testing.T) {
 			return fakebus.Pass
 		})
 		m.create(liveSpec)
-		<-time.After(10 * time.Minute) // of the bubble
+		<-time.After(10 * time.Minute) // virtual time
 		s := m.status("q")
 		if s.State != "running" {
 			t.Errorf("status %+v", s)
 		}
 		b.Interfere(nil)
-		<-time.After(time.Minute) // of the bubble
+		<-time.After(time.Minute) // virtual time
 		m.wantResults(firstRow)
 		if s := m.status("q"); s.Error != "" {
 			t.Errorf("an error is left: %q", s.Error)
@@ -337,8 +337,8 @@ func TestManagerRetries(t *testing.T) {
 	})
 }
 
-// TestSemantics10Complete: a bounded run closes its last window, and whoever waits
-// for results learns that nothing follows.
+// TestSemantics10Complete: a bounded run closes its last window, and a client that waits for results learns that no
+// more follow.
 func TestSemantics10Complete(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -372,7 +372,7 @@ func TestSemantics10Complete(t *testing.T) {
 	})
 }
 
-// TestWaitResults: one goroutine serves all who wait, and none is left behind.
+// TestWaitResults: all waiting clients share one goroutine, and no goroutine leaks.
 func TestWaitResults(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -400,7 +400,7 @@ func TestWaitResults(t *testing.T) {
 	})
 }
 
-// stuckBus is a bus on which no topic can be deleted for now.
+// stuckBus is a bus on which DeleteTopic blocks while stuck is set.
 type stuckBus struct {
 	*fakebus.Bus
 	stuck atomic.Bool
@@ -414,8 +414,7 @@ func (b *stuckBus) DeleteTopic(ctx context.Context, name string) error {
 	return b.Bus.DeleteTopic(ctx, name)
 }
 
-// TestCleanupDoesNotBlockOtherQueries: while a deleted query cannot be cleaned up after, others
-// are started; it is once it can be.
+// TestCleanupDoesNotBlockOtherQueries: other queries start while a cleanup is stuck, and the cleanup finishes later.
 func TestCleanupDoesNotBlockOtherQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -428,7 +427,7 @@ func TestCleanupDoesNotBlockOtherQueries(t *testing.T) {
 		}
 		synctest.Wait()
 		m.create(liveSpec)
-		time.Sleep(time.Minute) // of the bubble
+		time.Sleep(time.Minute) // virtual time
 		m.wantResults(firstRow)
 		b.stuck.Store(false)
 		m.must(m.Delete)

@@ -84,8 +84,8 @@ const (
 	renaming = "column status of table public.t has been renamed to state"
 )
 
-// TestQueriesFollowAMigrationOrStop: in every way of reading a table, a query gets the new result or keeps the last one and says
-// why, and it has the right result when the change is undone.
+// TestQueriesFollowAMigrationOrStop: however a query reads a table, it either gets the new result, or keeps the last
+// one and says why. It has the right result once the change is undone.
 func TestQueriesFollowAMigrationOrStop(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -188,8 +188,8 @@ func TestAdviceAfterAChange(t *testing.T) {
 	}
 }
 
-// TestWholeRowsFollow: a query that only passes a column on follows every change of it, without a rebuild unless the key
-// changes. So does its reader.
+// TestWholeRowsFollow: a query that only passes a column on follows every change of it, without a rebuild unless the
+// key changes. So does its reader.
 func TestWholeRowsFollow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -219,7 +219,7 @@ func TestWholeRowsFollow(t *testing.T) {
 	})
 }
 
-// TestMoreDigits: a numeric with more digits concerns only a query whose sink stores too few of them.
+// TestMoreDigits: a numeric column with more digits only affects a query whose sink stores too few of them.
 func TestMoreDigits(t *testing.T) {
 	t.Parallel()
 	const (
@@ -298,8 +298,8 @@ func TestMoreDigitsInAStream(t *testing.T) {
 	}
 }
 
-// TestHistoriesOfKeys: a topic has records of every key that its table has had. Whether a query has read along, has been
-// paused or is new, it has the present rows, and no dead letters.
+// TestHistoriesOfKeys: a topic has records for every primary key that its table has had. A query has the current rows
+// and no dead letters, whether it was running, was paused or is new.
 func TestHistoriesOfKeys(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

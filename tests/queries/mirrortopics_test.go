@@ -35,7 +35,7 @@ func (b mirroredBus) Topic(name string) (bus.Topic, bool) {
 	return topic, ok
 }
 
-// mirrorScene plays the source of mirrorName for a manager.
+// mirrorScene simulates the Kafka source of mirrorName for a manager.
 type mirrorScene struct {
 	*managed
 	publisher *confirmation.Publisher
@@ -137,7 +137,7 @@ func (s *mirrorScene) pass(d time.Duration) {
 	synctest.Wait()
 }
 
-// wantCounts checks the member "n" of the results of "q", and that no row was late or a dead letter.
+// wantCounts checks the field "n" of the results of "q", and that no row was late or a dead letter.
 func (s *mirrorScene) wantCounts(counts ...int) {
 	s.t.Helper()
 	var want []string

@@ -9,8 +9,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestWarningsAboutValues: what the records show to be a mistake is in the answer to a new query, and in the status of
-// one that was created before the records. Ordinary queries have no such warning.
+// TestWarningsAboutValues: mistakes that the records reveal are reported when a query is created, and in the status of
+// a query that was created before the records. Correct queries get no such warning.
 func TestWarningsAboutValues(t *testing.T) {
 	t.Parallel()
 	const (
@@ -74,7 +74,7 @@ func TestWarningsAboutValues(t *testing.T) {
 	}
 }
 
-// TestWarningsWithoutRecords: what the spec alone shows.
+// TestWarningsWithoutRecords covers the mistakes that the spec alone reveals.
 func TestWarningsWithoutRecords(t *testing.T) {
 	t.Parallel()
 	const windows = `,"idle_timeout":"1h"},"window":{"tumbling":"1s"},"aggregate":`
@@ -97,7 +97,8 @@ func TestWarningsWithoutRecords(t *testing.T) {
 	})
 }
 
-// TestTableWithoutItsBeginning: the answer and the status say that rows are missing, also after a restart.
+// TestTableWithoutItsBeginning: if a table's first records are deleted, the response and the status say that rows are
+// missing, also after a restart.
 func TestTableWithoutItsBeginning(t *testing.T) {
 	t.Parallel()
 	const (
@@ -149,7 +150,7 @@ func TestTableWithoutItsBeginning(t *testing.T) {
 	}
 }
 
-// TestDeletedDuringAPause: the status says so before the query is resumed.
+// TestDeletedDuringAPause: the status warns about deleted records before the query is resumed.
 func TestDeletedDuringAPause(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -13,8 +13,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestMoneyIsExact: decimals of Avro are added, multiplied and written with all their
-// digits, as group keys too, and go into a schema that has them.
+// TestMoneyIsExact: Avro decimals keep all their digits in sums, products, group keys and sink schemas.
 func TestMoneyIsExact(t *testing.T) {
 	t.Parallel()
 	const schema = `{"type":"record","name":"In","fields":[{"name":"t","type":"long"},` +
@@ -47,7 +46,7 @@ func TestMoneyIsExact(t *testing.T) {
 	}
 }
 
-// TestNestedDecimals: decimals in arrays, objects and maps of Avro stay decimals, whatever way they take.
+// TestNestedDecimals: Avro decimals in arrays, objects and maps stay decimals through every step.
 func TestNestedDecimals(t *testing.T) {
 	t.Parallel()
 	const price = `{"type":"bytes","logicalType":"decimal","precision":30,"scale":2}`

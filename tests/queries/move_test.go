@@ -16,8 +16,8 @@ import (
 
 const newShard = fakebus.DataShard + 1
 
-// move moves the only query to newShard. It calls meanwhile before the logs are copied for the first time, and returns
-// those of the last time.
+// move moves the only query to newShard. It calls meanwhile before the first copy of the logs, and returns the logs of
+// the last copy.
 func (m *managed) move(b *fakebus.Bus, meanwhile func()) (copied []string) {
 	m.t.Helper()
 	mover, ctx := m.Mover(), m.t.Context()
@@ -78,8 +78,8 @@ func TestQueryIsRebuiltWhileItMoves(t *testing.T) {
 	})
 }
 
-// TestQueryIsDeletedWhileItMoves: nothing of it is left, not even a log that the move creates or a document that it
-// copies after the deletion, whether the move is completed or not. Another query keeps everything.
+// TestQueryIsDeletedWhileItMoves: nothing of the query remains, whether the move completes or not. That includes logs
+// and documents that the move creates after the deletion. Another query keeps all its data.
 func TestQueryIsDeletedWhileItMoves(t *testing.T) {
 	t.Parallel()
 	for name, outcome := range map[string]error{"completed": nil, "interrupted": context.Canceled} {

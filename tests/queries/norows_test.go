@@ -11,7 +11,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// noRowsCase is a query without a next row. Its spec has the place @ in its sources, for the members that are advised.
+// noRowsCase is a query without a next row. An @ in its sources marks where the advised options go.
 type noRowsCase struct {
 	spec         string
 	writer       string     // the spec of a query "w" that is created first
@@ -22,7 +22,8 @@ type noRowsCase struct {
 	follow func(m *managed, spec, advice string)
 }
 
-// adding returns the action of adding members to the sources, which the advice has to name like the command.
+// adding returns an action that adds options to the sources. It checks that the advice names these options and the
+// command.
 func adding(members, command string) func(*managed, string, string) {
 	return func(m *managed, spec, advice string) {
 		m.t.Helper()
@@ -40,7 +41,7 @@ func adding(members, command string) func(*managed, string, string) {
 	}
 }
 
-// replacing returns the action of rebuilding the query with a part of its spec replaced.
+// replacing returns an action that rebuilds the query with a part of its spec replaced.
 func replacing(old, next string) func(*managed, string, string) {
 	return func(m *managed, spec, advice string) {
 		m.t.Helper()
@@ -56,7 +57,7 @@ func producing(record string) func(*managed, string, string) {
 }
 
 func producingLater(m *managed) {
-	time.Sleep(time.Second) // of the bubble
+	time.Sleep(time.Second) // virtual time
 	querytest.Append(m.t, m.bus, 0, at(2)...)
 }
 
@@ -154,7 +155,7 @@ func TestWhyNoRows(t *testing.T) {
 				if tt.before != nil {
 					tt.before(m)
 				}
-				time.Sleep(6 * time.Second) // of the bubble; until the counts of a query without effect are committed
+				time.Sleep(6 * time.Second) // until the counts of a query without effect are committed
 				before, why := m.status("q").Rows.Out, m.WhyNoRows(t.Context(), "q")
 				if why == nil || why.Reason != tt.reason || !strings.Contains(why.Message+why.Advice, tt.says) {
 					t.Fatalf("the explanation is %+v", why)

@@ -9,8 +9,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestNowFollowsOtherQueries: the time of a query waits for one that it reads, also through a third one, while that is
-// paused or holds back changes. It does not wait for one that is idle.
+// TestNowFollowsOtherQueries: now() waits for a direct or indirect upstream query that is paused or buffers changes. It
+// does not wait for an idle one.
 func TestNowFollowsOtherQueries(t *testing.T) {
 	t.Parallel()
 	const payments = `"source":{"topic":"payments","table":{"key":"id"}}`
@@ -76,7 +76,7 @@ func TestNowFollowsOtherQueries(t *testing.T) {
 	}
 }
 
-// TestReadingDelayedRows: a query without a view can be read too, and the time of a reader stays that of the log when
+// TestReadingDelayedRows: a query without a view can be read too, and the reader's now() keeps following log time when
 // the writer completes.
 func TestReadingDelayedRows(t *testing.T) {
 	t.Parallel()

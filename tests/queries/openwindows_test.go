@@ -12,7 +12,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestOpenWindows: the rows are those that the windows later give if nothing is added, and looking changes nothing.
+// TestOpenWindows: the rows are those that the windows later emit if no records are added, and the call changes
+// nothing.
 func TestOpenWindows(t *testing.T) {
 	t.Parallel()
 	for name, window := range map[string]string{
@@ -70,7 +71,7 @@ func TestOpenWindows(t *testing.T) {
 	}
 }
 
-// TestOpenWindowsRefused: only queries with windows have some.
+// TestOpenWindowsRefused: the call fails for a query without windows.
 func TestOpenWindowsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

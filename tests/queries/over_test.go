@@ -29,7 +29,7 @@ func overBids(t *testing.T, spec string, check func(m *managed)) {
 	})
 }
 
-// rowsOfX returns rows whose only member has the values in a text.
+// rowsOfX returns one row for each value in a text. Each row has only the field x.
 func rowsOfX(values string) (rows []string) {
 	for _, v := range strings.Fields(values) {
 		rows = append(rows, `{"x":`+v+`}`)

@@ -25,7 +25,7 @@ type randomSchema interface {
 	Compare(got, want []byte) error
 }
 
-// passScene has a topic "in" with a schema, and queries that write to topics of their own names.
+// passScene has a topic "in" with a schema. Each of its queries writes to a topic with the query's name.
 type passScene struct {
 	*managed
 	registry       *formatstest.Registry
@@ -137,7 +137,7 @@ func withRandomSchemas(t *testing.T, schemas int, test func(s *passScene, sample
 	}
 }
 
-// eachField returns a list with a pattern for each field of a randomSchema, whose name replaces @.
+// eachField repeats a pattern for each field of a randomSchema, with the field's name in place of @.
 func eachField(pattern string) string {
 	var list []string
 	for name := range strings.FieldsSeq("id f0 f1 f2 f3 f4 f5") {

@@ -41,7 +41,7 @@ func startPair(t *testing.T, b *fakebus.Bus, options ...func(*queries.ManagerCon
 	return both[0], both[1]
 }
 
-// on calls Create or Rebuild with a named node, and waits for what follows.
+// on calls Create or Rebuild with a requested node, and waits until the queries have settled.
 func (m *managed) on(node string, call func(context.Context, []byte) (string, spec.Warnings, bool, error), text string) {
 	m.t.Helper()
 	if _, _, _, err := call(change.OnNode(m.t.Context(), node), []byte(text)); err != nil {
@@ -72,7 +72,7 @@ func TestQueriesArePlacedByLoad(t *testing.T) {
 		one, two := startPair(t, b, func(c *queries.ManagerConfig) { c.StateBytes = 8 << 20 })
 		one.create(renamed(liveSpec, "large"))
 		one.wantNode("large", "one")
-		for _, name := range []string{"a", "b", "c"} { // the state of the first query weighs more than all of these
+		for _, name := range []string{"a", "b", "c"} { // the state of the first query is larger than all of these together
 			time.Sleep(time.Minute)
 			one.create(renamed(`{"name":"q","source":{"topic":"in"},"filter":"t > 1"}`, name))
 			two.wantNode(name, "two")
@@ -144,7 +144,8 @@ func (s ledStorage) Due(topic string, p int32, keep bus.Retention) (log.Offset, 
 	return s.Storage.Due(topic, p, keep)
 }
 
-// TestEachNodeTrimsItsOwnVersions: the version that a rebuild has left on another node is trimmed and forgotten.
+// TestEachNodeTrimsItsOwnVersions: the old version that a rebuild has left on another node is trimmed there, and then
+// removed from the catalogue.
 func TestEachNodeTrimsItsOwnVersions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -19,8 +19,8 @@ import (
 // planner05 is the version of the SQL planner in release 0.5.
 const planner05 = 1
 
-// changedRules has a view for each rule that a version of the planner has changed, apart from units. before are its rows
-// for the values 2, 4 and 9 of v, and after those when 1 has been added.
+// changedRules has one view for each rule that a planner version has changed, except the rule for time units. before
+// has the view's rows when v is 2, 4 and 9, and after has them once a row with 1 is added.
 var changedRules = []struct {
 	name          string
 	version       int // the first one with the rule
@@ -64,7 +64,7 @@ func (s *sourceScene) restartManager(change func(*queries.ManagerConfig)) {
 	})
 }
 
-// rewriteEntry changes the stored definition of q behind the back of its job, and then starts the node again.
+// rewriteEntry changes the stored definition of q without telling its job, and then restarts the manager.
 func (s *sourceScene) rewriteEntry(change func(*catalogue.Entry)) {
 	settle()
 	e := s.stored("q").Entry

@@ -13,8 +13,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestFilterFirstChangesNothing compares queries whose decoders test the filter with ones that also ask for the offset,
-// which a decoder cannot test.
+// TestFilterFirstChangesNothing compares queries whose filter runs in the decoder with variants that also test the
+// offset, which prevents that optimization.
 func TestFilterFirstChangesNothing(t *testing.T) {
 	t.Parallel()
 	const schema = `{"type":"record","name":"R","fields":[{"name":"n","type":%s},

@@ -33,7 +33,7 @@ func previewManager(b *fakebus.Bus) *queries.Manager {
 	return queries.NewManager(queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.Clock{}, Owner: "one", Formats: known})
 }
 
-// TestPreview: what a bounded run over the last records gives, and nothing is left.
+// TestPreview: a preview gives the rows of a bounded run over the last records, and stores nothing.
 func TestPreview(t *testing.T) {
 	t.Parallel()
 	rows := []string{`{"t":1,"k":"a"}`, `broken`, `{"t":2,"k":"a"}`, `{"t":12,"k":"b"}`}
@@ -70,7 +70,8 @@ func TestPreview(t *testing.T) {
 	}
 }
 
-// TestPreviewReportsSkippedRecords: a preview names each source of which it has skipped records, and says if it has left out rows.
+// TestPreviewReportsSkippedRecords: a preview names each source of which it has skipped records, and says if it has
+// left out rows.
 func TestPreviewReportsSkippedRecords(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -145,7 +146,7 @@ func deleteCheckpoint(b *fakebus.Bus, id string) error {
 	return err
 }
 
-// endedContext is over from the second look at it on.
+// endedContext counts as cancelled from the second check on.
 type endedContext struct {
 	context.Context
 	looks *atomic.Int32
@@ -168,7 +169,7 @@ func TestPreviewStopsAtItsDeadline(t *testing.T) {
 	}
 }
 
-// TestPreviewLooksUp: a preview reads the namespaces, and one without them says so.
+// TestPreviewLooksUp: a preview reads the namespaces for lookups, and reports an error if there are none.
 func TestPreviewLooksUp(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"o":"JFK"}`, `{"o":"x"}`})
@@ -186,7 +187,7 @@ func TestPreviewLooksUp(t *testing.T) {
 	}
 }
 
-// What a preview could not use comes with it.
+// A preview also returns its late rows and dead letters.
 func TestPreviewShowsFailures(t *testing.T) {
 	t.Parallel()
 	rows := make([]string, 30)

@@ -8,8 +8,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestProduceTimeByRelease: the bare name keeps the meaning that it had for the author of a spec, and the functions
-// never read a field.
+// TestProduceTimeByRelease: the bare name keeps the meaning that it had in the release that stored the spec. The
+// functions never read a field.
 func TestProduceTimeByRelease(t *testing.T) {
 	t.Parallel()
 	const (

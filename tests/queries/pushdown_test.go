@@ -18,7 +18,7 @@ import (
 	"leat/queries/results/view"
 )
 
-// joinOfThree returns a query over the tables a, b and c. first and second are further members of its two joins.
+// joinOfThree returns a query over the tables a, b and c. first and second are further fields of its two joins.
 func joinOfThree(name, first, second, filter string) string {
 	table := func(topic string) string { return `{"topic":"` + topic + `","table":true}` }
 	if !strings.Contains(first, `"on"`) {

@@ -43,7 +43,7 @@ func wantFault(t *testing.T, err error, code string, pointer any, parts ...strin
 	}
 }
 
-// TestQueriesThatCannotBeRead: each refusal points into the spec.
+// TestQueriesThatCannotBeRead: each error has a JSON pointer into the spec.
 func TestQueriesThatCannotBeRead(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -78,7 +78,7 @@ func TestQueriesThatCannotBeRead(t *testing.T) {
 	})
 }
 
-// TestQueryWithReadersIsNotDeleted, also if the two calls overlap.
+// TestQueryWithReadersIsNotDeleted: that holds even if the reader is created concurrently with the deletion.
 func TestQueryWithReadersIsNotDeleted(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -103,7 +103,7 @@ func TestQueryWithReadersIsNotDeleted(t *testing.T) {
 	})
 }
 
-// overlapping lets another call go first, just before the next change of the catalogue.
+// overlapping runs another call just before the next catalogue transaction.
 type overlapping struct {
 	*fakebus.Bus
 	first func()
@@ -160,7 +160,8 @@ func TestReadersAreRebuilt(t *testing.T) {
 	})
 }
 
-// TestChangesThatWouldBreakAReader are refused with its name. Other edits reach it while it keeps its state.
+// TestChangesThatWouldBreakAReader: such a change is refused with the reader's name. Other edits reach the reader,
+// which keeps its state.
 func TestChangesThatWouldBreakAReader(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -193,7 +194,8 @@ func TestChangesThatWouldBreakAReader(t *testing.T) {
 	})
 }
 
-// TestAccessToReaders: a reader touches all that its writer does, and only a query that may be seen can be read.
+// TestAccessToReaders: a reader touches everything that its writer touches, and a spec can only read queries that its
+// token covers.
 func TestAccessToReaders(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

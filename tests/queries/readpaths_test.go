@@ -8,8 +8,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestReadersOfGroupsByPaths: a reader finds the member "a.b" of a group by the path a.b, whichever steps have passed
-// it on.
+// TestReadersOfGroupsByPaths: a reader finds the group field "a.b" under the path a.b, whichever steps it has passed
+// through.
 func TestReadersOfGroupsByPaths(t *testing.T) {
 	t.Parallel()
 	const groups = tableIn + `,"group_by":["a.b"],"aggregate":{"n":"count()"}`

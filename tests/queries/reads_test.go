@@ -20,7 +20,7 @@ import (
 	"leat/queries/results/view"
 )
 
-// named returns a spec with a name and further members.
+// named returns a spec with a name and further fields.
 func named(name, members string) string { return fmt.Sprintf(`{"name":%q,%s}`, name, members) }
 
 // settle lets enough time pass for watermarks and rebuilds to reach all readers.
@@ -75,8 +75,8 @@ func sendRandom(t *testing.T, b *fakebus.Bus, r *rand.Rand, from, to int) {
 	}
 }
 
-// TestReadingAQueryIsLikeAStage: a reader gets the rows that it would get from a stage with the spec of the writer,
-// whether it was there from the start or comes later, and also if the node is restarted.
+// TestReadingAQueryIsLikeAStage: a reader gets the same rows as from a stage with the writer's spec. That holds whether
+// it is created early or late, and across restarts of the node.
 func TestReadingAQueryIsLikeAStage(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -235,7 +235,8 @@ func (m *managed) typeOf(name string) string {
 	return string(bus.EncodeDoc(row.Stored()))
 }
 
-// TestReaderGetsTheTypesOfChanges: the types in envelopes count, even if there was no change when the reader began.
+// TestReaderGetsTheTypesOfChanges: the reader gets the types from the change envelopes, even if there was no change yet
+// when it started.
 func TestReaderGetsTheTypesOfChanges(t *testing.T) {
 	t.Parallel()
 	const reader = `"select":{"total":"total * 0.1","due":"due * 2","day":"date(created)"}`
@@ -413,7 +414,8 @@ func TestPreviewOfAReader(t *testing.T) {
 	})
 }
 
-// TestResultsCarryTheWatermark: a reader that is far behind learns it from the rows, so its windows close as it goes.
+// TestResultsCarryTheWatermark: a reader that is far behind takes the watermark from the rows, so its windows close as
+// it advances.
 func TestResultsCarryTheWatermark(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -437,7 +439,8 @@ func TestResultsCarryTheWatermark(t *testing.T) {
 	})
 }
 
-// TestResultsOfRelease03: rows without a stamp are dead letters only if their time is needed, and the remedy works.
+// TestResultsOfRelease03: rows without a stored event time become dead letters only if the reader needs that time, and
+// the advised remedy works.
 func TestResultsOfRelease03(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -463,7 +466,8 @@ func TestResultsOfRelease03(t *testing.T) {
 	})
 }
 
-// TestIdleAdvanceOfAWriter: its watermark goes on with the clock for its readers, although it holds no rows itself.
+// TestIdleAdvanceOfAWriter: a writer's watermark advances with the clock for its readers, even if it has no waiting
+// rows itself.
 func TestIdleAdvanceOfAWriter(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -40,7 +40,8 @@ func (m *managed) rebuild(spec string) (existing bool, err error) {
 	return existing, err
 }
 
-// TestSemantics13Rebuild: the results go on with all rows of the new spec, in the sink too, however often that happens.
+// TestSemantics13Rebuild: after each of several rebuilds, the results and the sink continue with all rows of the new
+// spec.
 func TestSemantics13Rebuild(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -137,7 +138,7 @@ func TestRebuildWaitsForReleasedRows(t *testing.T) {
 	})
 }
 
-// TestRebuildEndsWithItsRows: the status has the rebuild until the results go on with the rows of the new spec.
+// TestRebuildEndsWithItsRows: the status shows the rebuild until the results continue with the rows of the new spec.
 func TestRebuildEndsWithItsRows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -168,7 +169,7 @@ func TestRebuildEndsWithItsRows(t *testing.T) {
 	})
 }
 
-// TestRebuildWithASlowSink: what the sink has not taken of the old spec comes before the rows of the new one.
+// TestRebuildWithASlowSink: the sink gets the remaining rows of the old spec before those of the new one.
 func TestRebuildWithASlowSink(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -209,8 +210,8 @@ func TestRebuildWithASlowSink(t *testing.T) {
 	})
 }
 
-// TestRebuildSurvives the end of the process, and a change of leader, at each transaction of a rebuild: the results and
-// the sink have rows of the old spec, and then those of a query that had the new one from the start.
+// TestRebuildSurvives ends the process, or changes the leader, at each transaction of a rebuild. The results and the
+// sink have rows of the old spec, followed by all rows of the new spec.
 func TestRebuildSurvives(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -226,7 +227,8 @@ func TestRebuildSurvives(t *testing.T) {
 	}
 }
 
-// interruptRebuild ends the leader at a transaction, or moves the leadership if that passes.
+// interruptRebuild kills the leader at a given transaction. If the transaction is allowed to pass, it moves the
+// leadership instead.
 func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached bool) {
 	b, leaders, _ := startTwoNodes(t)
 	querytest.Append(t, b, 0, `{"t":3,"k":"a","v":9}`, `{"t":12,"k":"a"}`, `{"t":21,"k":"a"}`)
@@ -280,7 +282,8 @@ func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached boo
 	return reached
 }
 
-// TestRebuildFails: the old spec stays, and the status says why. Other changes end the rebuild or include it.
+// TestRebuildFails: the old spec stays, and the status says why. Later changes either cancel the rebuild or apply to it
+// too.
 func TestRebuildFails(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -339,7 +342,7 @@ func TestRebuildFails(t *testing.T) {
 	})
 }
 
-// TestRebuiltRowsAreTrimmed: the rows of an old spec go first, and the offsets stay.
+// TestRebuiltRowsAreTrimmed: the rows of an old spec are trimmed first, and offsets do not change.
 func TestRebuiltRowsAreTrimmed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -368,8 +371,8 @@ func TestRebuiltRowsAreTrimmed(t *testing.T) {
 	})
 }
 
-// TestRebuildWithRefusedRows: the results of every version that a webhook refuses are dead letters. No webhook adds to
-// the log of a replaced version once that has its end.
+// TestRebuildWithRefusedRows: results that a webhook refuses become dead letters, for every version. No webhook appends
+// to the log of a replaced version after that log has been closed.
 func TestRebuildWithRefusedRows(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -423,7 +426,7 @@ func TestRebuildWithRefusedRows(t *testing.T) {
 	})
 }
 
-// TestRestartDuringRebuild: the sink gets the rows of the old spec, which begins again, and then those of the new one.
+// TestRestartDuringRebuild: the sink gets the rows of the restarted old spec, and then those of the new one.
 func TestRestartDuringRebuild(t *testing.T) {
 	t.Parallel()
 	var got []string

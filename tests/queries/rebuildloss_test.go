@@ -61,7 +61,7 @@ func TestRebuildsSayWhatTheyLose(t *testing.T) {
 	}
 }
 
-// recompute makes a call of TestRebuildsSayWhatTheyLose. text is the present spec.
+// recompute makes one of the calls of TestRebuildsSayWhatTheyLose. text is the current spec.
 func (s *sourceScene) recompute(call, text string) (warnings spec.Warnings) {
 	ctx, changed := s.t.Context(), strings.NewReplacer("sum(v)", "sum(v + 1)", `:"v"`, `:"v + 1"`).Replace(text)
 	switch call {

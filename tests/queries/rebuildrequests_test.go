@@ -34,7 +34,7 @@ func TestRebuildWithUnchangedSpec(t *testing.T) {
 	})
 }
 
-// TestRequestsDuringRebuild: what each request does to a rebuild that is in progress, and what its answer says.
+// TestRequestsDuringRebuild checks the effect of each request on a rebuild in progress, and its response.
 func TestRequestsDuringRebuild(t *testing.T) {
 	t.Parallel()
 	failing := strings.Replace(liveSpec, `"group_by"`, `"on_error":"stop","filter":"1 / (t - 2) != 5","group_by"`, 1)

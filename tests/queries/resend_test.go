@@ -33,7 +33,8 @@ func (m *managed) storeSpec(release, text string) {
 	}
 }
 
-// TestResendIsNeverRefused: each call accepts the spec that a query has, whatever would refuse it as a new one.
+// TestResendIsNeverRefused: each call accepts a query's existing spec, even if that spec would be refused for a new
+// query.
 func TestResendIsNeverRefused(t *testing.T) {
 	t.Parallel()
 	for reason, members := range map[string]string{
@@ -88,7 +89,8 @@ func checkResend(t *testing.T, m *managed, members, reason string) {
 	}
 }
 
-// TestResendDuringRebuild: the spec of a rebuild lets it continue and the current one ends it, also if neither compiles.
+// TestResendDuringRebuild: resending the spec of a rebuild lets it continue, and resending the current spec cancels it,
+// even if neither compiles.
 func TestResendDuringRebuild(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

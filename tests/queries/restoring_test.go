@@ -17,8 +17,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// slowStateBus is a bus on which the logs with the state of queries can be slow to read. Like a real one, it says when
-// a checkpoint was written.
+// slowStateBus is a bus on which the state logs can be slow to read. Like a real log, it records when a checkpoint was
+// written.
 type slowStateBus struct {
 	*fakebus.Bus
 	slow, failsOnce atomic.Bool
@@ -31,7 +31,7 @@ func (b *slowStateBus) Read(topic string, p int32, from log.Offset, maxBytes int
 			return log.Frames{}, fault.New(fault.Unavailable, "not_ready", "it is being repaired")
 		}
 		for b.slow.Load() {
-			time.Sleep(time.Second) // of the bubble
+			time.Sleep(time.Second) // virtual time
 		}
 	}
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
@@ -71,7 +71,7 @@ func TestRestoringIsNotStalled(t *testing.T) {
 			defer b.slow.Store(false)
 			nodes[0].create(liveSpec)
 			leaders.move("one")
-			time.Sleep(time.Second) // of the bubble, as below
+			time.Sleep(time.Second) // virtual time
 			nodes[0].must(nodes[0].Pause)
 			querytest.Append(t, b.Bus, 0, `{"t":2,"k":"a"}`)
 			time.Sleep(5 * time.Minute)

@@ -19,7 +19,7 @@ import (
 	"leat/queries/results/output"
 )
 
-// withRetention has a manager bound what queries keep. short is how many bytes are missing.
+// withRetention makes a manager enforce retention. short is the number of bytes that the disk lacks.
 func withRetention(b *fakebus.Bus, results bus.Retention, short func() int64) func(*queries.ManagerConfig) {
 	return func(c *queries.ManagerConfig) { c.Storage, c.Results = b.Storage(short), results }
 }
@@ -43,8 +43,8 @@ func wantFirst(t *testing.T, b *fakebus.Bus, topic string, low, high log.Offset)
 	}
 }
 
-// TestResultsAreBounded: results, late rows and dead letters each, by age and by size, by the
-// spec or by the node, which a spec may exempt itself from; also over a restart.
+// TestResultsAreBounded: results, late rows and dead letters are each trimmed by age and by size, also across a
+// restart. The limits come from the spec or from the node, and a spec can opt out of the node's limits.
 func TestResultsAreBounded(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -81,8 +81,8 @@ func TestResultsAreBounded(t *testing.T) {
 	})
 }
 
-// TestSinksLoseNoTrimmedRow: what a topic or a namespace has yet to take stays, whatever the
-// bound, and goes afterwards.
+// TestSinksLoseNoTrimmedRow: rows that a sink has not written yet are kept despite the limits, and are trimmed
+// afterwards.
 func TestSinksLoseNoTrimmedRow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -134,8 +134,8 @@ func TestSinksLoseNoTrimmedRow(t *testing.T) {
 	})
 }
 
-// TestResultsAreTrimmedWhenTheDiskIsFull: with little room results that a sink has taken go, the oldest of all
-// queries first; others stay, and so does the latest row of every group.
+// TestResultsAreTrimmedWhenTheDiskIsFull: results that a sink has already written are trimmed, oldest first across all
+// queries. Other results stay, and so does the latest row of every group.
 func TestResultsAreTrimmedWhenTheDiskIsFull(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -14,7 +14,7 @@ import (
 	"leat/queries/results/view"
 )
 
-// kept is what a node has of a query's results.
+// kept describes the results of a query that a node still has.
 type kept struct {
 	results, copied bus.Partition
 	view            view.Copy
@@ -33,12 +33,12 @@ func (s *clusterNode) kept(t *testing.T, e *catalogue.Query) (k kept, err error)
 	}
 	row, err := s.manager.View(t.Context(), e.Name, nil, nil)
 	k.latest = string(row)
-	k.results.Bytes, k.copied.Bytes = 0, 0 // segments are each node's own
+	k.results.Bytes, k.copied.Bytes = 0, 0 // each node has its own segments
 	return k, err
 }
 
-// TestRetentionAfterFailover: whoever leads the shard of a query trims its results, and
-// all nodes keep the same rows.
+// TestRetentionAfterFailover: the current leader of a query's shard trims its results, and all nodes keep the same
+// rows.
 func TestRetentionAfterFailover(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -14,8 +14,8 @@ import (
 
 const runningSpec = `{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"aggregate":{"n":"count()"},"emit":"changes",`
 
-// TestRunningGroups: groups without windows go on over restarts, end when they have had
-// no row for their ttl, and begin anew; the view and a namespace have the present row.
+// TestRunningGroups: groups without windows survive restarts, expire after their ttl without rows, and then start
+// again. The view and a namespace have the current row.
 func TestRunningGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -44,14 +44,14 @@ func TestRunningGroups(t *testing.T) {
 		querytest.Append(t, b, 0, `{"t":14,"k":"a"}`) // 9 behind the row of the other partition
 		now("a", row("a", 4))
 		querytest.Append(t, b, 0, `{"t":12,"k":"b"}`, `{"t":13,"k":"b"}`) // late: partition 0 is at 14
-		querytest.Append(t, b, 1, `{"t":12,"k":"b"}`)                     // 10 behind: b ends, and begins anew
+		querytest.Append(t, b, 1, `{"t":12,"k":"b"}`)                     // 10 behind: b expires, and starts again
 		now("b", row("b", 1))
 		if s := m.status("q"); s.Rows.Late != 2 || s.Rows.Used != 6 {
 			t.Errorf("rows %+v", s.Rows)
 		}
 		querytest.Append(t, b, 1, `{"t":14,"k":"b"}`)
 		now("b", row("b", 2))
-		querytest.Append(t, b, 0, `{"t":100,"k":"c"}`) // nothing ends before the other one has come so far
+		querytest.Append(t, b, 0, `{"t":100,"k":"c"}`) // nothing expires until the other partition has caught up
 		querytest.Append(t, b, 0, `{"t":101,"k":"a"}`) // a newer a
 		now("a", row("a", 1))
 		now("b", row("b", 2))
@@ -73,8 +73,8 @@ func TestRunningGroups(t *testing.T) {
 	})
 }
 
-// TestRunningGroupsEmitFinalRows: final rows come out when a group ends, those of the
-// groups that are left at the end of a bounded run; without ttl no row is late.
+// TestRunningGroupsEmitFinalRows: a group emits its final row when it expires, or at the end of a bounded run. Without
+// a ttl, no row is late.
 func TestRunningGroupsEmitFinalRows(t *testing.T) {
 	t.Parallel()
 	rows := []string{`{"t":1,"k":"b"}`, `{"t":2,"k":"a"}`, `{"t":12,"k":"a"}`, `{"t":40,"k":"b"}`, `{"t":3,"k":"a"}`}
@@ -91,8 +91,8 @@ func TestRunningGroupsEmitFinalRows(t *testing.T) {
 	querytest.WantRows(t, "results", got.Results, `{"n":5}`)
 }
 
-// TestSemantics04RunningGroups: at the limit the query fails with the figures, and with a
-// ttl the state of groups that are not seen any more is given back.
+// TestSemantics04RunningGroups: at the limit, the query fails and reports its size. With a ttl, the state of inactive
+// groups is freed.
 func TestSemantics04RunningGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -118,8 +118,7 @@ func TestSemantics04RunningGroups(t *testing.T) {
 	})
 }
 
-// TestRunningGroupsThatFail: a row of changes that cannot be given is passed over, and
-// the query goes on.
+// TestRunningGroupsThatFail: a change that cannot be computed is skipped, and the query keeps running.
 func TestRunningGroupsThatFail(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -135,8 +134,8 @@ func TestRunningGroupsThatFail(t *testing.T) {
 	})
 }
 
-// TestRunningGroupsDoNotWait: the state of groups that never end is there whichever
-// partition is read: none waits for another, not for one that is empty either.
+// TestRunningGroupsDoNotWait: groups that never end need no watermark, so no partition waits for another, not even for
+// an empty one.
 func TestRunningGroupsDoNotWait(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

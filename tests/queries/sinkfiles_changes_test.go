@@ -21,15 +21,15 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// membersOf returns the JSON of each member of a row.
+// membersOf returns the JSON of each field of a row.
 func membersOf(row string) map[string]string {
 	members := map[string]string{}
 	codecs.EachPart([]byte(row), func(name, value []byte) { members[string(name)] = string(value) })
 	return members
 }
 
-// wantPresent finds the present rows as the manual says, and compares their member v. It also checks that no offset is
-// used twice, and that all files have the same columns.
+// wantPresent derives the current rows from the files as the manual describes, and compares their field v. It also
+// checks that no offset is used twice, and that all files have the same columns.
 func (l lake) wantPresent(t *testing.T, key []string, want ...string) (deletions int) {
 	t.Helper()
 	var changes []map[string]string
@@ -67,7 +67,7 @@ func (l lake) wantPresent(t *testing.T, key []string, want ...string) (deletions
 
 const maxOfGroups = `},"group_by":["id"],"aggregate":{"v":"max(v)"},"having":"v < 50","emit":"changes","ttl":"24h"`
 
-// changingRows are queries that have the rows of the table with v below 50, and the members that tell them apart.
+// changingRows are queries that select the rows of the table with v below 50, each with the fields that identify a row.
 var changingRows = map[string]struct {
 	members string
 	key     []string
@@ -128,7 +128,7 @@ func TestFilesGiveThePresentRows(t *testing.T) {
 	}
 }
 
-// Files get the column _key unless the paths that tell rows apart are known to be in the output.
+// Files get the column _key unless the output is known to contain the fields that identify a row.
 func TestIdentityOfRowsInFiles(t *testing.T) {
 	t.Parallel()
 	const (
@@ -220,7 +220,7 @@ func TestRestartKeepsColumnsAndFolders(t *testing.T) {
 	})
 }
 
-// Each deletion of a sweep is in one file, whatever becomes of the transactions, and although rows come in between.
+// Each deletion of a sweep is in exactly one file, even if transactions fail and new rows arrive meanwhile.
 func TestSweepOfFilesExactlyOnce(t *testing.T) {
 	t.Parallel()
 	random := testenv.Rand(t)

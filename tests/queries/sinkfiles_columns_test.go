@@ -33,8 +33,8 @@ func (l lake) rowsIn(t *testing.T, folder string) (rows []string) {
 
 var advisedColumns = regexp.MustCompile(`declare ("columns": .*) in the sink`)
 
-// If a later batch does not suit the columns of the first, the warning has a declaration. With that, each file has all
-// columns and all values.
+// If a later batch does not fit the columns of the first, the warning suggests a declaration. With that declaration,
+// each file has all columns and all values.
 func TestAdvisedColumnsHoldAllValues(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -86,7 +86,7 @@ func TestAdvisedColumnsHoldAllValues(t *testing.T) {
 	}
 }
 
-// sameMembers reports whether two rows have the same members, in any order.
+// sameMembers reports whether two rows have the same fields, in any order.
 func sameMembers(a, b string) bool { return maps.Equal(membersOf(a), membersOf(b)) }
 
 func TestDeclaredColumns(t *testing.T) {
@@ -118,7 +118,7 @@ func TestDeclaredColumns(t *testing.T) {
 	})
 }
 
-// The first file has the types of rows that it does not contain.
+// The column types of the first file also fit sampled rows that are not in that file.
 func TestColumnsComeFromASample(t *testing.T) {
 	t.Parallel()
 	const whole, fraction = `{"n":1,"v":0,"w":null}`, `{"n":2,"v":0.25,"w":"x"}`
@@ -148,7 +148,7 @@ func TestColumnsComeFromASample(t *testing.T) {
 	}
 }
 
-// A record that the query never reads does not take its type from a column.
+// A record that the query never reads does not affect the type of a column.
 func TestSampleKeepsTheKindOfAColumn(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -283,8 +283,8 @@ func TestFilesOfRowsThatChange(t *testing.T) {
 	})
 }
 
-// An edit continues the files. Of the sink it can change only when batches end, because a recorded batch has to give the
-// same files again.
+// After an edit, the sink continues its files. An edit may only change when batches end, because a recorded batch has
+// to produce the same files again.
 func TestFilesAfterEdit(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -334,7 +334,7 @@ func TestEditOfBatches(t *testing.T) {
 	}
 }
 
-// No run replaces the files of another one, and each says that they are there.
+// No run overwrites the files of another run, and each run warns that they exist.
 func TestFilesOfOtherRuns(t *testing.T) {
 	t.Parallel()
 	spec := toFiles(`}`, `,"path":"p","every":"1s"`)
@@ -420,7 +420,7 @@ func TestFilesWaitForTheStore(t *testing.T) {
 	})
 }
 
-// Each row is in one file, whatever becomes of the writes of the progress. A batch has more files than one step.
+// Each row is in exactly one file, even if writes of the progress fail. A batch has more files than one step writes.
 func TestFilesExactlyOnce(t *testing.T) {
 	t.Parallel()
 	random := testenv.Rand(t)

@@ -19,7 +19,7 @@ const (
 	outAvro = `{"type":"record","name":"Out","fields":[{"name":"k","type":"string"},{"name":"w","type":"int"},{"name":"note","type":["null","string"],"default":null}]}`
 )
 
-// TestSinkFormatSpecs has what a spec may say of a sink's format.
+// TestSinkFormatSpecs covers the options for the format of a sink.
 func TestSinkFormatSpecs(t *testing.T) {
 	t.Parallel()
 	registry := formatstest.New()
@@ -62,8 +62,8 @@ func TestSinkFormatSpecs(t *testing.T) {
 	}
 }
 
-// TestSinkFormatManaged: a sink keeps the version of the schema that it began with, over a
-// restart too, and its status tells about skipped rows.
+// TestSinkFormatManaged: a sink keeps the schema version that it started with, also across a restart, and its status
+// reports skipped rows.
 func TestSinkFormatManaged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

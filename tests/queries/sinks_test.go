@@ -19,7 +19,7 @@ func sinkManager(t *testing.T, b *fakebus.Bus, sinks *fakebus.Sinks, owner strin
 	return startManager(t, b, owner, func(c *queries.ManagerConfig) { c.Sinks = sinks })
 }
 
-// TestSinksOfAGroupedQuery: results by key, late rows and dead letters by partition.
+// TestSinksOfAGroupedQuery: results are partitioned by key, and late rows and dead letters by their input partition.
 func TestSinksOfAGroupedQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -98,8 +98,8 @@ func TestSinkGone(t *testing.T) {
 	}
 }
 
-// TestSinkReplaced: if the sink topic was deleted and made again, the new one gets the rows that follow, whether the
-// node runs meanwhile or not.
+// TestSinkReplaced: if the sink topic is deleted and recreated, the new topic gets the following rows, whether or not
+// the node was running meanwhile.
 func TestSinkReplaced(t *testing.T) {
 	t.Parallel()
 	for _, stopped := range []bool{false, true} {
@@ -132,8 +132,8 @@ func TestSinkReplaced(t *testing.T) {
 	}
 }
 
-// TestSemantics12Stop: a query that is to stop at the first bad record does, has put
-// out nothing that it would not have put out, and says where it stands.
+// TestSemantics12Stop: a query that is configured to stop at the first bad record does so, emits no wrong row, and
+// reports its position.
 func TestSemantics12Stop(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ spec, row, place string }{
@@ -155,12 +155,12 @@ func TestSemantics12Stop(t *testing.T) {
 	}
 }
 
-// brokenSinks has a defect that one row is enough for.
+// brokenSinks panics on a single bad row.
 type brokenSinks struct{ *fakebus.Sinks }
 
 func (brokenSinks) KeyPartition([]byte, bus.KeyHash, int32) int32 { panic("broken") }
 
-// TestSinkPanics: a panic over a row ends the query that has it, and nothing else.
+// TestSinkPanics: a panic in a sink fails only its own query.
 func TestSinkPanics(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -26,7 +26,7 @@ const (
 	readProto = `syntax = "proto3"; message In { string k = 1; int32 n = 2; optional string note = 3; repeated Item items = 4; } message Item { uint64 id = 1; }`
 )
 
-// sinkSchemas makes a topic of each format, and what knows them.
+// sinkSchemas creates a topic of each format, and a registry with their schemas.
 func sinkSchemas(t *testing.T) (*fakebus.Bus, *formatstest.Registry, plan.Names) {
 	t.Helper()
 	registry := formatstest.New()
@@ -41,7 +41,7 @@ func sinkSchemas(t *testing.T) (*fakebus.Bus, *formatstest.Registry, plan.Names)
 	return b, registry, plan.Names{Topics: b, Formats: formats.New(registry), SinkKinds: connectors.SinkKinds()}
 }
 
-// generatedSchema is the schema that a query's sink gets, without the white space.
+// generatedSchema returns the schema that is generated for a query's sink, without white space.
 func generatedSchema(t *testing.T, names plan.Names, registry *formatstest.Registry, spec string) (string, spec.Problems) {
 	t.Helper()
 	plan, _, problems := names.Compile(t.Context(), []byte(spec))
@@ -56,7 +56,7 @@ func generatedSchema(t *testing.T, names plan.Names, registry *formatstest.Regis
 	return strings.Join(strings.Fields(v.Schema.Text), " "), nil
 }
 
-// TestSinkSchemas has the schema that is made for the rows of each kind of query.
+// TestSinkSchemas checks the schema that is generated for each kind of query.
 func TestSinkSchemas(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ name, spec, avro, proto string }{
@@ -101,7 +101,7 @@ func TestSinkSchemas(t *testing.T) {
 		} {
 			spec := `{"name":"q",` + c.spec + `,"sink":{"topic":"out.d","format":"` + format + `"}}`
 			_, registry, names := sinkSchemas(t)
-			for range 2 { // the second time it is there
+			for range 2 { // it exists in the second round
 				if got, problems := generatedSchema(t, names, registry, spec); got != want {
 					t.Errorf("%s in %s: %v\n got %s\nwant %s", c.name, format, problems, got, want)
 				}
@@ -113,7 +113,7 @@ func TestSinkSchemas(t *testing.T) {
 	}
 }
 
-// TestSinkSchemasRefused has what no schema can be made of, and where it says so.
+// TestSinkSchemasRefused checks the rows for which no schema can be generated, and where the error points.
 func TestSinkSchemasRefused(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ spec, format, pointer, says string }{
@@ -134,8 +134,8 @@ func TestSinkSchemasRefused(t *testing.T) {
 	}
 }
 
-// TestSinkSchemaEvolves: a topic's schema that does not take the rows gets a version that
-// does, if its subject allows that, and what takes them is left alone.
+// TestSinkSchemaEvolves: if a topic's schema does not fit the rows, a new version is registered, provided that its
+// subject allows it. A schema that fits is left alone.
 func TestSinkSchemaEvolves(t *testing.T) {
 	t.Parallel()
 	const out = `{"type":"record","name":"Out","fields":[%]}`
@@ -187,9 +187,8 @@ func TestSinkSchemaEvolves(t *testing.T) {
 	}
 }
 
-// TestSinkSchemaManaged: to create a query registers the schema of its sink, once, and its
-// rows are there in it, by the names that the schema has; a query that is refused registers
-// nothing.
+// TestSinkSchemaManaged: creating a query registers the schema of its sink once, and the rows are written with that
+// schema's field names. A query that is refused registers nothing.
 func TestSinkSchemaManaged(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -236,7 +235,7 @@ func TestSinkSchemaManaged(t *testing.T) {
 	})
 }
 
-// pinOf is the pin of a plan's sink.
+// pinOf returns the pinned schema of a plan's sink.
 func pinOf(t *testing.T, plan *plan.Plan) string {
 	t.Helper()
 	pins, err := plan.Pins(t.Context())

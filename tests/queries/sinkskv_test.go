@@ -18,7 +18,7 @@ func kvManager(t *testing.T, b *fakebus.Bus, spaces *fakebus.Spaces, owner strin
 	return startManager(t, b, owner, func(c *queries.ManagerConfig) { c.Spaces = spaces })
 }
 
-// TestKVSinkOfAQuery: what is a key, what is skipped, what is left when the query goes.
+// TestKVSinkOfAQuery checks the keys, the skipped rows, and what remains after the query is deleted.
 func TestKVSinkOfAQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -61,8 +61,7 @@ func TestKVSinkOfAQuery(t *testing.T) {
 	})
 }
 
-// TestKVSinkWaitsForRoom: a full namespace holds up the sink, and nothing else; a
-// paused query writes nothing.
+// TestKVSinkWaitsForRoom: a full namespace blocks only the sink. A paused query writes nothing.
 func TestKVSinkWaitsForRoom(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

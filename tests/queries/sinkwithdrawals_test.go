@@ -19,8 +19,8 @@ func alertTo(sink string) string {
 		`"sink":{` + sink + `}}`
 }
 
-// TestWithdrawalsOfAlerts raises three alerts. It then ends two, changes one in a field that is not selected, and raises
-// a fourth. At last it ends that one, so that the results end with a withdrawal.
+// TestWithdrawalsOfAlerts raises three alerts. It then ends two, changes one in a field that is not selected, and
+// raises a fourth. At last it ends that one, so that the results end with a withdrawal.
 func TestWithdrawalsOfAlerts(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

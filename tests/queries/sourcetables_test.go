@@ -15,7 +15,7 @@ import (
 	"leat/queries/source/store"
 )
 
-// sourceScene has the topic shop.t, which the test writes as a source does, and a manager.
+// sourceScene has a manager and the topic shop.t, which the test writes as a source would.
 type sourceScene struct {
 	*managed
 	writer *store.Writer
@@ -139,8 +139,7 @@ func TestTypesOfASource(t *testing.T) {
 	})
 }
 
-// TestNaNInASource: a value that is not a number is passed on as it is, and a row that computes with it is a
-// dead letter.
+// TestNaNInASource: NaN is passed through unchanged, and a row that computes with it becomes a dead letter.
 func TestNaNInASource(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -164,7 +163,8 @@ func TestNaNInASource(t *testing.T) {
 	})
 }
 
-// TestComparisonOfMismatchedSourceTypes: a comparison that would hold in SQL gets a warning, and its advice works.
+// TestComparisonOfMismatchedSourceTypes: a comparison that would be true only in SQL gets a warning, and its advice
+// works.
 func TestComparisonOfMismatchedSourceTypes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

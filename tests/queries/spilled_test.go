@@ -9,8 +9,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestOpenWindowsOfSpilledState: they have each group once, whether it is on disk or has been read back, and whatever
-// the query emits.
+// TestOpenWindowsOfSpilledState: each group appears once, whether it is on disk or has been loaded again, in every emit
+// mode.
 func TestOpenWindowsOfSpilledState(t *testing.T) {
 	t.Parallel()
 	const keys = 500

@@ -25,7 +25,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// sqlSpec returns a spec with a statement and further members.
+// sqlSpec returns a spec with a statement and further fields.
 func sqlSpec(name, statement string, members ...string) string {
 	return named(name, strings.Join(append(members, `"sql":`+strconv.Quote(statement)), ","))
 }
@@ -86,7 +86,7 @@ func (s *sourceScene) declareView(name, statement string) {
 	s.check(s.declare(sqltable.Definition{Name: name, Kind: sqltable.View, Select: statement}, true))
 }
 
-// TestSQLKeepsItsTables: only a rebuild with a spec takes the types of new records.
+// TestSQLKeepsItsTables: a query picks up the types of new records only when it is rebuilt with a spec.
 func TestSQLKeepsItsTables(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		s.declareView("big", "SELECT * FROM orders WHERE v > 1")
@@ -176,7 +176,7 @@ func TestKindsOfTables(t *testing.T) {
 	}, func(c *queries.ManagerConfig) { c.Formats = formats.New(registry) })
 }
 
-// TestSQLFollowsAMigration: a change that only SQL can tell reaches the query and its readers.
+// TestSQLFollowsAMigration: a change of a type that only SQL distinguishes reaches the query and its readers.
 func TestSQLFollowsAMigration(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -276,7 +276,7 @@ func TestProblemsOfSQL(t *testing.T) {
 	})
 }
 
-// TestAccessToTables: no way of naming a table reads it without the check, or shows whether it exists.
+// TestAccessToTables: no way of naming a table bypasses the permission check, or reveals whether the table exists.
 func TestAccessToTables(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		s.declareView("inner_view", "TABLE orders")

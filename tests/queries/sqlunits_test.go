@@ -103,7 +103,8 @@ func TestNewViewsBeside05HaveItsPlanner(t *testing.T) {
 	}, func(c *queries.ManagerConfig) { c.Version = querytest.UpgradeFrom(feature.V05, upgraded.Load) })
 }
 
-// forgetUnits removes what release 0.5 did not store about the queries that a query reads.
+// forgetUnits removes the time units from a query's descriptions of its writers, because release 0.5 did not store
+// them.
 func (s *sourceScene) forgetUnits(name string) {
 	text := regexp.MustCompile(`,"time_units":{[^}]*}|,"counted_time":"[^"]*"`).ReplaceAll(bus.EncodeDoc(s.stored(name).Entry), nil)
 	var e catalogue.Entry

@@ -80,7 +80,7 @@ func (s *staleScene) becomes(state source.State, detail string) {
 	s.progress.State, s.progress.Error, s.progress.Waiting = state, detail, detail
 }
 
-// store stores a cut whose clock is some time behind that of the database.
+// store stores a cut whose time is behind the database's clock by the given duration.
 func (s *staleScene) store(behind time.Duration) {
 	s.bus.SetTime(time.Now().UnixMilli())
 	s.check(s.orders.w.Commit(nil, time.Now().Add(databaseAhead-behind).UnixMilli()))

@@ -8,7 +8,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// fileJoin returns a join of the stream "in" with the topic "file". The arguments are further members.
+// fileJoin returns a join of the stream "in" with the topic "file". The arguments are further fields.
 func fileJoin(right, join string) string {
 	return `"join":{"left":{"topic":"in","event_time":"t"},"right":{"topic":"file","until":"end"` + right +
 		`},"on":[["k","k"]]` + join + `}`

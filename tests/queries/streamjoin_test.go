@@ -16,7 +16,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// pairedSides joins the records of topic "in" that have l with those that have r.
+// pairedSides joins the records of topic "in" that have the field l with those that have the field r.
 const (
 	pairedSide  = `{"topic":"in","event_time":"t","max_out_of_orderness":100,"filter":`
 	pairedSides = `"join":{"on":[["k","k"]],"window":{"within":5},"left":` + pairedSide + `"has(l)"},"right":` +
@@ -26,7 +26,7 @@ const (
 	emitChanges  = `,"emit":"changes"`
 )
 
-// pairAt returns a record that is its own partner.
+// pairAt returns a record that matches itself in the join.
 func pairAt(t int) string { return fmt.Sprintf(`{"t":%d,"k":%[1]d,"l":1,"r":1}`, t) }
 
 func wantJoins(t *testing.T, m *managed, want string) {
@@ -116,7 +116,8 @@ func managerBeside06(t *testing.T, records ...string) (m *managed, upgraded *ato
 	}), upgraded
 }
 
-// TestPairsBesideRelease06: what that release accepts keeps its ordered join until it is rebuilt after the upgrade.
+// TestPairsBesideRelease06: a query that release 0.6 accepts keeps its ordered join until it is rebuilt after the
+// upgrade.
 func TestPairsBesideRelease06(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -142,7 +143,7 @@ func TestPairsBesideRelease06(t *testing.T) {
 	})
 }
 
-// TestOpenWindowsAfterPairs: the copy of the job that lists them reads the state of the join.
+// TestOpenWindowsAfterPairs: the temporary job of OpenWindows restores the state of the join too.
 func TestOpenWindowsAfterPairs(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for Postgres, and those that only it has.
+// TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for a Postgres sink, plus cases that are specific
+// to Postgres.
 func TestTableEqualsTheView(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

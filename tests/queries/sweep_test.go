@@ -25,7 +25,7 @@ import (
 
 // keyedTarget is a kind of keyed sink, with the name "out".
 type keyedTarget struct {
-	sink  func(key string) string // the member "sink"
+	sink  func(key string) string // the field "sink"
 	rows  func(s *swept) []string // its content, sorted
 	write func(s *swept)          // adds foreignRow, as another writer would
 }
@@ -62,7 +62,7 @@ var topicTarget = keyedTarget{
 	write: func(s *swept) { s.must(s.bus.Append("out", 0, []byte(foreignRow))) },
 }
 
-// swept is a query "q" with a keyed sink, whose manager runs.
+// swept is a running manager with a query "q" that has a keyed sink.
 type swept struct {
 	*managed
 	to     keyedTarget
@@ -125,7 +125,7 @@ func (s *swept) call(calls ...func(context.Context, string) error) {
 	}
 }
 
-// send calls Create or Rebuild with the members of a query and the key of its sink.
+// send calls Create or Rebuild with the fields of a query and the key of its sink.
 func (s *swept) send(rebuild bool, members, key string) {
 	s.t.Helper()
 	call := s.Create
@@ -143,7 +143,7 @@ func (s *swept) put(pairs ...int) {
 	}
 }
 
-// below returns the members of a query that has the rows of the table with v below a limit.
+// below returns the fields of a query that has the rows of the table with v below a limit.
 func below(limit int) string {
 	return fmt.Sprintf(`"source":{"topic":"in","table":{"key":"id"}},"filter":"v < %d","select":{"id":"id","v":"v"}`, limit)
 }
@@ -161,7 +161,7 @@ func (s *swept) quiet() {
 	})
 }
 
-// wantView checks that the view has a number of rows, and that the sink has these and the others.
+// wantView checks the number of rows in the view, and that the sink has exactly these rows plus the given others.
 func (s *swept) wantView(rows int, others ...string) {
 	s.t.Helper()
 	s.quiet()
@@ -286,7 +286,7 @@ func forKeyedTargets(t *testing.T, name string, test func(s *swept)) {
 	}
 }
 
-// TestKeyedSinkEqualsTheView: see also TestTableEqualsTheView.
+// TestKeyedSinkEqualsTheView runs sweepCases. TestTableEqualsTheView does the same for Postgres.
 func TestKeyedSinkEqualsTheView(t *testing.T) {
 	t.Parallel()
 	for name, run := range sweepCases {
@@ -300,7 +300,7 @@ func writesSink(t bus.Txn) bool {
 		slices.ContainsFunc(t.Appends, func(a bus.Append) bool { return a.Topic == "out" })
 }
 
-// TestSweepSurvives: the sink ends as the view does, whatever happens to the old run or to the sweep.
+// TestSweepSurvives: the sink ends up equal to the view, whatever interrupts the old run or the sweep.
 func TestSweepSurvives(t *testing.T) {
 	t.Parallel()
 	cases := map[string]func(s *swept) int{
@@ -399,7 +399,7 @@ func TestSweepSurvives(t *testing.T) {
 	}
 }
 
-// TestSweepWaitsForTheNewRun: rows that the new run has are never deleted, however long it holds them back.
+// TestSweepWaitsForTheNewRun: a sweep never deletes rows of the new run, however late that run emits them.
 func TestSweepWaitsForTheNewRun(t *testing.T) {
 	t.Parallel()
 	for name, members := range map[string]string{
@@ -478,7 +478,7 @@ func (d slowDocs) Doc(shard uint64, key string) (bus.Doc, error) {
 	return d.Bus.Doc(shard, key)
 }
 
-// TestSweepKeepsHistory: what the new run cannot or shall not compute again stays in the sink.
+// TestSweepKeepsHistory: rows that the new run cannot recompute, or is not meant to, stay in the sink.
 func TestSweepKeepsHistory(t *testing.T) {
 	t.Parallel()
 	windows := func(source, filter string) string {
@@ -526,7 +526,8 @@ func TestSweepKeepsHistory(t *testing.T) {
 	}
 }
 
-// TestSweepLeavesOtherWriters: a former target, the rows of a deleted query and keys that were taken over all stay.
+// TestSweepLeavesOtherWriters: a sweep deletes nothing in a former target, no rows of a deleted query, and no keys that
+// another writer has taken over.
 func TestSweepLeavesOtherWriters(t *testing.T) {
 	t.Parallel()
 	const one, two = `{"id":1,"v":10}`, `{"id":2,"v":20}`

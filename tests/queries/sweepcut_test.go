@@ -8,8 +8,8 @@ import (
 	"leat/queries/source/store"
 )
 
-// TestSweepAtACut: after a restart, a query over a source has caught up when it has written its round for the cut. It
-// has not while its table is being copied, and it does not wait for the rest of a transaction.
+// TestSweepAtACut: after a restart, a query over a source counts as caught up once it has finished the round for the
+// latest cut. It is not caught up while its table is being copied, and it does not wait for an incomplete transaction.
 func TestSweepAtACut(t *testing.T) {
 	t.Parallel()
 	inBubble(t, kvTarget, func(s *swept) {

@@ -15,8 +15,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// lateResults is a bus on which results are committed only once it is released, and wake no sink. So a sink that was
-// waiting finds a query that has caught up, and rows that it has yet to write.
+// lateResults is a bus that delays result commits until it is released, and then wakes no sink. A waiting sink thus
+// finds that the query has caught up, while it still has rows to write.
 type lateResults struct {
 	*fakebus.Bus
 	released chan struct{}
@@ -64,7 +64,7 @@ func TestSweepWaitsForTheSink(t *testing.T) {
 			}
 		})
 		s.call(s.Restart)
-		time.Sleep(1050 * time.Millisecond) // between two questions of the sink
+		time.Sleep(1050 * time.Millisecond) // between two polls of the sink
 		close(late.released)
 		s.want(`{"id":2,"v":20}`)
 		if early.Load() {

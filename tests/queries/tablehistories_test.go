@@ -12,8 +12,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// sourceTable is a table of Postgres with a primary key, a unique column and a long value, and the changes that Debezium
-// sends for it.
+// sourceTable is a table of Postgres with a primary key, a unique column and a long value, and the changes that
+// Debezium sends for it.
 type sourceTable struct {
 	rows    map[int]sourceRow
 	changes []sourceChange
@@ -57,7 +57,7 @@ func (s *sourceTable) change(random *rand.Rand) {
 	s.changes = append(s.changes, c)
 }
 
-// appendRecords appends the records of the changes from one number up to another.
+// appendRecords appends the records for a range of the changes.
 func (s *sourceTable) appendRecords(all []keyed, from, to, partitions int, keyFormat string) []keyed {
 	for n := from; n < to; n++ {
 		c := s.changes[n]
@@ -102,8 +102,8 @@ func (s *sourceTable) view(column string) string {
 	return strings.Join(rows, " ")
 }
 
-// TestRandomHistories: a table equals that of the database after any changes of its keys beside an unchanged value, in
-// whatever order the partitions are read, and also if the connector repeats the last changes.
+// TestRandomHistories: the query's table equals that of the database after random changes of keys, with an unchanged
+// long value. That holds in any order of reading the partitions, and if the connector repeats the last changes.
 func TestRandomHistories(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -13,7 +13,7 @@ import (
 type versionsCase struct {
 	name    string
 	on      string // the field of the table that the article "a" is compared with
-	right   string // further members of the table's source
+	right   string // further fields of the table's source
 	records []keyed
 	want    string // the price of each sale
 	warning string

@@ -61,7 +61,7 @@ func TestTableInGroups(t *testing.T) {
 	})
 }
 
-// TestTableWithoutAggregation: without groups, the rows of a table are named by its key.
+// TestTableWithoutAggregation: without groups, the result rows are identified by the table's key.
 func TestTableWithoutAggregation(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -102,8 +102,8 @@ func TestTableWithoutAggregation(t *testing.T) {
 	})
 }
 
-// TestJoinedTablesInSinks: a customer who moves, and one who is deleted with all that is joined to him, reach every kind
-// of sink. After a rebuild, the view has the rows of the new spec only.
+// TestJoinedTablesInSinks: an update of a customer, and a deletion with all its joined rows, reach every kind of sink.
+// After a rebuild, the view has only the rows of the new spec.
 func TestJoinedTablesInSinks(t *testing.T) {
 	t.Parallel()
 	hook := &bodies{}
@@ -169,7 +169,7 @@ func TestJoinedTablesInSinks(t *testing.T) {
 	})
 }
 
-// bodies keeps the bodies of requests.
+// bodies records the bodies of HTTP requests.
 type bodies struct {
 	mu   sync.Mutex
 	text []string

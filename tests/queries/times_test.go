@@ -40,7 +40,7 @@ func newTimesScene(t *testing.T) *sourceScene {
 	return s
 }
 
-// TestOperationsOnTimes: an operation is chosen by the types of its operands, also if they have passed through a
+// TestOperationsOnTimes: an operation is chosen by the types of its operands, even if they have passed through a
 // stage, a group or another query.
 func TestOperationsOnTimes(t *testing.T) {
 	t.Parallel()
@@ -249,7 +249,7 @@ func TestViewKeysOfTimes(t *testing.T) {
 	})
 }
 
-// TestWarningsAboutTimes: what SQL reads as days gets a warning, and the advice in it does not.
+// TestWarningsAboutTimes: a number that SQL would read as days gets a warning, and the advised form gets none.
 func TestWarningsAboutTimes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -285,7 +285,7 @@ func TestWarningsAboutTimes(t *testing.T) {
 	})
 }
 
-// TestMistakesWithTimes: an operation that has no result fails, and its advice does not take an interval for a price.
+// TestMistakesWithTimes: an undefined operation fails, and its advice does not mistake an interval for a price.
 func TestMistakesWithTimes(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -324,7 +324,8 @@ func (s *sourceScene) storeAs04(text string) {
 	}))
 }
 
-// TestRebuildCorrectsArithmetic: a stored query keeps the results of release 0.4 until it is rebuilt with the same spec.
+// TestRebuildCorrectsArithmetic: a stored query keeps the results of release 0.4 until it is rebuilt with the same
+// spec.
 func TestRebuildCorrectsArithmetic(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ members, of04, corrected string }{
@@ -348,7 +349,8 @@ func TestRebuildCorrectsArithmetic(t *testing.T) {
 	}
 }
 
-// TestRebuildOfRelease04: a rebuild names the members that get a type, and the stored spec still ends a rebuild.
+// TestRebuildOfRelease04: a rebuild warns about the fields that get a type, and resending the stored spec still cancels
+// it.
 func TestRebuildOfRelease04(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -106,7 +106,7 @@ func TestTopOfOpenWindows(t *testing.T) {
 	})
 }
 
-// TestEditedTopOfChanges: groups are all kept, so an edit ranks them anew.
+// TestEditedTopOfChanges: all groups are kept in the state, so an edit can rank them again.
 func TestEditedTopOfChanges(t *testing.T) {
 	t.Parallel()
 	for _, rest := range []string{`,"ttl":"1h"`, `,"window":{"tumbling":"1h"}`} {

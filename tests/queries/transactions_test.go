@@ -57,7 +57,7 @@ func (s heldScene) append(p int32, values [][]byte) {
 	}
 }
 
-// pass moves the clock of the bubble together with log time. It hangs if a job spins.
+// pass advances virtual time together with log time. It hangs if a job is in a busy loop.
 func (s heldScene) pass(seconds int) {
 	for range seconds {
 		time.Sleep(time.Second)

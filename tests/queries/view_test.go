@@ -27,8 +27,8 @@ func (m *managed) view(windowStart int64, keys ...string) string {
 	return string(row)
 }
 
-// TestViewOfARunningQuery: by key and by window, with a sink beside it, over a restart
-// of the process and one of the query.
+// TestViewOfARunningQuery reads a view by key and by window, beside a sink, and across restarts of the process and of
+// the query.
 func TestViewOfARunningQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestViewOfARunningQuery(t *testing.T) {
 	})
 }
 
-// TestViewKeys: what a text in an address means.
+// TestViewKeys checks how the text of a key in a URL is interpreted.
 func TestViewKeys(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -54,7 +54,8 @@ func TestViewsWithEverNewKeys(t *testing.T) {
 	}
 }
 
-// TestKeepLatestIsRefused: it would hide current rows, and a node of release 0.5 could not read the spec.
+// TestKeepLatestIsRefused: the option is refused if it would hide current rows, or if a node of release 0.5 could not
+// read the spec.
 func TestKeepLatestIsRefused(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -36,7 +36,8 @@ func (m *managed) inOrder(by string, limit int, windowStart *int64) (rows []stri
 	}
 }
 
-// TestViewInOrder: the latest row of each group, by a member and then by group, in pages, and those of one window.
+// TestViewInOrder reads the latest row of each group in pages, sorted by a field and then by group. It also reads the
+// rows of one window.
 func TestViewInOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -70,8 +71,8 @@ func TestViewInOrder(t *testing.T) {
 	})
 }
 
-// TestViewEndsAtABoundOfItsWindows: once the order has passed a bound of the filter, later rows are not looked at. So
-// the row of the oldest window, for which the filter would fail, causes a warning only in another order.
+// TestViewEndsAtABoundOfItsWindows: a sorted scan stops once it has passed a bound of the filter. So the oldest window,
+// for which the filter would fail, causes a warning only in another sort order.
 func TestViewEndsAtABoundOfItsWindows(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -98,7 +99,7 @@ func TestViewEndsAtABoundOfItsWindows(t *testing.T) {
 	})
 }
 
-// TestViewOfWholeRowsInOrder: the rows of a table without a select are sorted by any of their members.
+// TestViewOfWholeRowsInOrder: the rows of a table without a select are sorted by any of their fields.
 func TestViewOfWholeRowsInOrder(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -33,8 +33,8 @@ var typedValues = []struct {
 	{"integer[]", []string{`[]`, `[1,2]`, `[1,null]`, `[10]`, `[null]`}},
 }
 
-// withTypedViews calls test for views of each kind that have the values of a type in the column v, and their positions
-// in typedValues in the column n. The keys of the rows are the values.
+// withTypedViews calls test for each type and each kind of view. Column v has the values of that type, and is the key.
+// Column n has their positions in typedValues.
 func withTypedViews(t *testing.T, test func(t *testing.T, s *sourceScene, query string, values []string)) {
 	for _, c := range typedValues {
 		t.Run(c.name, func(t *testing.T) {
@@ -108,7 +108,8 @@ func TestKeysOfViewsAreReadByType(t *testing.T) {
 	})
 }
 
-// TestKeysAreNotRounded: a key does not find the group of a value that is only close to it, or that it quotes.
+// TestKeysAreNotRounded: a key finds neither the group of a nearby value, nor the group of the value that it has in
+// quotes.
 func TestKeysAreNotRounded(t *testing.T) {
 	withOrders(t, func(t *testing.T, s *sourceScene) {
 		s.create(sqlSpec("q", "SELECT v::numeric(5,1) AS v, count(*) AS n FROM orders GROUP BY 1"))

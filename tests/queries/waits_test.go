@@ -21,7 +21,7 @@ import (
 	"leat/queries/status"
 )
 
-// faultyBus is a bus of which one function at a time does not work.
+// faultyBus is a bus on which one method at a time can be made to fail.
 type faultyBus struct {
 	*fakebus.Bus
 	fault atomic.Value // a string: "disk", "read", "barrier", "commit", "sink shard" or "shard"; "" for none
@@ -32,7 +32,7 @@ func (b *faultyBus) has(fault string) bool { return b.fault.Load() == fault }
 // hang blocks while the bus has a fault.
 func (b *faultyBus) hang(ctx context.Context, fault string) {
 	for b.has(fault) && ctx.Err() == nil {
-		time.Sleep(time.Second) // of the bubble
+		time.Sleep(time.Second) // virtual time
 	}
 }
 
@@ -84,7 +84,7 @@ func (m *managed) wantWait(reason string, parts ...string) status.Status {
 	return s
 }
 
-// TestStallIsReported: every node says why a query stands still, without interruption, and until it goes on.
+// TestStallIsReported: every node reports why a query is stalled, continuously, until it advances again.
 func TestStallIsReported(t *testing.T) {
 	t.Parallel()
 	const windows = `{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":"10ms"},"aggregate":{"n":"count()"}}`
@@ -123,7 +123,7 @@ func TestStallIsReported(t *testing.T) {
 				} else if name != "no leader" {
 					leaders.move("one")
 				}
-				time.Sleep(70 * time.Second) // of the bubble
+				time.Sleep(70 * time.Second) // virtual time
 				for range 30 {
 					time.Sleep(700 * time.Millisecond)
 					for _, m := range nodes {
@@ -169,8 +169,8 @@ func TestListWithoutTheShard(t *testing.T) {
 	})
 }
 
-// TestQuietPartition: a query that waits for a partition without records says so, and goes on with its state when the
-// advice is followed. One that emits changes does not wait while it has room.
+// TestQuietPartition: a query that waits for a partition without records says so, and keeps its state when the advice
+// is followed. A query that emits changes does not wait while it has memory left.
 func TestQuietPartition(t *testing.T) {
 	t.Parallel()
 	const (
@@ -208,7 +208,7 @@ func TestQuietPartition(t *testing.T) {
 				defer m.stop()
 				text := `{"name":"q",` + tt.members + "}"
 				m.create(text)
-				time.Sleep(61 * time.Second) // of the bubble
+				time.Sleep(61 * time.Second) // virtual time
 				before := m.status("q")
 				if tt.says == "" {
 					m.wantWait("")
@@ -250,7 +250,7 @@ func TestSkippedRowsAreAWarning(t *testing.T) {
 		if _, err := m.rebuild(`{"name":"q","source":{"topic":"in"},"sink":{"kv":"ns","key":"i"}}`); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(time.Minute) // of the bubble
+		time.Sleep(time.Minute) // virtual time
 		m.wantWait("")
 		if b.Namespace("ns")["2"] == "" {
 			t.Errorf("keys: %v", b.Namespace("ns"))

@@ -16,7 +16,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// receiver is a server outside of the bubble whose answers a test sets.
+// receiver is an HTTP server outside the synctest bubble, whose responses a test sets.
 type receiver struct {
 	mu       sync.Mutex
 	status   int
@@ -42,8 +42,8 @@ func (r *receiver) answer(status int) (requests int) {
 	return requests
 }
 
-// TestWebhookRetries: a webhook waits as long as its receiver asks. Refusals that may pass make rows dead letters
-// only if they last.
+// TestWebhookRetries: a webhook waits as long as its receiver asks. Transient refusals turn rows into dead letters only
+// if they persist.
 func TestWebhookRetries(t *testing.T) {
 	t.Parallel()
 	to := &receiver{status: http.StatusTooManyRequests}
@@ -94,7 +94,7 @@ func TestWebhookRetries(t *testing.T) {
 	})
 }
 
-// TestSecretOfAnOldQuery: a query keeps a secret that new ones may not use, also if it is created again or changed.
+// TestSecretOfAnOldQuery: a query keeps a secret that new queries may not use, even when its spec is resent or changed.
 func TestSecretOfAnOldQuery(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// TestChangesOfSessions: a session that becomes part of another one withdraws its row,
-// also after a restart, from the view, a namespace and a topic.
+// TestChangesOfSessions: a session that is merged into another one withdraws its row from the view, a namespace and a
+// topic, also after a restart.
 func TestChangesOfSessions(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestMergedSessionKeepsItsKey(t *testing.T) {
 }
 
 // TestKeyOfTheLatestWindow: a sink may have one key for all windows of a group. In the end it has the row of the last
-// window, also if a row that came late has changed that of an earlier one.
+// window, even if a row that came late has changed that of an earlier one.
 func TestKeyOfTheLatestWindow(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -107,8 +107,8 @@ func TestKeyOfTheLatestWindow(t *testing.T) {
 	})
 }
 
-// TestChangesWithHaving: a row that having does not keep any more is withdrawn, once, also
-// where the query was not running in between; the row of the window before counts again.
+// TestChangesWithHaving: a row that no longer passes "having" is withdrawn exactly once, also across a restart. The row
+// of the previous window then becomes visible again.
 func TestChangesWithHaving(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -146,8 +146,8 @@ func TestChangesWithHaving(t *testing.T) {
 	})
 }
 
-// TestChangesBehindAJoin: groups of joined rows give changes when the join gives rows,
-// which one that waits for the watermark may do long after they were read.
+// TestChangesBehindAJoin: groups of joined rows change when the join emits rows. If the join waits for the watermark,
+// that may be long after they were read.
 func TestChangesBehindAJoin(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -172,8 +172,8 @@ func TestChangesBehindAJoin(t *testing.T) {
 	})
 }
 
-// TestChangesOfRecreatedGroups: what a group has put out before it ended is not
-// remembered, and is withdrawn when a new group of its key is not kept: once.
+// TestChangesOfRecreatedGroups: an expired group's last row is not remembered. If a new group with its key fails
+// "having", that row is withdrawn exactly once.
 func TestChangesOfRecreatedGroups(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -205,8 +205,8 @@ func TestChangesOfRecreatedGroups(t *testing.T) {
 	})
 }
 
-// TestWithdrawalWithAFailingKey: a group that is to be withdrawn and cannot even be
-// named is no row, and the query goes on.
+// TestWithdrawalWithAFailingKey: if the key of a withdrawal cannot be computed, no row is emitted, and the query keeps
+// running.
 func TestWithdrawalWithAFailingKey(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -222,8 +222,8 @@ func TestWithdrawalWithAFailingKey(t *testing.T) {
 	})
 }
 
-// TestClosedWindowsWithdrawNothing: also where closing windows take several epochs, no row is
-// withdrawn of a window that has closed by the checkpoint before.
+// TestClosedWindowsWithdrawNothing: no row is withdrawn from a window that was closed at the previous checkpoint, even
+// if closing windows takes several epochs.
 func TestClosedWindowsWithdrawNothing(t *testing.T) {
 	t.Parallel()
 	const groups = 5000

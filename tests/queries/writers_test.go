@@ -26,13 +26,13 @@ func chainReader(eventTime string) string {
 	return `{"name":"q","source":{"topic":"middle","event_time":"` + eventTime + `"},"window":{"tumbling":"5s"},"aggregate":{"n":"count()"}}`
 }
 
-// sendSeconds appends a record for each second of a range to a partition of "in", and lets the queries work. The key of
-// partition 0 is there all the time; the others change with each record.
+// sendSeconds appends one record for each second of a range to a partition of "in", and lets the queries run. Partition
+// 0 always has the same key; the others have a new key in each record.
 func sendSeconds(t *testing.T, b *fakebus.Bus, p int32, from, to int) {
 	for second := from; second < to; second++ {
 		querytest.Append(t, b, p, fmt.Sprintf(`{"t":%d,"k":"%d","p":%d}`, 1000*second, int(p)*(100+second), p))
 	}
-	time.Sleep(5 * time.Second) // of the bubble
+	time.Sleep(5 * time.Second) // virtual time
 }
 
 // wantChained checks that the first three windows of "q" have all rows of "middle" with their times.
@@ -68,8 +68,8 @@ func (m *managed) wantChained(eventTime string) {
 	}
 }
 
-// TestChainOfQueries: the windows of a query over the topic of another one close with all of their rows, whether it
-// is created before or after them, and although the partitions of the first source get their records in turns.
+// TestChainOfQueries: a query over the sink topic of another query closes its windows with all their rows. That holds
+// whether it is created before or after the rows, and although the input partitions get their records in turns.
 func TestChainOfQueries(t *testing.T) {
 	t.Parallel()
 	sessions := `"source":` + chainSource + `,"group_by":["k"],"aggregate":{"last":"max(t)","first":"min(t)"},`
@@ -119,7 +119,7 @@ func TestChainOfQueries(t *testing.T) {
 					if _, warnings, _, err := m.Create(t.Context(), []byte(chainReader(c.eventTime))); err != nil || len(warnings) > 0 {
 						t.Fatalf("%q, %v", warnings, err)
 					}
-					time.Sleep(10 * time.Second) // of the bubble
+					time.Sleep(10 * time.Second) // virtual time
 					m.wantChained(c.eventTime)
 				})
 			})
@@ -139,7 +139,7 @@ func TestChainOfRejectedRows(t *testing.T) {
 			m.create(`{"name":"q","source":{"topic":"middle"` + eventTime + `},"window":{"tumbling":"5s"},"aggregate":{"n":"count()"}}`)
 			b.SetTime(20_000)
 			querytest.Append(t, b, 0, `{}`)
-			time.Sleep(10 * time.Second) // of the bubble
+			time.Sleep(10 * time.Second) // virtual time
 			if s := m.status("q"); s.Rows.Out != 1 || s.Rows.Late != 0 {
 				t.Errorf("%s: %+v", member, s.Rows)
 			}
@@ -147,7 +147,7 @@ func TestChainOfRejectedRows(t *testing.T) {
 	}
 }
 
-// TestTopicWithOtherWriters: a reader waits for all partitions if one query does not know all that is to come.
+// TestTopicWithOtherWriters: a reader waits for all partitions unless a single query writes all records of the topic.
 func TestTopicWithOtherWriters(t *testing.T) {
 	t.Parallel()
 	for _, other := range []string{"producer", "producer in the sink's own topic", "query"} {
@@ -175,7 +175,7 @@ func TestTopicWithOtherWriters(t *testing.T) {
 	}
 }
 
-// TestChainAfterARestart: the rows of the writer's first run are not taken for those of a producer.
+// TestChainAfterARestart: the rows of the writer's first run are not mistaken for records of a producer.
 func TestChainAfterARestart(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -272,8 +272,8 @@ func TestDroppedRecordsMakeNoRowLate(t *testing.T) {
 	}
 }
 
-// TestReaderFallsBackToItsOwnWatermark: the rows of a source move its watermark again when the writer is gone, when the state is large, and
-// with an "idle_timeout".
+// TestReaderFallsBackToItsOwnWatermark: a reader derives its watermark from the rows again if the writer is deleted, if
+// its state grows large, or if it has an "idle_timeout".
 func TestReaderFallsBackToItsOwnWatermark(t *testing.T) {
 	t.Parallel()
 	for _, end := range []string{"never", "deletion", "state", "idle_timeout"} {
@@ -296,7 +296,7 @@ func TestReaderFallsBackToItsOwnWatermark(t *testing.T) {
 			case "idle_timeout":
 				_, err = m.edit(strings.Replace(chainReader("t"), `"t"`, `"t","idle_timeout":"1h"`, 1))
 			}
-			time.Sleep(5 * time.Second) // of the bubble
+			time.Sleep(5 * time.Second) // virtual time
 			if s := m.status("q"); err != nil || (s.Rows.Out == 0) != (end == "never") {
 				t.Errorf("%s: %+v, %v", end, s.Rows, err)
 			}
@@ -304,8 +304,8 @@ func TestReaderFallsBackToItsOwnWatermark(t *testing.T) {
 	}
 }
 
-// TestWriterWithoutAWatermark: a writer of changes has a partition without records. The status of its reader says why it
-// waits, and an "idle_timeout" in the writer ends that.
+// TestWriterWithoutAWatermark: a writer of changes has a partition without records. The status of its reader says why
+// it waits, and an "idle_timeout" in the writer ends that.
 func TestWriterWithoutAWatermark(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -318,7 +318,7 @@ func TestWriterWithoutAWatermark(t *testing.T) {
 		m.create(chainReader("last"))
 		sendSeconds(t, b, 0, 0, 1)
 		sendSeconds(t, b, 0, 7, 8)
-		time.Sleep(time.Minute) // of the bubble
+		time.Sleep(time.Minute) // virtual time
 		m.wantWait("partition", `the query that writes topic "middle"`, "idle_timeout")
 		if _, err := m.edit(strings.Replace(writer, `"t"`, `"t","idle_timeout":"1s"`, 1)); err != nil {
 			t.Fatal(err)
@@ -360,7 +360,7 @@ func TestChainOverAFile(t *testing.T) {
 	}
 }
 
-// TestChainByArrival: the times at which rows arrive have nothing to do with the watermark of their writer.
+// TestChainByArrival: a reader that uses append times ignores the watermark of its writer.
 func TestChainByArrival(t *testing.T) {
 	t.Parallel()
 	for _, eventTime := range []string{"append_time", "produce_time"} {

@@ -11,8 +11,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// NewestRejects calls take with the last rows of the log output.Late or output.Dead, oldest first. It leaves out those
-// of earlier versions, as the counts in the status do. It checks no access.
+// NewestRejects calls take with the last limit rows of the log output.Late or output.Dead, oldest first. Like the
+// counters in the status, it ignores earlier versions. It does not check permissions.
 func (f *Fetcher) NewestRejects(
 	q *catalogue.Query, of output.Log, limit int, take func(*output.Reject) error,
 ) error {

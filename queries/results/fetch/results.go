@@ -22,7 +22,7 @@ type Topics interface {
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 }
 
-// Config has what a Fetcher needs.
+// Config configures a Fetcher.
 type Config struct {
 	Topics    Topics
 	Docs      catalogue.Documents
@@ -91,21 +91,21 @@ func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int)
 	return rows, nil
 }
 
-// WaitResults returns a channel that is closed when there may be a row at or after an offset, or
-// the query has ended. It may be closed earlier, so callers have to check again.
+// WaitResults returns a channel that is closed when there may be a row at or after the offset after, or when the query
+// has ended. It may be closed earlier, so callers have to check again.
 func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
 	q, err := f.config.Catalogue.Find(name)
 	if err != nil {
 		return nil, err
 	}
-	f.config.Watch(context.Background(), q) // it has a time limit of its own
+	f.config.Watch(context.Background(), q) // Watch has its own timeout
 	changed := f.config.Docs.DocsChanged(q.Shard)
 	parts, err := results.PartsOf(f.config.Docs, q, output.Results)
 	if err != nil {
 		return nil, err
 	}
 	last := parts.Last()
-	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard { // the rows go on when that version has been retired
+	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard { // no new rows appear until v is retired
 		changed = f.config.Docs.DocsChanged(v.Shard)
 		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {
 			retired := make(chan struct{})

@@ -7,21 +7,19 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// Record is the document "failed/{id}" in the shard of the query. It tells the other nodes
-// why the query has failed. It is only valid for one generation, so it need not be deleted when
-// the query starts again.
+// Record is the document "failed/{id}" in the shard of the query. It is valid for only one generation of the job, so it
+// need not be deleted when the query starts again.
 type Record struct {
 	Generation uint64 `json:"generation"`
-	Error      string `json:"error"` // at most maxFailureBytes
-	// Deleted means that source records were deleted before the query read them. When it is resumed, it continues
-	// without them.
+	Error      string `json:"error"` // may be truncated
+	// Deleted is true if input records were deleted before the query read them. When it is resumed, it skips them.
 	Deleted bool   `json:"deleted,omitempty"`
 	Resumes uint64 `json:"resumes,omitempty"` // catalogue.Entry.Resumes when it failed
 }
 
 func Key(id string) string { return "failed/" + id }
 
-// Load returns how a query has failed at this generation; the zero Record if it has not.
+// Load returns the failure of version q at the given generation, or the zero Record if it has not failed.
 func Load(docs catalogue.Documents, q *catalogue.Query, generation uint64) (Record, error) {
 	doc, err := docs.Doc(q.Shard, Key(q.ID))
 	if err != nil || doc.Version == 0 {
@@ -34,7 +32,7 @@ func Load(docs catalogue.Documents, q *catalogue.Query, generation uint64) (Reco
 	return f, nil
 }
 
-// Reason returns the error of a query that is known to have failed, and otherwise "". q may be nil.
+// Reason returns the stored error of version q, or "" if it is not known to have failed. q may be nil.
 func Reason(docs catalogue.Documents, q *catalogue.Query) string {
 	if q == nil {
 		return ""
@@ -49,5 +47,5 @@ func Reason(docs catalogue.Documents, q *catalogue.Query) string {
 	return ""
 }
 
-// Exists reports whether a query is known to have failed. q may be nil.
+// Exists reports whether version q is known to have failed. q may be nil.
 func Exists(docs catalogue.Documents, q *catalogue.Query) bool { return Reason(docs, q) != "" }
