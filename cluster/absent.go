@@ -27,7 +27,7 @@ func (m *maintenance) neededByAbsent(s *localShard, first uint64) uint64 {
 		return needed
 	}
 	for _, other := range m.peers.members().othersIn(s.id) {
-		if status := other.status.Load(); status != nil && !status.staysBehind() {
+		if status := other.Status(); status != nil && !status.staysBehind() {
 			continue
 		}
 		has := m.peers.admission.Applied(other.ReplicaID, s.id)
@@ -48,7 +48,7 @@ func (m *maintenance) releaseSurplus(ctx context.Context, s *localShard) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.id, s.replica, end, m.config.RaftLogBytes)
 	}
-	if !m.config.clustered() || !isLarge(s.store.Applied()) {
+	if m.peers.isLone() || !isLarge(s.store.Applied()) {
 		return
 	}
 	if end := m.removable(s); isLarge(end) {

@@ -1,12 +1,16 @@
 package cluster
 
-import "slices"
+import (
+	"slices"
+
+	"leat/cluster/membership"
+)
 
 // usableShards returns the open data shards that accept new topics and queries. An added shard does so once its
 // share of the existing ones has moved to it. Shards that are down are left out, unless all of them are.
-func (p *peers) usableShards() []*shard {
-	unusable := func(s *shard) bool { return !p.isOpen(s) || p.isFilling(s) }
-	usable := slices.DeleteFunc(slices.Clone(p.shards.data()), unusable)
+func (all *shards) usableShards() []*shard {
+	unusable := func(s *shard) bool { return !all.isOpen(s) || all.isFilling(s) }
+	usable := slices.DeleteFunc(slices.Clone(all.data()), unusable)
 	if up := slices.DeleteFunc(slices.Clone(usable), (*shard).isDown); len(up) > 0 {
 		return up
 	}
@@ -14,27 +18,27 @@ func (p *peers) usableShards() []*shard {
 }
 
 // isFilling reports whether an added shard still has to get its share of what exists.
-func (p *peers) isFilling(s *shard) bool {
-	i, added := p.shards.added(s), p.members().Shards
+func (all *shards) isFilling(s *shard) bool {
+	i, added := all.added(s), all.peers.members().Shards
 	return i >= 0 && i < len(added) && added[i].Filling
 }
 
 // isOpen reports whether clients can use a shard. An added shard needs a leader for that, and every reachable member
 // that keeps it must have opened it.
-func (p *peers) isOpen(s *shard) bool {
-	if p.shards.added(s) < 0 {
+func (all *shards) isOpen(s *shard) bool {
+	if all.added(s) < 0 {
 		return true
 	}
-	for _, other := range p.members().othersIn(s.id) {
-		if status := other.status.Load(); status != nil {
+	for _, other := range all.peers.members().othersIn(s.id) {
+		if status := other.Status(); status != nil {
 			if _, open := status.Applied[s.id]; !open {
 				return false
 			}
 		}
 	}
-	return s.leader.Load().id != 0
+	return s.Leader().id != 0
 }
 
 // added returns the position of a shard among those that were added to the running cluster, starting at 0. It is
 // negative for the shards that the cluster began with.
-func (s *shards) added(one *shard) int { return int(one.id) - int(firstDataShard) - s.named }
+func (s *shards) added(one *shard) int { return int(one.id) - int(membership.FirstDataShard) - s.named }

@@ -6,11 +6,13 @@ import (
 	"golang.org/x/sync/singleflight"
 
 	"leat/cluster/control"
+	"leat/cluster/disk"
 	"leat/cluster/host"
 	"leat/cluster/membership"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/cluster/state"
+	"leat/internal/links"
 	"leat/log/bus"
 )
 
@@ -19,6 +21,11 @@ type Admin struct {
 	router    *router
 	shards    *shards
 	peers     *peers
+	version   *clusterVersion
+	admitter  *admitter
+	obstacles *control.Obstacles
+	disk      *disk.Space
+	services  map[string]string // Config.Services
 	leaders   *Leaders
 	documents *Documents
 	raftLog   *host.RaftLog
@@ -36,19 +43,19 @@ func (a *Admin) ID() uint64 { return a.peers.identity.ReplicaID }
 func (a *Admin) Shards() []bus.Shard {
 	var all []bus.Shard
 	for _, s := range a.shards.all() {
-		lead, serving := s.leader.Load(), a.peers.health.serving(s)
+		lead, serving := s.Leader(), a.shards.health.serving(s)
 		status := bus.Shard{Applied: s.store.Applied(), LogTimeMs: s.clock.NowMs()}
 		if serving.Reason != bus.DiskHangs {
 			status = s.store.Status()
 		}
 		status.ID, status.LeaderID, status.Term, status.Serving = s.id, lead.id, lead.term, serving
 		status.Members, status.Arriving = a.peers.members().Keepers(s.id), a.arriving(s)
-		status.Voters, status.Filling = a.peers.members().Voters(s.id), a.peers.isFilling(s)
+		status.Voters, status.Filling = a.peers.members().Voters(s.id), a.shards.isFilling(s)
 		status.CopyingTo = a.peers.list().CopyingTo(s.id)
-		local, here := s.local()
-		if !here {
+		local := s.local()
+		if local == nil {
 			status.LogTimeMs = s.clock.NowMs()
-			if leader := a.peers.leaderStatus(s); leader != nil {
+			if leader := a.peers.status(s.Leader().id); leader != nil {
 				led := leader.Led[s.id]
 				status.AtLeader = &bus.Replica{
 					Applied: leader.Applied[s.id], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
@@ -70,7 +77,7 @@ func (a *Admin) Shards() []bus.Shard {
 
 func (a *Admin) describe(d *repair.Damage) bus.Damage {
 	out := bus.Damage{Partition: d.ID.Partition, File: d.File, Byte: d.Pos, From: d.From, To: d.To}
-	if a.peers.health.diskHangs() {
+	if a.shards.health.diskHangs() {
 		return out
 	}
 	for _, t := range a.shards.meta().store.Topics() {
@@ -84,7 +91,7 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 // Records returns the number and size of a shard's partitions, without internal topics, and the number of ranges of
 // aborted or undecided records by topic. All are empty if the shard cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int) {
-	if a.peers.health.diskHangs() {
+	if a.shards.health.diskHangs() {
 		return 0, 0, nil
 	}
 	sizes, _ := reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.Sizes{})
@@ -127,15 +134,12 @@ func (a *Admin) Leased(g bus.GroupOffset) (records, attempts int, err error) {
 }
 
 // Disk returns the free space of the file system with this node's data directory.
-func (a *Admin) Disk() bus.Disk { return a.peers.disk.State() }
-
-// Members returns the nodes of the cluster as this node sees them, sorted by replica ID; none if it runs alone.
-func (a *Admin) Members() []bus.Member { return a.peers.report() }
+func (a *Admin) Disk() bus.Disk { return a.disk.State() }
 
 // Membership returns the members of the cluster. It reflects every change that was acknowledged before the call.
 func (a *Admin) Membership(ctx context.Context) (bus.Membership, error) {
 	id := a.peers.identity
-	if a.peers.network != nil {
+	if !a.peers.isLone() {
 		if err := a.shards.confirm(ctx, bus.MetaShard); err != nil {
 			return bus.Membership{}, err
 		}
@@ -168,10 +172,13 @@ func (a *Admin) describeChange(m membership.Member, err error) (bus.Member, erro
 	if err != nil || m.State == membership.Removed {
 		return bus.Member{ReplicaID: m.ReplicaID, ID: m.ID, State: m.State}, err
 	}
-	return a.peers.describe(&m), nil
+	return a.describeMember(&m), nil
 }
 
 // AddShards adds the data shards that the cluster lacks, see control.Controller.AddShards.
 func (a *Admin) AddShards(ctx context.Context) (dataShards int, err error) {
 	return a.control.AddShards(ctx, memberStore{a})
 }
+
+// BrokenLinks returns the links between live members that fail or have failed recently, as far as this node knows.
+func (a *Admin) BrokenLinks() []links.Broken { return a.peers.links.Broken() }

@@ -26,6 +26,11 @@ type backlog struct {
 	claims []claim
 }
 
+// newBacklog returns an empty backlog. now is the clock by which claims expire.
+func newBacklog(all *shards, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *backlog {
+	return &backlog{shards: all, raftLog: raftLog, disk: space, now: now}
+}
+
 // claim is the space for unpacking a snapshot whose file is complete.
 type claim struct {
 	shard  *localShard

@@ -20,14 +20,14 @@ type testBacklog struct {
 	t     *testing.T
 	dir   string
 	files *smallDisk
+	disk  disk.Space
 	clock time.Time
 }
 
 // newTestBacklog returns a testBacklog that has measured an empty disk. It uses the raft log of a running node.
 func newTestBacklog(t *testing.T, r *running, capacity int64) *testBacklog {
 	c := &testBacklog{t: t, dir: t.TempDir(), files: newSmallDisk(capacity)}
-	c.backlog = &backlog{shards: r.shards, raftLog: r.raftLog, disk: new(disk.Space)}
-	c.now = func() time.Time { return c.clock }
+	c.backlog = newBacklog(r.shards, r.raftLog, &c.disk, func() time.Time { return c.clock })
 	c.freeMiB()
 	return c
 }
@@ -55,7 +55,7 @@ func (c *testBacklog) replica(name string) *localShard {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { _ = m.Close() })
-	return &localShard{shard: &shard{id: firstDataShard, replica: 99, store: m.Store()}, machine: m}
+	return newShards(nil).newLocal(firstDataShard, 1, 99, m, nil, nil, nil).local()
 }
 
 // completes reports whether the last chunk of a snapshot is admitted. It has no data.
@@ -117,7 +117,7 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 			}
 			c.wantFree("with a claim", 10)
 		}
-		c.clock = c.clock.Add(claimLife)
+		c.clock = c.clock.Add(10 * time.Second)
 		c.wantFree("after raft has ignored the snapshot", 40)
 		if !c.completes(second, 1, 10<<20) || second.machine.Close() != nil {
 			t.Error("the space is not available again")

@@ -123,7 +123,7 @@ func testBackupsWhileMembersChange(t *testing.T) {
 	testenv.Eventually(t, "the leaving node has given up its replicas", givenUp(4))
 	write("a leaves")
 	testenv.Eventually(t, "the removal waits for the backup", func() bool {
-		return slices.ContainsFunc(g.nodes[g.leader(bus.MetaShard)].peers.obstacles.List(), func(o bus.Obstacle) bool {
+		return slices.ContainsFunc(g.nodes[g.leader(bus.MetaShard)].obstacles.List(), func(o bus.Obstacle) bool {
 			return strings.Contains(o.Reason, `node "a" leaves once the backup`)
 		})
 	})

@@ -11,6 +11,12 @@ import (
 	"leat/log/bus"
 )
 
+// The limits that a follower has with smallMemory.
+const (
+	unappliedLimit = 8 << 20
+	applyWaitLimit = 100 * time.Millisecond
+)
+
 // TestUnappliedEntriesAreLimited: a follower that cannot apply entries stops receiving them, and catches up later.
 func TestUnappliedEntriesAreLimited(t *testing.T) { virtual(t, testUnappliedEntriesAreLimited) }
 func testUnappliedEntriesAreLimited(t *testing.T) {
@@ -29,7 +35,7 @@ func testUnappliedEntriesAreLimited(t *testing.T) {
 	})
 	resume := slow.applying.shut()
 	defer resume()
-	const writes = 6 * minUnappliedBytes / (256 << 10)
+	const writes = 6 * unappliedLimit / (256 << 10)
 	for range writes {
 		g.writeLarge(0)
 	}
@@ -39,7 +45,7 @@ func testUnappliedEntriesAreLimited(t *testing.T) {
 	if began := time.Now(); follower.buffers.acceptsEntries(t.Context(), s) || time.Since(began) > 0 {
 		t.Error("a stalled replica accepts entries, or delays its connection again")
 	}
-	if bytes := follower.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Memory().Applied); bytes > 3*minUnappliedBytes {
+	if bytes := follower.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Memory().Applied); bytes > 3*unappliedLimit {
 		t.Errorf("%d MiB wait to be applied", bytes>>20)
 	}
 	resume()
@@ -55,7 +61,7 @@ func testFailedDrainIsPostponed(t *testing.T) {
 	for range 250 {
 		r.buffers.drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)
 	}
-	if waited := time.Since(began); waited != 2*applyWait {
-		t.Errorf("the messages have waited %v, want %v", waited, 2*applyWait)
+	if waited := time.Since(began); waited != 2*applyWaitLimit {
+		t.Errorf("the messages have waited %v, want %v", waited, 2*applyWaitLimit)
 	}
 }

@@ -51,7 +51,7 @@ func TestClockOfOneNode(t *testing.T) {
 				t.Helper()
 				g.append("orders", 0, when)
 				leader := g.nodes[g.leader(shard)]
-				must(t, leader.Storage.trimAll(within(t, 10*time.Second), map[uint64]lull{}))
+				must(t, leader.newTrimmer().trimAll(within(t, 10*time.Second)))
 				if ahead := time.Duration(leader.shards.of(shard).store.LogTimeMs()-time.Now().UnixMilli()) * time.Millisecond; ahead.Abs() > 30*time.Second {
 					t.Errorf("%s: log time is %s ahead", when, ahead)
 				}

@@ -257,7 +257,7 @@ func testMinority(t *testing.T) {
 	g.stop(2)
 	alone := g.nodes[0]
 	testenv.Eventually(t, "the node knows that it is alone", func() bool {
-		return !slices.ContainsFunc(alone.shards.all(), func(s *shard) bool { return s.leader.Load().id != 0 })
+		return !slices.ContainsFunc(alone.shards.all(), func(s *shard) bool { return s.Leader().id != 0 })
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -287,7 +287,7 @@ func testPriorities(t *testing.T) {
 	}
 	testenv.Eventually(t, "every node leads", func() bool { return len(leaders()) == 3 })
 	g.do(bus.MetaShard, func(n *running) error { return n.Transfer(within(t, 10*time.Second), bus.MetaShard, 3) })
-	if g.leader(bus.MetaShard) != 2 || g.nodes[2].shards.of(bus.MetaShard).pinned.Load() == 0 {
+	if g.leader(bus.MetaShard) != 2 || !g.nodes[2].shards.of(bus.MetaShard).isPinned() {
 		t.Error("the leader has not moved, or not to stay")
 	}
 	g.stop(2)

@@ -124,6 +124,6 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 
 // ShardLeader returns the leader of a shard and its raft term, as far as this node knows. leader is 0 if there is none.
 func (c *Consumers) ShardLeader(shard uint64) (leader, term uint64) {
-	lead := c.shards.of(shard).leader.Load()
+	lead := c.shards.of(shard).Leader()
 	return lead.id, lead.term
 }

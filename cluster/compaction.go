@@ -25,10 +25,6 @@ const (
 	compactLeast = 4 << 20
 )
 
-func errKeyless() error {
-	return fault.New(fault.Invalid, "missing_key", "The topic is compacted: each of its records needs a key")
-}
-
 // compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
 type compactionRules struct {
 	on             bool
@@ -51,18 +47,13 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 
 // compact compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
 // itself. The leader of a shard only decides which deletion records are old enough to be removed.
-func (s *Storage) compact(ctx context.Context) {
-	deletions := make(map[state.PartitionID]log.Offset) // state.Compaction.Deletions at the last round
-	for range tick.Every(ctx, s.config.CheckpointEvery) {
-		var cuts cutCache
+func (s *Storage) compact(ctx context.Context, every time.Duration) {
+	compactor := s.newCompactor()
+	for range tick.Every(ctx, every) {
+		compactor.cuts = cutCache{}
 		for _, t := range s.topicsToCompact() {
-			for partition, shard := range t.Shards {
-				in := s.shards.findHere(shard)
-				if in == nil {
-					continue
-				}
-				id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-				if err := s.compactPartition(ctx, t, in, id, deletions, &cuts); err != nil && ctx.Err() == nil {
+			for partition := range int32(len(t.Shards)) {
+				if err := compactor.compact(ctx, t, partition); err != nil && ctx.Err() == nil {
 					level := slog.LevelWarn
 					if kind := fault.KindOf(err); kind == fault.Unavailable || kind == fault.Conflict {
 						level = slog.LevelDebug // the partition is busy or has changed, and the next round tries again
@@ -73,6 +64,28 @@ func (s *Storage) compact(ctx context.Context) {
 			}
 		}
 	}
+}
+
+// compactor compacts partitions. It is not safe for concurrent use.
+type compactor struct {
+	storage   *Storage
+	deletions map[state.PartitionID]log.Offset // state.Compaction.Deletions at the last round
+	cuts      cutCache
+}
+
+// newCompactor returns a compactor that has not seen any partition yet.
+func (s *Storage) newCompactor() *compactor {
+	return &compactor{storage: s, deletions: make(map[state.PartitionID]log.Offset)}
+}
+
+// compact does what is due in a partition, if this node has a replica of it.
+func (c *compactor) compact(ctx context.Context, t *state.Topic, partition int32) error {
+	in := c.storage.shards.findHere(t.Shards[partition])
+	if in == nil {
+		return nil
+	}
+	id := state.PartitionID{Topic: t.ID, Partition: partition}
+	return c.storage.compactPartition(ctx, t, in, id, c.deletions, &c.cuts)
 }
 
 // topicsToCompact returns the topics in which compactPartition may have something to do: those that are to be
@@ -118,12 +131,12 @@ func (s *Storage) compactPartition(
 	isReplayed := func() bool {
 		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
 	}
-	until, err := s.pins.firstNeeded(p)
+	until, err := s.config.Pins.FirstNeeded(p)
 	if err != nil {
 		return err
 	}
 	cut.End = min(cut.End, until)
-	if err := shard.compactFiles(ctx, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.leads() {
+	if err := compactFiles(ctx, shard, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.leads() {
 		return err
 	}
 	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
@@ -139,9 +152,9 @@ func (s *Storage) compactPartition(
 	// A source's cut, an open transaction or a pin may have stopped compaction before Through. The replaced records are
 	// then still there, so their tombstones must stay: restart the period, and keep both offsets.
 	if !cut.Whole || (visible.HeldBy != nil || until < c.Through) && p.Sealed(settled, m).Compact < c.Through {
-		return proposeCompaction(ctx, s.documents.router, shard.shard, id, c.Through, c.Deletions)
+		return proposeCompaction(ctx, s.config.Router, shard.shard, id, c.Through, c.Deletions)
 	}
-	return proposeCompaction(ctx, s.documents.router, shard.shard, id, end, c.Through)
+	return proposeCompaction(ctx, s.config.Router, shard.shard, id, end, c.Through)
 }
 
 // cutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
@@ -190,9 +203,9 @@ func (s *Storage) alignCompaction(
 		return err
 	case rules.on:
 		through := min(shard.store.Visibility(id, p).Stable, cut)
-		return proposeCompaction(ctx, s.documents.router, shard, id, through, c.Deletions)
+		return proposeCompaction(ctx, s.config.Router, shard, id, through, c.Deletions)
 	}
-	return proposeEndOfCompaction(ctx, s.documents.router, shard, id)
+	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
 }
 
 // compactNew begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
@@ -211,7 +224,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 		// If the partition was compacted before, queries still have to learn which deletions it may lack.
 		p, err := s.shards.awaitStatus(ctx, t.Name, partition)
 		if err == nil {
-			err = proposeCompaction(ctx, s.follow, shard, id, p.Deletions, p.Deletions)
+			err = proposeCompaction(ctx, s.config.Forwarding, shard, id, p.Deletions, p.Deletions)
 		}
 		if err != nil {
 			return err
@@ -224,7 +237,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-		if err := proposeEndOfCompaction(ctx, s.follow, s.shards.of(shard), id); err != nil {
+		if err := proposeEndOfCompaction(ctx, s.config.Forwarding, s.shards.of(shard), id); err != nil {
 			return err
 		}
 	}
@@ -247,7 +260,7 @@ func proposeEndOfCompaction(ctx context.Context, r *router, shard *shard, id sta
 
 // lagOffsets returns the offsets at which the records begin that are younger than the minimum lag, and those that are
 // younger than the maximum lag.
-func (s *localShard) lagOffsets(p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
+func lagOffsets(s *localShard, p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
 	now := s.clock.NowMs()
 	young = math.MaxInt64
 	if rules.minLag > 0 {
@@ -264,8 +277,8 @@ func (s *localShard) lagOffsets(p *log.Partition, rules compactionRules) (young,
 // compactFiles compacts the files of a partition if that is worth it or due, up to cut and the stable offset at most.
 // deletions has, for each partition, the value that state.Compaction.Deletions had at the last call. It removes nothing
 // while isReplayed is true.
-func (s *localShard) compactFiles(
-	ctx context.Context, id state.PartitionID, rules compactionRules, cut log.Offset,
+func compactFiles(
+	ctx context.Context, s *localShard, id state.PartitionID, rules compactionRules, cut log.Offset,
 	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
 ) error {
 	c, p, until, m := s.store.Compaction(id)
@@ -274,7 +287,7 @@ func (s *localShard) compactFiles(
 	}
 	visible := s.store.Visibility(id, p)
 	cut = min(cut, visible.Stable)
-	young, overdue, err := s.lagOffsets(p, rules)
+	young, overdue, err := lagOffsets(s, p, rules)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -169,10 +171,10 @@ func testCompactionThreshold(t *testing.T) {
 		Retention: bus.Retention{Cleanup: bus.CleanupCompact},
 	})
 	must(t, err)
-	topic, deletions := n.shards.topic("prices"), make(map[state.PartitionID]log.Offset)
+	topic, compactor := n.shards.topic("prices"), n.newCompactor()
 	id := state.PartitionID{Topic: topic.ID}
 	var b log.Block
-	b.Add([]byte("key"), make([]byte, compactLeast/4))
+	b.Add([]byte("key"), make([]byte, 1<<20)) // a quarter of the threshold
 	for _, step := range []struct {
 		appended int
 		seal     bool
@@ -187,9 +189,15 @@ func testCompactionThreshold(t *testing.T) {
 			must(t, p.Seal())
 		}
 		must(t, shard.machine.Sync())
-		must(t, n.Storage.compactPartition(ctx, topic, shard, id, deletions, new(cutCache)))
+		must(t, compactor.compact(ctx, topic, 0))
 		if _, records, _ := n.read(t); records != step.want {
 			t.Fatalf("step %+v: %d records are left", step, records)
 		}
 	}
+}
+
+// proposeCompact sets the compaction offsets of a partition, as the leader of its shard does.
+func proposeCompact(ctx context.Context, r *router, s *shard, id state.PartitionID, through, deletions log.Offset) error {
+	_, err := r.call(ctx, s, 64, func(dst []byte) []byte { return proposal.EncodeCompact(dst, id, through, deletions) })
+	return err
 }

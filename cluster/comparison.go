@@ -2,9 +2,11 @@ package cluster
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"leat/cluster/fsm"
 	"leat/cluster/membership"
@@ -18,19 +20,35 @@ import (
 // comparison: every replica computes a digest of its state at that raft index and sends it to the others with its
 // status. A replica stops permanently if a majority has a different digest.
 type comparison struct {
-	config *Config
-	shards *shards
-	peers  *peers
-	life   *lifecycle
+	settings *membership.Settings
+	shards   *shards
+	peers    *peers
+	life     Lifecycle
+	logger   *slog.Logger
 
 	stopping atomic.Bool
 }
 
+// Lifecycle stops a node that has diverged.
+type Lifecycle interface {
+	// SetUnready makes the node report that it is not ready for clients.
+	SetUnready()
+	// Fail shuts the node down.
+	Fail(reason error)
+}
+
+// newComparison returns the comparison of a node. settings name the data directory that it marks after a divergence.
+func newComparison(
+	settings *membership.Settings, all *shards, peers *peers, life Lifecycle, logger *slog.Logger,
+) *comparison {
+	return &comparison{settings: settings, shards: all, peers: peers, life: life, logger: logger}
+}
+
 // run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
 // ends.
-func (c *comparison) run(ctx context.Context) {
+func (c *comparison) run(ctx context.Context, every time.Duration) {
 	compared := make(map[uint64]uint64)
-	for range tick.Every(ctx, c.config.CompareEvery) {
+	for range tick.Every(ctx, every) {
 		for _, s := range c.shards.here() {
 			if !s.leads() || s.store.Applied() == compared[s.id] {
 				continue
@@ -40,7 +58,7 @@ func (c *comparison) run(ctx context.Context) {
 			case err == nil:
 				compared[s.id] = r.Outcome.Index
 			case ctx.Err() == nil:
-				c.config.Logger.Warn("replicas not compared", "shard", s.id, "error", err)
+				c.logger.Warn("replicas not compared", "shard", s.id, "error", err)
 			}
 		}
 	}
@@ -64,7 +82,7 @@ func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool
 	votes := map[uint64]int{own.Sum: 1}
 	others := make(map[*remote]uint64)
 	for _, other := range m.others {
-		status := other.status.Load()
+		status := other.Status()
 		if status == nil {
 			continue
 		}
@@ -104,8 +122,8 @@ func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 	reason := fault.New(fault.Corrupt, "diverged",
 		"the state of shard %d is not that of the majority at raft index %d: this directory must not be used any more",
 		shard, index)
-	c.life.ready.Store(false)
-	err := membership.MarkDiverged(c.config.settings(), reason.Message)
+	c.life.SetUnready()
+	err := membership.MarkDiverged(c.settings, reason.Message)
 	var telling sync.WaitGroup
 	for _, other := range c.peers.members().others {
 		telling.Go(func() {
@@ -113,21 +131,24 @@ func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 			defer cancel()
 			d := &Divergence{c.peers.identity.ReplicaID, shard, index}
 			if err := c.peers.network.Call(ctx, other.ID, "Diverged", d, new(int)); err != nil {
-				c.config.Logger.Warn("a node was not told why this one stops", "node", other.ID, "error", err)
+				c.logger.Warn("a node was not told why this one stops", "node", other.ID, "error", err)
 			}
 		})
 	}
 	telling.Wait()
 	if err != nil {
-		c.config.Logger.Error("the directory could not be marked as unusable", "error", err)
+		c.logger.Error("the directory could not be marked as unusable", "error", err)
 	}
-	c.life.fail(reason)
+	c.life.Fail(reason)
 }
 
 // noteDiverged logs, once, that the state of another node differs from that of the majority.
 func (c *comparison) noteDiverged(other *remote, shard, index uint64) {
 	if _, known := other.diverged.LoadOrStore(shard, index); !known {
-		c.config.Logger.Error("a node has another state than the majority and stops",
+		c.logger.Error("a node has another state than the majority and stops",
 			"node", other.ID, "shard", shard, "index", index)
 	}
 }
+
+// Divergence is sent by a node that stops because its state differs from that of the majority.
+type Divergence struct{ Replica, Shard, Index uint64 }

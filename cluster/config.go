@@ -123,19 +123,6 @@ const DefaultCopyRate = 16 << 20
 
 const (
 	firstDataShard = membership.FirstDataShard
-	// expireEvery is the interval at which maintenance expires documents. maxExpiryDelay is how long after its expiry,
-	// by the leader's clock, a document may still be read at the leader.
-	expireEvery    = 50 * time.Millisecond
-	maxExpiryDelay = 4 * expireEvery
-	// proposeTimeout is the time after which a proposal without a result no longer counts as in flight. Callers usually
-	// stop waiting earlier because their context ends.
-	proposeTimeout = 30 * time.Second
-	// confirmTimeout is the time after which a confirmation for reads is requested again.
-	confirmTimeout = 2 * time.Second
-	// outcomeTimeout is how long to wait for the result of a proposal after this node has lost the leadership.
-	outcomeTimeout = 500 * time.Millisecond
-	// retryEvery is the interval between retries of a request while nothing changes.
-	retryEvery = 10 * time.Millisecond
 	// queueBytes is the maximum size of the messages that wait to be sent to a node, and of those received from it.
 	queueBytes = 256 << 20
 )

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
 	"leat/cluster/state"
@@ -22,7 +24,7 @@ import (
 func (s *shards) retry(ctx context.Context, id uint64, try func(in *shard, leader uint64) error) error {
 	for {
 		in := s.of(id)
-		lead := in.leader.Load()
+		lead := in.Leader()
 		err := try(in, lead.id)
 		if err == nil {
 			return nil
@@ -124,7 +126,7 @@ func (s *shards) settle(ctx context.Context, id uint64) {
 	ctx = s.withTargets(ctx, id)
 	try := func(id uint64) {
 		_ = s.retry(ctx, id, func(in *shard, leader uint64) error { // after an error, the read may be stale
-			if leader == 0 || s.peers.health.isUnreached(in) {
+			if leader == 0 || s.health.isUnreached(in) {
 				return nil
 			}
 			return s.confirmInScope(ctx, in)
@@ -151,40 +153,13 @@ func (s *shards) withinQuota(ctx context.Context, id uint64, check func() error)
 	return check()
 }
 
-// Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
-// names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
-// the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
-//
-// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, its start counts as that of the call.
-func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
-	ctx = t.shards.together(ctx, readscope.All)
-	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
-		return err
+// confirmAll confirms several shards at once.
+func (s *shards) confirmAll(ctx context.Context, all []*shard) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	var confirming errgroup.Group
+	for _, one := range all {
+		confirming.Go(func() error { return s.confirmShard(ctx, one.id) })
 	}
-	if err := t.shards.peers.version.await(ctx); err != nil {
-		return err
-	}
-	needed := map[uint64]bool{shard: true}
-	for _, name := range topics {
-		if topic := t.shards.topic(name); topic != nil {
-			for _, id := range topic.Shards {
-				needed[id] = true
-			}
-		}
-	}
-	// The metadata may name a shard that this node has not opened yet.
-	last := uint64(len(t.shards.all()))
-	for id := range needed {
-		last = max(last, id)
-	}
-	for id := firstDataShard; id <= last; id++ {
-		confirm := t.shards.confirmUnlessDown
-		if needed[id] {
-			confirm = t.shards.confirmShard
-		}
-		if err := confirm(ctx, id); err != nil {
-			return err
-		}
-	}
-	return nil
+	return confirming.Wait()
 }

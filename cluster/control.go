@@ -35,10 +35,10 @@ func (v view) Shard(id uint64) control.Shard {
 	if s == nil {
 		return control.Shard{}
 	}
-	lead := s.leader.Load()
+	lead := s.Leader()
 	return control.Shard{
 		Leader: lead.id, Term: lead.term, Own: s.replica,
-		Down: s.isDown(), Open: v.node.peers.isOpen(s), Pinned: s.pinned.Load() != 0,
+		Down: s.isDown(), Open: v.node.shards.isOpen(s), Pinned: s.isPinned(),
 	}
 }
 
@@ -47,7 +47,7 @@ func (v view) SizeBytes(shard uint64) int64 {
 	if s.isHere() {
 		return s.store.Moves().SizeBytes()
 	}
-	if status := v.node.peers.leaderStatus(s); status != nil {
+	if status := v.node.peers.status(s.Leader().id); status != nil {
 		return status.Sizes[shard]
 	}
 	return 0
@@ -62,10 +62,10 @@ func (v view) Member(id uint64) control.Member {
 	if other == nil {
 		return control.Member{}
 	}
-	if status := other.status.Load(); status != nil {
+	if status := other.Status(); status != nil {
 		return reachableMember(status.Disk, status.Short, status.Backups)
 	}
-	since, after := other.silent.Load(), n.config.ReplaceAfter
+	since, after := other.silentSince(), n.config.ReplaceAfter
 	return control.Member{Lost: after > 0 && since != nil && time.Since(*since) > after}
 }
 
@@ -83,11 +83,11 @@ func (v view) Replica(member, shard uint64) (r control.Replica) {
 		if !s.isHere() {
 			return control.Replica{Damaged: true} // this node has not opened the shard yet
 		}
-		return control.Replica{Open: true, Applied: s.store.Applied(), Damaged: s.kept.repairs.IsDamaged()}
+		return control.Replica{Open: true, Applied: s.store.Applied(), Damaged: s.local().repairs.IsDamaged()}
 	}
 	if status := p.status(member); status != nil {
 		r.Applied, r.Open = status.Applied[shard]
-		r.CaughtUp = s != nil && p.hasCaughtUp(member, s)
+		r.CaughtUp = s != nil && p.members().hasCaughtUp(member, shard, status)
 		r.Damaged, r.Settled = slices.Contains(status.Damaged, shard), status.Settled[shard]
 	}
 	return r
@@ -150,7 +150,7 @@ func (g raftGroups) Remove(ctx context.Context, shard, replica uint64) error {
 
 func (g raftGroups) Resume(shard, replica uint64) {
 	s := g.node.shards.of(shard)
-	if lead := s.leader.Load(); lead.id == s.self {
+	if lead := s.Leader(); lead.id == s.self {
 		g.node.peers.network.Resume(shard, lead.term, s.replica, replica)
 	}
 }
@@ -164,7 +164,7 @@ func (g raftGroups) Transfer(shard, replica uint64) error {
 type memberStore struct{ *Admin }
 
 func (s memberStore) Read(ctx context.Context) (list membership.List, version uint64, err error) {
-	if s.peers.network == nil {
+	if s.peers.isLone() {
 		return list, 0, fault.New(fault.Conflict, "not_clustered",
 			"This node runs alone: a cluster is started with a list of nodes")
 	}

@@ -5,13 +5,22 @@ import (
 
 	"leat/cluster/reads"
 	"leat/cluster/state"
-	"leat/cluster/transactions"
 	"leat/log/bus"
 )
 
-func newCoordinator(forwarding Services) *transactions.Coordinator {
-	v := coordinatorView{forwarding.Documents}
-	return transactions.New(v, v, &participants{consumers: forwarding.Consumers})
+// participantHost implements ParticipantHost.
+type participantHost struct{ consumers *Consumers }
+
+func (h participantHost) AdmitGroup(ctx context.Context, s *shard, id state.GroupID) error {
+	return h.consumers.admitGroup(ctx, s, id)
+}
+
+func (h participantHost) AdmitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error {
+	return h.consumers.admitMetadata(ctx, g, metadata)
+}
+
+func (h participantHost) FinishCreation(ctx context.Context, topic string) error {
+	return h.consumers.topics.finishCreation(ctx, topic)
 }
 
 // coordinatorView is the node as the coordinator of transactions sees it. It implements transactions.Shards and
@@ -30,7 +39,7 @@ func (v coordinatorView) NowMs(shard uint64) int64 {
 // ConfirmOthers confirms only the given shard. Documents.ConfirmOthers also waits for the shards to which its
 // partitions have moved, but transactional IDs never move.
 func (v coordinatorView) ConfirmOthers(ctx context.Context, shard uint64) error {
-	if v.router.peers.network == nil {
+	if v.shards.isLone() {
 		return v.Documents.ConfirmOthers(ctx, shard)
 	}
 	return v.shards.confirmShard(ctx, shard)
@@ -64,5 +73,5 @@ func (v coordinatorView) TopicByID(id uint64) *state.Topic {
 
 // endTransactions ends the transactions that their producers or other nodes have left unfinished, until ctx ends.
 func (n *Node) endTransactions(ctx context.Context) {
-	n.Transactions.Run(ctx, func(err error) { n.peers.obstacles.Report("end a transaction", 0, err) })
+	n.Transactions.Run(ctx, func(err error) { n.obstacles.Report("end a transaction", 0, err) })
 }

@@ -11,7 +11,6 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/proposal"
 	"leat/internal/fault"
 	"leat/internal/tick"
 )
@@ -72,19 +71,6 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 	return nil, raftfault.NoQuorum(errUnsteady)
 }
 
-var errUnsteady = errors.New("the shards change their leaders, or a node does not answer")
-
-// confirmAll confirms several shards at once.
-func (s *shards) confirmAll(ctx context.Context, all []*shard) error {
-	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
-	defer cancel()
-	var confirming errgroup.Group
-	for _, one := range all {
-		confirming.Go(func() error { return s.confirmShard(ctx, one.id) })
-	}
-	return confirming.Wait()
-}
-
 // tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
 // entries between the marks, or if the cluster has more shards than the given ones.
 func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Duration) (cut []backup.Cut, err error) {
@@ -115,7 +101,7 @@ func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Durat
 // checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
 // cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
 func (a *Admin) checkComplete(shards []*shard) error {
-	if !a.peers.config.clustered() { // a single node adds no shards
+	if a.peers.isLone() { // a single node adds no shards
 		return nil
 	}
 	list, _, err := a.peers.stored()
@@ -132,7 +118,7 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint
 	var cutting errgroup.Group
 	for i, s := range shards {
 		cutting.Go(func() (err error) {
-			if local, ok := s.local(); ok && (s.leads() || !s.isBehind()) {
+			if local := s.local(); local != nil && (s.leads() || !s.isBehind()) {
 				cut[i], err = local.cut(ctx, marks[i])
 			} else {
 				cut[i], err = b.cutElsewhere(ctx, s, marks[i])
@@ -143,25 +129,9 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint
 	return cut, cutting.Wait()
 }
 
-// cut makes a snapshot of the replica of this node once it has applied an entry.
-func (s *localShard) cut(ctx context.Context, index uint64) (backup.Cut, error) {
-	if !s.store.AwaitApplied(ctx, index) {
-		return nil, raftfault.NoQuorum(errUnsteady)
-	}
-	cut, err := s.machine.Cut()
-	if err != nil {
-		return nil, err
-	}
-	if err := s.repairs.CheckBackup(cut); err != nil {
-		cut.Release()
-		return nil, err
-	}
-	return cut, nil
-}
-
 // cutElsewhere asks the leader of a shard to make a snapshot and keep it for this backup.
 func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
-	node, network := b.peers.name(s.leader.Load().id), b.peers.network
+	node, network := b.peers.name(s.Leader().id), b.peers.network
 	var made CutMade
 	place := Place{Shard: s.id, Index: index, TimeoutMs: timeoutMs(ctx)}
 	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
@@ -189,7 +159,7 @@ func (a *Admin) markAll(ctx context.Context, shards []*shard, hold time.Duration
 	var marking errgroup.Group
 	for i, s := range shards {
 		marking.Go(func() (err error) {
-			if lead := s.leader.Load().id; lead != s.self {
+			if lead := s.Leader().id; lead != s.self {
 				indexes[i], err = a.markElsewhere(ctx, lead, Mark{Shard: s.id, HoldMs: hold.Milliseconds()})
 				return err
 			}
@@ -210,21 +180,4 @@ func (a *Admin) markElsewhere(ctx context.Context, leader uint64, m Mark) (uint6
 		return 0, raftfault.NoQuorum(err)
 	}
 	return done.Index, done.Refusal.err()
-}
-
-// mark proposes a mark, an empty entry, in a shard whose leader is this node, and returns its raft index. If hold is
-// positive, the shard stops proposing other entries before the mark, until the next mark without hold or until that
-// time is over.
-func (s *shard) mark(ctx context.Context, hold time.Duration) (uint64, error) {
-	if hold > 0 {
-		if err := s.coalescer.Hold(ctx, hold); err != nil {
-			return 0, err
-		}
-	} else {
-		defer s.coalescer.Release()
-	}
-	p := proposal.EncodeTick(proposal.Begin(nil))
-	proposal.SetTime(p, s.clock.NowMs())
-	index, _, err := s.Propose(ctx, s.leader.Load().term, p, func() {})
-	return index, err
 }

@@ -20,7 +20,7 @@ const strayEvery = time.Second
 // that is moving is also in a second shard, and the move may open it there after the deletion.
 func (t *Topics) dropStrays(ctx context.Context) {
 	for range tick.Every(ctx, strayEvery) {
-		t.shards.peers.obstacles.Report("drop the partitions of deleted topics", 0, t.dropDeleted(ctx))
+		t.obstacles.Report("drop the partitions of deleted topics", 0, t.dropDeleted(ctx))
 	}
 }
 

@@ -56,7 +56,7 @@ func (r *roundTrip) isNear() bool {
 func majorityRoundTrip(others []*remote) time.Duration {
 	times := []time.Duration{0} // this node
 	for _, other := range others {
-		if other.status.Load() != nil {
+		if other.Status() != nil {
 			times = append(times, other.roundTrip.estimate())
 		}
 	}
@@ -67,28 +67,7 @@ func majorityRoundTrip(others []*remote) time.Duration {
 	return 0
 }
 
-// updateRoundTrips tells the replicas of this node how long their raft requests spend in the network.
-func (p *peers) updateRoundTrips() {
-	m := p.members()
-	distant := false
-	for _, s := range p.shards.here() {
-		commit := majorityRoundTrip(m.othersIn(s.id))
-		confirm := commit
-		// A follower asks the leader, which asks a majority. This node's own majority stands in for the leader's.
-		if leader := m.others[s.leader.Load().id]; leader != nil && leader.roundTrip.estimate() >= batch.MinRoundTrip {
-			confirm += leader.roundTrip.estimate()
-		}
-		s.coalescer.SetRoundTrip(commit)
-		s.reads.SetRoundTrip(confirm)
-		distant = distant || commit >= batch.MinRoundTrip
-	}
-	p.distant.Store(distant)
-	near := true
-	for _, other := range m.others {
-		near = near && other.roundTrip.isNear()
-	}
-	p.near.Store(near)
+// allNear reports whether all other members answer as quickly as nodes on the same local network.
+func (m *members) allNear() bool {
+	return !slices.ContainsFunc(m.everyOther, func(other *remote) bool { return !other.roundTrip.isNear() })
 }
-
-// Distant reports whether the other nodes are so far away that even small appends should overlap.
-func (t *Topics) Distant() bool { return t.router.peers.distant.Load() }

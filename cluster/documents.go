@@ -98,13 +98,13 @@ func (d *Documents) NamespaceShard(prefix string) uint64 {
 
 // NewShard returns a data shard for something new, whose shard the caller stores. Later calls may return another one.
 func (d *Documents) NewShard(name string) uint64 {
-	usable := d.router.peers.usableShards()
+	usable := d.shards.usableShards()
 	return usable[hashName(name)%uint64(len(usable))].id
 }
 
 // UsableShards returns the data shards among which NewShard chooses.
 func (d *Documents) UsableShards() (ids []uint64) {
-	for _, s := range d.router.peers.usableShards() {
+	for _, s := range d.shards.usableShards() {
 		ids = append(ids, s.id)
 	}
 	return ids
@@ -136,7 +136,7 @@ const confirmOthersTime = 10 * time.Second
 // ConfirmOthers is like Confirm, but returns at once on a lone node that has started. Such a node has applied all that
 // has been acknowledged, because it acknowledges a write only after applying it.
 func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
-	if d.router.peers.network == nil && d.shards.of(shard).caughtUp.Load() {
+	if d.shards.isLone() && d.shards.of(shard).caughtUp.Load() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmOthersTime)

@@ -14,8 +14,9 @@ import (
 // The commit time must then also be after the append times, or a moment could have only some of the records.
 type earlyPrepare struct {
 	participants *participants
+	shards       *shards
 	partitions   []state.PartitionID
-	shards       []uint64 // of the partitions, before they were locked
+	shardIDs     []uint64 // of the partitions, before they were locked
 
 	stop    context.CancelFunc // nil unless it has been started
 	running errgroup.Group
@@ -41,13 +42,13 @@ func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 		return 0
 	}
 	for i, id := range e.partitions {
-		if _, shard := e.participants.locate(id); shard != e.shards[i] {
+		if _, shard := e.shards.locateID(id); shard != e.shardIDs[i] {
 			return 0
 		}
 	}
 	ms := e.leastMs
-	for _, shard := range slices.Compact(slices.Sorted(slices.Values(e.shards))) {
-		now, err := reads.Do(ctx, e.participants.consumers.shards.of(shard).contents, reads.Ends{})
+	for _, shard := range slices.Compact(slices.Sorted(slices.Values(e.shardIDs))) {
+		now, err := reads.Do(ctx, e.shards.of(shard).contents, reads.Ends{})
 		if err != nil {
 			return 0
 		}

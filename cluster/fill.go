@@ -23,6 +23,7 @@ const lookupGrace = 500 * time.Millisecond
 type Filler struct {
 	admin    *Admin // forwards to the leaders
 	direct   *router
+	copyRate int64 // Config.CopyRate
 	queries  split.Queries
 	progress split.Progress
 }
@@ -42,7 +43,7 @@ func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Conte
 		}
 	}
 	a.peers.refresh()
-	if !a.peers.isFilling(to) {
+	if !a.shards.isFilling(to) {
 		return nil // the last leader has completed it
 	}
 	if err := f.cluster(shard).Fill(ctx, shard, len(a.shards.data()), &f.progress); err != nil {
@@ -71,7 +72,7 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 func (f *Filler) cluster(led uint64) *split.Cluster {
 	return &split.Cluster{
 		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.named,
-		CopyRate: f.direct.peers.config.CopyRate,
+		CopyRate: f.copyRate,
 	}
 }
 
@@ -100,7 +101,7 @@ func (s splitShards) Call(
 	}
 	r, err := router.do(ctx, to, command{size: size, encode: encode, grows: grows})
 	if err == nil && grows {
-		s.admin.peers.obstacles.Report(control.TaskFill, 0, nil) // the copy proceeds, and may take long
+		s.admin.obstacles.Report(control.TaskFill, 0, nil) // the copy proceeds, and may take long
 	}
 	return r.Code, err
 }
@@ -117,14 +118,14 @@ func (s splitShards) Settle(ctx context.Context, shard uint64) {
 
 func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.of(shard).isDown() }
 
-func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.peers.spare(shard) }
+func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.spare(shard) }
 
 // arriving describes what is moving to a shard, as its leader has reported it.
 func (a *Admin) arriving(s *shard) bus.Arriving {
 	if a.control.Filling() != s.id {
 		return bus.Arriving{}
 	}
-	if status := a.peers.leaderStatus(s); status != nil {
+	if status := a.peers.status(s.Leader().id); status != nil {
 		return status.Arriving
 	}
 	return a.filler.progress.Left()

@@ -88,10 +88,6 @@ func (c *Consumers) admitGroup(ctx context.Context, s *shard, id state.GroupID) 
 	})
 }
 
-func errCommitFenced() error {
-	return fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
-}
-
 // setGroup proposes a change of a group's committed offset and returns the new one. size is the size of the command
 // without the group's name.
 func (c *Consumers) setGroup(

@@ -41,7 +41,7 @@ func (g *group) addShards(want int) {
 		return err
 	})
 	testenv.Eventually(g.t, "all nodes use the shards", func() bool {
-		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r != nil && len(r.peers.usableShards()) != want })
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r != nil && len(r.shards.usableShards()) != want })
 	})
 }
 
@@ -147,7 +147,7 @@ func testRestoreContinuesFilling(t *testing.T) {
 	var backups []string
 	var making sync.WaitGroup
 	making.Go(func() {
-		for r := g.nodes[0]; ctx.Err() == nil && len(r.peers.usableShards()) < 3; {
+		for r := g.nodes[0]; ctx.Err() == nil && len(r.shards.usableShards()) < 3; {
 			if moving := r.control.Filling() != 0; moving {
 				backups = append(backups, r.beginBackup(t, filepath.Dir(file), "")())
 			}
@@ -162,7 +162,7 @@ func testRestoreContinuesFilling(t *testing.T) {
 	for _, name := range []string{backups[0], backups[max(0, len(backups)-2)]} {
 		r := startGroup(t, 3, func(c *Config) { c.Restore = name }).nodes[0]
 		testenv.Eventually(t, "each shard has a partition and is filled", func() bool {
-			return different(r.shardsOf(t, "old")) == 3 && len(r.peers.usableShards()) == 3
+			return different(r.shardsOf(t, "old")) == 3 && len(r.shards.usableShards()) == 3
 		})
 	}
 }

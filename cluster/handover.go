@@ -25,10 +25,10 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 		_ = l.peers.ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
 	}
 	for begun := false; ; s = l.shards.of(shard) {
-		lead := s.leader.Load()
+		lead := s.Leader()
 		switch {
 		case lead.id == replica && (lead.id == s.self || begun):
-			if local, ok := s.local(); ok && lead.id == s.self {
+			if local := s.local(); local != nil && lead.id == s.self {
 				local.pin()
 			}
 			return nil
@@ -41,10 +41,10 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 			}
 			l.control.Transfer(shard, replica)
 			begun = true
-		case lead.id != 0 && lead.id != replica && !r.forwards:
+		case lead.id != 0 && lead.id != replica && !r.Forwards():
 			return r.notLeader(lead.id)
 		case lead.id != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
-			if err := r.forwardTransfer(ctx, lead.id, shard, replica); fault.KindOf(err) != fault.NotLeader {
+			if err := l.forwardTransfer(ctx, lead.id, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err
 			}
 		}
@@ -61,7 +61,7 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 // handOver transfers the leadership of all shards from this node to others. It returns when this is done, when no other
 // node can be the leader, or when ctx ends.
 func (l *Leaders) handOver(ctx context.Context) {
-	if l.peers.network == nil || !slices.ContainsFunc(l.shards.all(), (*shard).leads) {
+	if l.peers.isLone() || !slices.ContainsFunc(l.shards.all(), (*shard).leads) {
 		return
 	}
 	asked := make(chan struct{})
@@ -88,7 +88,7 @@ func (l *Leaders) handOver(ctx context.Context) {
 // giveUp transfers the leadership of one shard. It returns under the same conditions as handOver.
 func (l *Leaders) giveUp(ctx context.Context, s *shard) {
 	for ctx.Err() == nil {
-		lead := s.leader.Load()
+		lead := s.Leader()
 		if lead.id != 0 && lead.id != s.self {
 			return
 		}
@@ -101,4 +101,15 @@ func (l *Leaders) giveUp(ctx context.Context, s *shard) {
 		case <-ctx.Done():
 		}
 	}
+}
+
+// forwardTransfer asks the leader of a shard to transfer the leadership. The error is NotLeader if that node is no
+// longer the leader.
+func (l *Leaders) forwardTransfer(ctx context.Context, leader, shard, replica uint64) error {
+	m := Move{Shard: shard, Replica: replica, TimeoutMs: timeoutMs(ctx)}
+	var refusal Refusal
+	if err := l.peers.network.Call(ctx, l.peers.name(leader), "Transfer", &m, &refusal); err != nil {
+		return raftfault.NoQuorum(err)
+	}
+	return refusal.err()
 }

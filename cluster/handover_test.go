@@ -19,7 +19,7 @@ func testHandOver(t *testing.T) {
 	ending.HandOver(within(t, time.Minute))
 	kind(t, ending.Ready(), fault.Unavailable, "not_ready")
 	for _, s := range ending.shards.all() {
-		if lead := s.leader.Load().id; lead == 0 || lead == ending.ID() {
+		if lead := s.Leader().id; lead == 0 || lead == ending.ID() {
 			t.Errorf("shard %d is led by %d", s.id, lead)
 		}
 	}

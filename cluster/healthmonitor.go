@@ -27,11 +27,10 @@ const (
 // a read, which succeeds only if messages pass in both directions and the replica applies entries. It sends nothing
 // while there is no doubt.
 type healthMonitor struct {
-	health  *health
-	peers   *peers
-	leaders *Leaders
-	logger  *slog.Logger
-	probes  sync.WaitGroup
+	health *health
+	peers  *peers
+	logger *slog.Logger
+	probes sync.WaitGroup
 }
 
 // observation is the monitor's memory of a shard. The durations say how long a condition has held.
@@ -56,14 +55,20 @@ func lasting(before time.Duration, holds bool) time.Duration {
 	return before + observeEvery
 }
 
+// monitor keeps the health of the shards up to date until ctx ends.
+func (h *health) monitor(ctx context.Context, logger *slog.Logger) {
+	m := &healthMonitor{health: h, peers: h.shards.peers, logger: logger}
+	m.run(ctx)
+}
+
 // run observes the shards until ctx ends.
 func (m *healthMonitor) run(ctx context.Context) {
 	defer m.probes.Wait()
 	all := make(map[uint64]*observation)
 	for range tick.Every(ctx, observeEvery) {
-		clustered := m.peers.network != nil
+		clustered := !m.peers.isLone()
 		if clustered {
-			m.leaders.overrule(m.health.diskHangs())
+			m.health.shards.overrule(m.health.diskHangs())
 		}
 		for _, s := range m.health.shards.all() {
 			o := all[s.id]
@@ -86,14 +91,14 @@ func (m *healthMonitor) observeOthers(o *observation) {
 	s, members := o.shard, m.peers.members()
 	served := false
 	for _, other := range members.othersIn(s.id) {
-		if status := other.status.Load(); status != nil && status.Unserved[s.id] == "" {
+		if status := other.Status(); status != nil && status.Unserved[s.id] == "" {
 			served = served || status.Leads[s.id] != 0 || status.Follows[s.id].Member != 0
 		}
 	}
 	o.ledElsewhere = lasting(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
 	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that may be running out of reach
 	for _, member := range voters {
-		if other := members.others[member]; other != nil && other.status.Load() == nil && !other.ended.Load() {
+		if other := members.others[member]; other != nil && other.Status() == nil && !other.hasEnded() {
 			unknown++
 		}
 	}
@@ -108,7 +113,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 		s.health.outage.Store(nil)
 		return
 	}
-	leader, confirmed := s.leader.Load().id, o.confirmed.Swap(false)
+	leader, confirmed := s.Leader().id, o.confirmed.Swap(false)
 	status := m.peers.status(leader)
 	silent := leader != 0 && leader != s.self && status == nil
 	o.unanswered = lasting(o.unanswered, silent && !confirmed)

@@ -33,7 +33,8 @@ var errNotApplied = errors.New("this node lacks records that the shard has ackno
 
 // heldLock implements bus.Lock.
 type heldLock struct {
-	topics *Topics
+	topics LockedTopics
+	shards *shards
 	topic  bus.Topic
 	txn    *transactions.Statement
 	ends   map[int32]log.Offset
@@ -47,18 +48,23 @@ type heldLock struct {
 }
 
 // newHeldLock begins to renew a transaction.
-func newHeldLock(topics *Topics, topic bus.Topic, txn *transactions.Statement, timeout time.Duration) *heldLock {
-	ctx, cancel := context.WithCancel(topics.shards.life())
+func newHeldLock(
+	topics LockedTopics, all *shards, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
+) *heldLock {
+	ctx, cancel := context.WithCancel(all.life())
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for tick.Sleep(ctx, timeout/renewalsPerTimeout) == nil {
 			_ = txn.Renew(ctx) // if the lock times out, its next step fails
 		}
 	})
-	return &heldLock{topics: topics, topic: topic, txn: txn, sequences: make(map[int32]int32), stopRenewing: func() {
-		cancel()
-		renewing.Wait()
-	}}
+	return &heldLock{
+		topics: topics, shards: all, topic: topic, txn: txn, sequences: make(map[int32]int32),
+		stopRenewing: func() {
+			cancel()
+			renewing.Wait()
+		},
+	}
 }
 
 func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
@@ -161,7 +167,7 @@ func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.
 }
 
 func (l *heldLock) countHidden(ctx context.Context, partition int32, from, to log.Offset) (int64, error) {
-	n, _, err := readPartition(ctx, l.topics.shards, l.topic.Name, partition, func(id state.PartitionID) reads.Hidden {
+	n, _, err := readPartition(ctx, l.shards, l.topic.Name, partition, func(id state.PartitionID) reads.Hidden {
 		return reads.Hidden{ID: id, From: from, To: to}
 	})
 	return n, err
@@ -193,7 +199,7 @@ func (l *heldLock) Commit(ctx context.Context) error {
 
 func (l *heldLock) Abort() {
 	l.end(func() {
-		ctx, cancel := context.WithTimeout(l.topics.shards.life(), abortTime)
+		ctx, cancel := context.WithTimeout(l.shards.life(), abortTime)
 		defer cancel()
 		_ = l.txn.End(ctx, false) // see abortTime
 	})

@@ -7,12 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/membership"
-	"leat/cluster/proposal"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
-	"leat/log/crashfs"
 )
 
 // oneWriter is a disk that counts how often identity.json is written by two goroutines at once: they would share a
@@ -68,30 +65,5 @@ func testIdentityHasOneWriter(t *testing.T) {
 	}
 	if n := disk.clashes.Load(); n > 0 {
 		t.Errorf("%d times two wrote it at a time", n)
-	}
-}
-
-// TestMembersAreSavedAfterAnError: a list of members that could not be saved, because the disk was full for example, is
-// saved later. With an old list, the next start would refuse nodes that were added since.
-func TestMembersAreSavedAfterAnError(t *testing.T) {
-	t.Parallel()
-	list := proposal.Txn{Puts: []proposal.Put{{
-		Key: membership.DocumentKey, Value: []byte(`{"format":1,"members":[{"id":"new","replica_id":4}]}`),
-	}}}
-	meta := machineWith(t, bus.MetaShard, 1, list.Encode(nil))
-	disk := crashfs.New(1)
-	must(t, disk.MkdirAll("/data"))
-	c := Config{Dir: "/data", FS: disk}.withDefaults()
-	p := &peers{config: &c, identity: new(membership.Identity), shards: newShards(
-		&shard{id: bus.MetaShard, store: meta.Store()},
-	)}
-	disk.FailWrite(1)
-	if saved := p.save(0); saved != 0 {
-		t.Errorf("version %d counts as saved", saved)
-	}
-	saved := p.save(0)
-	id, err := membership.Existing(c.settings())
-	if err != nil || id == nil || id.Last == nil || id.Last.Node("new") == nil || saved == 0 {
-		t.Errorf("version %d, %+v, %v", saved, id, err)
 	}
 }

@@ -50,7 +50,7 @@ func (k *keySender) fill(partition int32, from, n int) {
 		}
 		p = c.Encode(p)
 	}
-	if _, _, err := k.shard.Propose(within(k.t, 60*time.Second), k.shard.leader.Load().term, p, func() {}); err != nil {
+	if _, _, err := k.shard.Propose(within(k.t, 60*time.Second), k.shard.Leader().term, p, func() {}); err != nil {
 		k.t.Fatal(err)
 	}
 }

@@ -77,7 +77,7 @@ func laggingCases() map[string]laggingCase {
 			shard: firstDataShard,
 			earlier: func(ctx context.Context, n services) error {
 				id, in := state.PartitionID{Topic: n.Topics.shards.topic("t").ID}, n.Topics.shards.of(firstDataShard)
-				return proposeCompaction(ctx, n.Topics.router, in, id, 2, 2)
+				return proposeCompact(ctx, n.Topics.router, in, id, 2, 2)
 			},
 			before: produce,
 			write:  func(ctx context.Context, n services) error { return cleanup(ctx, n, bus.CleanupCompact) },
@@ -137,7 +137,7 @@ func testChangesReachProducers(t *testing.T) {
 		g.createTopic(name, 1)
 		other := leader.peers.members().others[follower.ID()]
 		testenv.Eventually(t, "the leader sees that the follower has caught up", func() bool {
-			status := other.status.Load()
+			status := other.Status()
 			return status != nil && status.Applied[bus.MetaShard] >= other.missed.Load()
 		})
 		time.AfterFunc(200*time.Millisecond, follower.hold(t, bus.MetaShard))
@@ -155,7 +155,7 @@ func testTransferToTheLeader(t *testing.T) {
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	must(t, follower.Confirm(ctx, firstDataShard))
 	must(t, follower.Transfer(ctx, firstDataShard, leader.ID()))
-	if leader.shards.of(firstDataShard).pinned.Load() == 0 {
+	if !leader.shards.of(firstDataShard).isPinned() {
 		t.Error("the leader has not been told to remain it")
 	}
 }

@@ -4,14 +4,10 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
-
-	"github.com/lni/dragonboat/v4/raftio"
 
 	"leat/cluster/control"
 	"leat/cluster/membership"
-	"leat/cluster/peer"
 	"leat/internal/tick"
 )
 
@@ -25,29 +21,8 @@ type Leaders struct {
 	peers   *peers
 	life    *lifecycle
 	control *control.Controller
-	moved   atomic.Pointer[chan struct{}]             // closed at the next change of a leader
 	wake    func(id string, watch time.Duration) bool // see OnWake; may be nil
 }
-
-// leaderEvents receives changes of leaders from raft.
-type leaderEvents struct{ leaders *Leaders }
-
-// LeaderUpdated records the leader of a shard.
-func (e leaderEvents) LeaderUpdated(info raftio.LeaderInfo) {
-	s := e.leaders.shards.find(info.ShardID)
-	if s == nil || s.replica != info.ReplicaID {
-		return
-	}
-	if info.LeaderID == 0 && s.contents.IsLacking() && !s.leads() {
-		return // a replica outside the group is not told who leads it, see hearOfLeader
-	}
-	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
-		e.leaders.announceMove()
-	}
-}
-
-// announceMove wakes the callers of LeadersChanged.
-func (l *Leaders) announceMove() { close(*l.moved.Swap(new(make(chan struct{})))) }
 
 // Leads reports whether this node is the leader of a shard.
 func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
@@ -56,22 +31,22 @@ func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
 // during an election, and true while the node catches up.
 func (l *Leaders) HasLeader(shard uint64) bool {
 	s := l.shards.of(shard)
-	return s.leader.Load().id != 0 && !l.peers.health.isUnreached(s)
+	return s.Leader().id != 0 && !l.shards.health.isUnreached(s)
 }
 
 // LeaderName returns the name of the node that leads a shard. It is "" if no leader is known, and on a lone node.
 func (l *Leaders) LeaderName(shard uint64) string {
 	if s := l.shards.find(shard); s != nil {
-		return l.peers.name(s.leader.Load().id)
+		return l.peers.name(s.Leader().id)
 	}
 	return ""
 }
 
 // TermBegan returns when this node learned of the present leader and raft term of a shard.
-func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.of(shard).leader.Load().began }
+func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.of(shard).Leader().began }
 
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
-func (l *Leaders) LeadersChanged() <-chan struct{} { return *l.moved.Load() }
+func (l *Leaders) LeadersChanged() <-chan struct{} { return l.shards.leadersChanged() }
 
 // watch logs changes of leaders until ctx ends.
 func (l *Leaders) watch(ctx context.Context) {
@@ -80,7 +55,7 @@ func (l *Leaders) watch(ctx context.Context) {
 	logged := make(map[uint64]uint64) // term by shard
 	for {
 		for _, s := range l.shards.here() {
-			if lead := s.leader.Load(); lead.id != 0 && lead.term != logged[s.id] {
+			if lead := s.Leader(); lead.id != 0 && lead.term != logged[s.id] {
 				l.config.Logger.Info("a shard has a leader", "shard", s.id, "node", l.peers.name(lead.id), "term", lead.term)
 				logged[s.id] = lead.term
 			}
@@ -106,7 +81,7 @@ func (l *Leaders) succeed(ctx context.Context) {
 		case node := <-l.peers.network.Ended:
 			l.peers.noteEnded(node)
 			for _, s := range l.shards.here() {
-				if lead := s.leader.Load(); l.peers.name(lead.id) == node {
+				if lead := s.Leader(); l.peers.name(lead.id) == node {
 					campaigns.Go(func() { l.campaign(ctx, s.shard, lead.id) })
 				}
 			}
@@ -128,7 +103,7 @@ func (l *Leaders) campaign(ctx context.Context, s *shard, ended uint64) {
 	if tick.Sleep(ctx, time.Duration(before)*successionPause) != nil {
 		return
 	}
-	if now := s.leader.Load(); (now.id == 0 || now.id == ended) && !l.life.ending.Load() {
+	if now := s.Leader(); (now.id == 0 || now.id == ended) && !l.life.ending.Load() {
 		if leader, keeps := l.peers.members().ReplicaIn(ended, s.id); keeps {
 			l.peers.network.Campaign(s.id, now.term, leader, s.replica)
 		}

@@ -68,7 +68,8 @@ func testWatchLeaders(t *testing.T) {
 // TestEndedLeader: a leader whose process has ended is replaced without waiting for an election timeout.
 func TestEndedLeader(t *testing.T) { virtual(t, testEndedLeader) }
 func testEndedLeader(t *testing.T) {
-	const timeout = electionTicks * tickMs * time.Millisecond // the shortest
+	_, election := raftTicks(false)
+	timeout := time.Duration(election) * tickMs * time.Millisecond // the shortest
 	g := startLed(t)
 	began := time.Now()
 	g.disconnect(0, (*simnet.Host).Kill)
@@ -93,22 +94,5 @@ func testNeverReached(t *testing.T) {
 	}
 	if err := g.nodes[0].Ready(); err == nil || !strings.HasSuffix(err.Error(), "; not reached: b, c") {
 		t.Error(err)
-	}
-}
-
-// TestPinned: a node that an operator has chosen stays the leader although it hears only afterwards of the one before,
-// until another node is elected.
-func TestPinned(t *testing.T) {
-	t.Parallel()
-	s := &shard{self: 3}
-	s.leader.Store(&leadership{changed: make(chan struct{})})
-	s.pinned.Store(7)
-	s.setLeader(1, 7)
-	if s.pinned.Load() == 0 {
-		t.Error("the leader at the time of the choice ends it")
-	}
-	s.setLeader(2, 8)
-	if s.pinned.Load() != 0 {
-		t.Error("the choice outlasts the election of another node")
 	}
 }

@@ -39,22 +39,36 @@ const (
 // Locks gives out the locks under which statements write to several shards. It always forwards its writes, and is safe
 // for concurrent use.
 type Locks struct {
-	topics       *Topics
+	topics       LockedTopics
+	shards       *shards
+	router       *router // forwards to the leader
+	version      *clusterVersion
 	participants *participants
 	coordinator  *transactions.Coordinator
 }
 
-func newLocks(forwarding Services) *Locks {
+// LockedTopics appends and reads the records of locked partitions. Append has to forward records to other leaders.
+type LockedTopics interface {
+	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
+	ReadUncommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool) (log.Frames, error)
+	Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error)
+}
+
+// newLocks returns the Locks of a node. forwarding has to forward commands to other leaders.
+func newLocks(
+	topics LockedTopics, all *shards, forwarding *router, version *clusterVersion,
+	participants *participants, coordinator *transactions.Coordinator,
+) *Locks {
 	return &Locks{
-		topics: forwarding.Topics, participants: &participants{consumers: forwarding.Consumers},
-		coordinator: forwarding.Transactions,
+		topics: topics, shards: all, router: forwarding, version: version,
+		participants: participants, coordinator: coordinator,
 	}
 }
 
 // CheckLocks returns Unavailable "not_ready" while the version of the cluster lacks locks and the expectations of a
 // bus.Txn.
 func (l *Locks) CheckLocks(ctx context.Context) error {
-	return l.topics.shards.peers.version.require(ctx, feature.StatementLocks)
+	return l.version.require(ctx, feature.StatementLocks)
 }
 
 // Lock locks some partitions of a topic. The error is bus.CodePartitionLocked if other locks have not ended in time.
@@ -73,22 +87,22 @@ func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, parti
 	if err := l.CheckLocks(ctx); err != nil {
 		return nil, err
 	}
-	ids, shards := make([]state.PartitionID, len(partitions)), make([]uint64, len(partitions))
+	ids, shardIDs := make([]state.PartitionID, len(partitions)), make([]uint64, len(partitions))
 	for i, p := range partitions {
 		ids[i] = state.PartitionID{Topic: topic.ID, Partition: p}
-		shards[i] = l.shardOf(ids[i])
+		shardIDs[i] = l.shardOf(ids[i])
 	}
 	serial := 0
 	if prefix == bus.LockPrefix && slices.ContainsFunc(ids, l.seemsLocked) {
 		serial = 1
 	}
 	for ; ; serial++ {
-		txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shards, lockTimeout.Milliseconds())
+		txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shardIDs, lockTimeout.Milliseconds())
 		if err != nil {
 			return nil, explainLost(err)
 		}
-		held := newHeldLock(l.topics, topic, txn, lockTimeout)
-		held.early = earlyPrepare{participants: l.participants, partitions: ids, shards: shards}
+		held := newHeldLock(l.topics, l.shards, topic, txn, lockTimeout)
+		held.early = earlyPrepare{participants: l.participants, shards: l.shards, partitions: ids, shardIDs: shardIDs}
 		if held.ends, err = l.open(ctx, txn.Ref, ids, serial); err == nil {
 			return held, nil
 		}
@@ -101,13 +115,13 @@ func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, parti
 
 // seemsLocked reports whether this node's replica of a partition has a lock.
 func (l *Locks) seemsLocked(id state.PartitionID) bool {
-	s := l.topics.shards.findHere(l.shardOf(id))
+	s := l.shards.findHere(l.shardOf(id))
 	return s != nil && s.store.IsLocked(id)
 }
 
 // shardOf returns 0 if this node does not know the partition.
 func (l *Locks) shardOf(id state.PartitionID) uint64 {
-	_, shard := l.participants.locate(id)
+	_, shard := l.shards.locateID(id)
 	return shard
 }
 
@@ -174,8 +188,8 @@ type lockPart struct {
 }
 
 func (l *Locks) lacksLeader(part *lockPart) bool {
-	s := l.topics.shards.find(part.shard)
-	return s == nil || s.leader.Load().id == 0
+	s := l.shards.find(part.shard)
+	return s == nil || s.Leader().id == 0
 }
 
 // unlocked groups the partitions that have no end yet by their shards, in ascending order.
@@ -209,7 +223,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
 		encoded := c.Encode(nil)
-		r, err := l.topics.follow.call(ctx, l.topics.shards.of(shard), len(encoded), func(dst []byte) []byte {
+		r, err := l.router.call(ctx, l.shards.of(shard), len(encoded), func(dst []byte) []byte {
 			return append(dst, encoded...)
 		})
 		if err != nil {
@@ -218,7 +232,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 		code, body = r.Code, r.Body
 	}
 	if code == proposal.NotOpen {
-		if err := l.topics.shards.confirm(ctx, bus.MetaShard); err != nil {
+		if err := l.shards.confirm(ctx, bus.MetaShard); err != nil {
 			return err
 		}
 		return l.participants.notOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)
@@ -231,17 +245,6 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 		ends[id.Partition] = log.Offset(r.Uint())
 	}
 	return r.Err
-}
-
-// refusedExpectation returns the error for the outcome of a command that another write has preceded, or else nil.
-func refusedExpectation(code proposal.Code) error {
-	switch code {
-	case proposal.Changed:
-		return fault.New(fault.Conflict, bus.CodePartitionChanged, "A partition has changed since it was read")
-	case proposal.Locked:
-		return fault.New(fault.Conflict, bus.CodePartitionLocked, "Another statement has locked a partition")
-	}
-	return nil
 }
 
 // explainLost converts an error before the commit of a lock. A step with an unknown outcome can only have added to a

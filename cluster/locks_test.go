@@ -122,7 +122,7 @@ func testLockIsRenewed(t *testing.T) {
 		return d.Version
 	}
 	first := timerVersion()
-	defer newHeldLock(r.Topics, topic, txn, 10*time.Millisecond).Abort()
+	defer newHeldLock(r.Topics, r.shards, topic, txn, 10*time.Millisecond).Abort()
 	testenv.Eventually(t, "the timer is set again", func() bool { return timerVersion() > first })
 }
 
@@ -235,7 +235,7 @@ func testEarlyPrepareCommitsAfterAllAppends(t *testing.T) {
 	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
 	must(t, err)
 	defer lock.Abort()
-	lock.(*heldLock).PrepareEarly(t.Context())
+	lock.(interface{ PrepareEarly(context.Context) }).PrepareEarly(t.Context())
 	_, err = lock.Append(t.Context(), 0, block("a"))
 	must(t, err)
 	between := bus.MomentAfter(r.Moments.ClockMs() + bus.MomentMs)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math"
 	"slices"
 	"sync"
@@ -17,6 +18,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/proposal"
 	"leat/internal/tick"
+	"leat/log"
 )
 
 const (
@@ -32,18 +34,43 @@ const (
 // maintenance runs the background tasks that limit a node's disk usage and start time: it writes checkpoints and
 // images, compacts the raft log, expires documents, and monitors the free disk space.
 type maintenance struct {
-	config  *Config
+	config  MaintenanceConfig
 	shards  *shards
+	peers   *peers
+	router  *router // forwards to the leader
 	disk    *disk.Space
 	backlog *backlog
-	peers   *peers
-	topics  *Topics
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // set once raft runs
 }
 
+// MaintenanceConfig has the settings of maintenance. See Config for their meaning.
+type MaintenanceConfig struct {
+	Dir             string
+	FS              log.FS
+	CheckpointEvery time.Duration
+	RaftLogBytes    int64
+	CatchUpBytes    int64
+	RaftLogFiles    int
+	Logger          *slog.Logger
+}
+
+// newMaintenance returns the maintenance of a node. forwarding has to forward commands to other leaders.
+func newMaintenance(
+	config MaintenanceConfig, all *shards, peers *peers, forwarding *router,
+	space *disk.Space, backlog *backlog, raftLog *host.RaftLog,
+) *maintenance {
+	return &maintenance{
+		config: config, shards: all, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,
+	}
+}
+
+// useHost sets the node host. Call it before any task runs.
+func (m *maintenance) useHost(h *dragonboat.NodeHost) { m.host = h }
+
 // run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
-func (m *maintenance) run(ctx context.Context) error {
+// It calls eachRound once in every Config.CheckpointEvery.
+func (m *maintenance) run(ctx context.Context, eachRound func()) error {
 	if torn := m.raftLog.DB().Torn(); torn != "" {
 		m.config.Logger.Warn("an incomplete write was cut off the raft log: this is normal after a power cut, and "+
 			"otherwise the disk may have lost the last records", "file", torn)
@@ -59,7 +86,7 @@ func (m *maintenance) run(ctx context.Context) error {
 			s.machine.ComputeDigests()
 			s.keys.ForgetDropped(s.store)
 		}
-		m.topics.shared.forgetTurns(m.shards.meta().store.Topics())
+		eachRound()
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.compact(ctx)
 		} else {
@@ -146,13 +173,13 @@ func (m *maintenance) removeEntries(ctx context.Context, s *localShard, end uint
 	if m.snapshot(ctx, s, option) { // the shard is idle, so the next attempt needs a new entry
 		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 		defer cancel()
-		_, _ = m.topics.follow.call(ctx, s.shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
+		_, _ = m.router.call(ctx, s.shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
 	}
 }
 
 // allAnswer reports whether the status of all other replicas of a shard is known.
 func (m *maintenance) allAnswer(s *localShard) bool {
-	isSilent := func(other *remote) bool { return other.status.Load() == nil }
+	isSilent := func(other *remote) bool { return other.Status() == nil }
 	return !slices.ContainsFunc(m.peers.members().othersIn(s.id), isSilent)
 }
 
@@ -164,7 +191,7 @@ func (m *maintenance) allAnswer(s *localShard) bool {
 func (m *maintenance) removable(s *localShard) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
-	if reader, err := m.host.GetLogReader(s.id); err == nil && m.config.clustered() {
+	if reader, err := m.host.GetLogReader(s.id); err == nil && !m.peers.isLone() {
 		var last uint64
 		first, last = reader.GetRange()
 		kept = max(least, (max(first, last)-first)/share)
@@ -188,7 +215,7 @@ func (m *maintenance) removable(s *localShard) uint64 {
 func (m *maintenance) needed(s *localShard, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.machine.Streamed(), false
 	for _, other := range m.peers.members().others {
-		status := other.status.Load()
+		status := other.Status()
 		if status == nil || status.staysBehind() {
 			continue
 		}
@@ -256,7 +283,7 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 	var compacting atomic.Bool
 	failing := false
 	for short := 0; ; { // measurements since the disk became short of space
-		err := m.backlog.measure(files, m.config.Dir, m.measured)
+		err := m.measureDisk(files)
 		if err != nil && !failing {
 			m.config.Logger.Warn("the free space of the disk could not be measured", "error", err)
 		}
@@ -280,6 +307,11 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// measureDisk measures the free disk space once.
+func (m *maintenance) measureDisk(files disk.StatFS) error {
+	return m.backlog.measure(files, m.config.Dir, m.measured)
 }
 
 // measured records a measurement, and logs when the node starts or stops refusing writes.

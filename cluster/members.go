@@ -2,11 +2,6 @@ package cluster
 
 import (
 	"slices"
-	"sync"
-	"sync/atomic"
-	"time"
-
-	"golang.org/x/sync/singleflight"
 
 	"leat/cluster/control"
 	"leat/cluster/membership"
@@ -23,31 +18,9 @@ type members struct {
 	placed     [][]*remote
 }
 
-// remote is another node of the cluster.
-type remote struct {
-	membership.Replica
-	status    atomic.Pointer[Status]       // nil = not reachable
-	memory    atomic.Pointer[MemoryReport] // of its last status, also while it is not reachable
-	supported atomic.Uint32                // the feature.Version in its last status
-	replicas  atomic.Int32                 // its Config.Replicas at the last answer
-	diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
-	diskHangs atomic.Bool                  // it has answered the last poll with errDiskHangs
-	// ended is true if the node has closed its connection and then refused a new one, until it answers a poll or its
-	// machine falls silent. A refusal alone may come from a firewall.
-	ended atomic.Bool
-	// silent is the time since which the node has not answered this one, nil if it answers.
-	silent atomic.Pointer[time.Time]
-	missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata
-	asking singleflight.Group // merges the status requests of concurrent writes, see askAgain
-
-	roundTrip roundTrip
-	// services is from its last status, also while it is not reachable.
-	services atomic.Pointer[map[string]string]
-}
-
 // othersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.
 func (m *members) othersIn(shard uint64) []*remote {
-	switch at := int(shard) - int(firstDataShard); {
+	switch at := int(shard) - int(membership.FirstDataShard); {
 	case at < 0 || m.Placements == nil:
 		return m.everyOther
 	case at < len(m.placed):
@@ -90,7 +63,7 @@ func (p *peers) use(list membership.List, version uint64) {
 		return
 	}
 	next := &members{List: list.Clone(), version: version, others: make(map[uint64]*remote)}
-	next.Configure(p.config.Members)
+	next.Configure(p.config.Settings.Nodes)
 	for _, m := range next.Members {
 		if m.ReplicaID == p.identity.ReplicaID {
 			continue
@@ -110,7 +83,7 @@ func (p *peers) use(list membership.List, version uint64) {
 		p.admission.Use(&next.List)
 	}
 	p.current.Store(next)
-	if old == nil || p.network == nil {
+	if old == nil || p.isLone() {
 		return
 	}
 	for replica, other := range old.others {
@@ -122,7 +95,7 @@ func (p *peers) use(list membership.List, version uint64) {
 
 // stored returns the member list from the metadata shard, as applied on this node, and its version.
 func (p *peers) stored() (membership.List, uint64, error) {
-	d, ok := p.shards.meta().store.Doc(membership.DocumentKey)
+	d, ok := p.shards.MetaStore().Doc(membership.DocumentKey)
 	if !ok {
 		return p.members().Clone(), 0, nil
 	}
@@ -150,7 +123,7 @@ func (p *peers) save(saved uint64) uint64 {
 	}
 	id := *p.identity
 	id.Last = &list
-	if err := id.Save(p.config.settings()); err != nil {
+	if err := id.Save(p.config.Settings); err != nil {
 		p.config.Logger.Warn("the list of members was not saved for the next start", "error", err)
 		return saved
 	}

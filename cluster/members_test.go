@@ -4,7 +4,12 @@ import (
 	"log/slog"
 	"testing"
 
+	"leat/cluster/fsm"
+	"leat/cluster/fsm/fsmtest"
 	"leat/cluster/membership"
+	"leat/cluster/proposal"
+	"leat/log/bus"
+	"leat/log/crashfs"
 )
 
 // TestReplayKeepsTheLeader: a node that joins replays all earlier member lists. None of them makes it forget a member of
@@ -17,7 +22,7 @@ func TestReplayKeepsTheLeader(t *testing.T) {
 		list.Add(membership.Node{ID: name})
 		history = append(history, list.Clone())
 	}
-	p := &peers{config: &Config{Logger: slog.New(slog.DiscardHandler)}, identity: &membership.Identity{ReplicaID: 4}}
+	p := newPeers(peersConfig{Settings: new(membership.Settings)}, &membership.Identity{ReplicaID: 4})
 	p.use(membership.List{Members: list.Members}, 0)
 	for i, old := range history {
 		p.use(old, uint64(1+i))
@@ -29,5 +34,39 @@ func TestReplayKeepsTheLeader(t *testing.T) {
 	p.use(list, 5)
 	if p.members().version != 5 || p.members().Node("a") != nil {
 		t.Errorf("after a removal, the members are %+v", p.members().Members)
+	}
+}
+
+// metadataOnly is a LocalShards that has only MetaStore.
+type metadataOnly struct {
+	LocalShards
+	store *fsm.Store
+}
+
+func (m metadataOnly) MetaStore() *fsm.Store { return m.store }
+
+// TestMembersAreSavedAfterAnError: a list of members that could not be saved, because the disk was full for example, is
+// saved later. With an old list, the next start would refuse nodes that were added since.
+func TestMembersAreSavedAfterAnError(t *testing.T) {
+	t.Parallel()
+	list := proposal.Txn{Puts: []proposal.Put{{
+		Key: membership.DocumentKey, Value: []byte(`{"format":1,"members":[{"id":"new","replica_id":4}]}`),
+	}}}
+	meta := fsmtest.Machine(t, bus.MetaShard, 1, list.Encode(nil))
+	disk := crashfs.New(1)
+	if err := disk.MkdirAll("/data"); err != nil {
+		t.Fatal(err)
+	}
+	settings := &membership.Settings{Dir: "/data", FS: disk}
+	p := newPeers(peersConfig{Settings: settings, Logger: slog.New(slog.DiscardHandler)}, new(membership.Identity))
+	p.shards = metadataOnly{store: meta.Store()}
+	disk.FailWrite(1)
+	if saved := p.save(0); saved != 0 {
+		t.Errorf("version %d counts as saved", saved)
+	}
+	saved := p.save(0)
+	id, err := membership.Existing(settings)
+	if err != nil || id == nil || id.Last == nil || id.Last.Node("new") == nil || saved == 0 {
+		t.Errorf("version %d, %+v, %v", saved, id, err)
 	}
 }

@@ -30,6 +30,8 @@ import (
 const (
 	// memoryWait is how long a write waits for memory that will be freed. It is below the default timeout of a request.
 	memoryWait = 4 * time.Second
+	// memoryRetryEvery is the interval at which the first waiting write checks the memory again.
+	memoryRetryEvery = 10 * time.Millisecond
 	// reportLife is how long a MemoryReport is not requested again, however full the node is.
 	reportLife = 20 * time.Millisecond
 	// retainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
@@ -38,6 +40,7 @@ const (
 
 // growthInFlight is the memory that the admitted commands of a shard will take when they are applied.
 type growthInFlight struct {
+	shard uint64
 	mu    sync.Mutex // is held from the check of a command until it is counted
 	bytes state.Usage
 
@@ -45,8 +48,9 @@ type growthInFlight struct {
 	turns   [state.Parts]*semaphore.Weighted // held by the first of them
 }
 
-func newGrowthInFlight() *growthInFlight {
-	f := new(growthInFlight)
+// newGrowthInFlight returns an empty growthInFlight for a shard.
+func newGrowthInFlight(shard uint64) *growthInFlight {
+	f := &growthInFlight{shard: shard}
 	for part := range f.turns {
 		f.turns[part] = semaphore.NewWeighted(1)
 	}
@@ -63,50 +67,18 @@ func (f *growthInFlight) release(g fsm.Growth) {
 	f.bytes[g.Cause.Part()] -= g.Added
 }
 
-// growth estimates the memory that the command takes in a replica.
-func (c *command) growth(store *fsm.Store) fsm.Growth {
-	e := store.Estimator()
-	switch {
-	case c.append != nil:
-		return e.Append(c.append)
-	case c.txn != nil:
-		return e.Txn(c.txn)
-	case c.body != nil:
-		return e.Command(c.body)
-	default:
-		return e.Command(c.encode(make([]byte, 0, c.size)))
-	}
-}
-
-// memoryAdmission decides whether the replicas of a shard have memory for a command.
-type memoryAdmission struct {
-	peers *peers
-	shard *shard
-}
-
-// admit reserves memory for a command. Unless it fails, the caller has to pass the result to shard.growing.release.
-func (a memoryAdmission) admit(ctx context.Context, c *command) (fsm.Growth, error) {
-	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
-		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && a.reserveUnlessQueued(ctx, g) == nil {
-			return g, nil
-		}
-	}
-	g := c.growth(a.shard.store)
-	return g, a.reserve(ctx, g)
-}
-
 // reserve counts growth as in flight. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
 // "overloaded" if memory was not freed in time.
-func (a memoryAdmission) reserve(ctx context.Context, g fsm.Growth) error {
+func (a *admitter) reserve(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
 	if g.Added == 0 {
 		return nil
 	}
-	err := a.reserveUnlessQueued(ctx, g)
+	err := a.reserveUnlessQueued(ctx, f, g)
 	if err != nil && (errors.Is(err, errQueued) || fault.KindOf(err) == fault.Unavailable) {
-		err = a.reserveInTurn(ctx, g)
+		err = a.reserveInTurn(ctx, f, g)
 	}
 	if err != nil && !errors.As(err, new(peerShortage)) {
-		_ = fsm.PoolOf(a.peers.config.Memory, g.Cause.Part()).Refuse("this write") // only counts it
+		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write") // only counts it
 	}
 	return err
 }
@@ -122,58 +94,57 @@ var (
 )
 
 // reserveUnlessQueued is like tryReserve, but does not pass waiting writes.
-func (a memoryAdmission) reserveUnlessQueued(ctx context.Context, g fsm.Growth) error {
-	if a.shard.growing.waiting[g.Cause.Part()].Load() > 0 {
+func (a *admitter) reserveUnlessQueued(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+	if f.waiting[g.Cause.Part()].Load() > 0 {
 		return errQueued
 	}
-	return a.tryReserve(ctx, g)
+	return a.tryReserve(ctx, f, g)
 }
 
 // reserveInTurn waits for memory in order of arrival, for memoryWait at most.
-func (a memoryAdmission) reserveInTurn(ctx context.Context, g fsm.Growth) error {
-	growing, part := a.shard.growing, g.Cause.Part()
-	growing.waiting[part].Add(1)
-	defer growing.waiting[part].Add(-1)
+func (a *admitter) reserveInTurn(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+	part := g.Cause.Part()
+	f.waiting[part].Add(1)
+	defer f.waiting[part].Add(-1)
 	ctx, cancel := context.WithTimeout(ctx, memoryWait)
 	defer cancel()
-	if growing.turns[part].Acquire(ctx, 1) == nil {
-		defer growing.turns[part].Release(1)
+	if f.turns[part].Acquire(ctx, 1) == nil {
+		defer f.turns[part].Release(1)
 	}
 	for { // a write that has not got its turn makes one attempt, whose error names the node
-		err := a.tryReserve(ctx, g)
-		if fault.KindOf(err) != fault.Unavailable || tick.Sleep(ctx, retryEvery) != nil {
+		err := a.tryReserve(ctx, f, g)
+		if fault.KindOf(err) != fault.Unavailable || tick.Sleep(ctx, memoryRetryEvery) != nil {
 			return err
 		}
 	}
 }
 
 // tryReserve is like reserve, but only waits for new reports.
-func (a memoryAdmission) tryReserve(ctx context.Context, g fsm.Growth) error {
-	err := a.reserveByReports(g, true)
+func (a *admitter) tryReserve(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+	err := a.reserveByReports(f, g, true)
 	if !errors.Is(err, errOldReport) {
 		return err
 	}
-	for _, other := range a.peers.members().othersIn(a.shard.id) {
-		if room, known := a.peers.roomAt(other, g.Cause); known && room.needsNewReport(g) {
+	for _, other := range a.peers.members().othersIn(f.shard) {
+		if room, known := a.roomAt(other, g.Cause); known && room.needsNewReport(g) {
 			a.peers.askAgain(ctx, other)
 		}
 	}
-	return a.reserveByReports(g, false)
+	return a.reserveByReports(f, g, false)
 }
 
 // reserveByReports checks all replicas, and counts the growth as in flight. With wantsFresh, it may return
 // errOldReport.
-func (a memoryAdmission) reserveByReports(g fsm.Growth, wantsFresh bool) error {
-	growing := a.shard.growing
-	growing.mu.Lock()
-	defer growing.mu.Unlock()
-	inFlight := &growing.bytes[g.Cause.Part()]
-	own := a.peers.roomHere(g.Cause)
+func (a *admitter) reserveByReports(f *growthInFlight, g fsm.Growth, wantsFresh bool) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	inFlight := &f.bytes[g.Cause.Part()]
+	own := a.roomHere(g.Cause)
 	if err := own.check(g, *inFlight); err != nil {
 		return err
 	}
-	for _, other := range a.peers.members().othersIn(a.shard.id) {
-		room, known := a.peers.roomAt(other, g.Cause)
+	for _, other := range a.peers.members().othersIn(f.shard) {
+		room, known := a.roomAt(other, g.Cause)
 		if !known {
 			continue
 		}
@@ -183,7 +154,7 @@ func (a memoryAdmission) reserveByReports(g fsm.Growth, wantsFresh bool) error {
 		if err := room.check(g, *inFlight); err != nil {
 			return peerShortage{err}
 		}
-		room.report.admitted.Add(g.Added)
+		room.report.addAdmitted(g.Added)
 	}
 	*inFlight += g.Added
 	return nil
@@ -235,7 +206,7 @@ func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.s
 
 // needsNewReport reports whether this node has used up its share since the last report of another one.
 func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
-	return !r.down && r.report.admitted.Load()+g.Added > r.share(g) && time.Since(r.report.arrived) > reportLife
+	return !r.down && r.report.admittedBytes()+g.Added > r.share(g) && r.report.age() > reportLife
 }
 
 // check returns an error unless the node has memory for g besides the bytes that its shard has in flight.

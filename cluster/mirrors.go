@@ -18,16 +18,13 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	if have := t.shards.topic(name); have != nil && have.Mirrored {
 		return t.openPartitions(ctx, have)
 	}
-	if err := t.shards.peers.version.require(ctx, feature.KafkaConnectors); err != nil {
+	if err := t.version.require(ctx, feature.KafkaConnectors); err != nil {
 		return err
 	}
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 		return err
 	}
-	c := proposal.CreateWithDocs{
-		Topic: t.newTopic(name, partitions, bus.Murmur2), Prefix: retentionPrefix,
-		Docs: settingsDocs(bus.TopicSettings{Retention: policy}),
-	}
+	c := createCommand(t.newTopic(name, partitions, bus.Murmur2), bus.TopicSettings{Retention: policy})
 	c.Topic.Mirrored = true
 	_, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	switch created := t.shards.topic(name); {
@@ -57,10 +54,7 @@ func (t *Topics) SetMirrorRetention(ctx context.Context, name string, policy bus
 	if err != nil {
 		return err
 	}
-	return t.storage.tryChange(ctx, topic, retentionKey(topic, bus.AnyPartition), func(s *bus.TopicSettings) error {
-		s.Retention = policy
-		return nil
-	})
+	return t.storage.replacePolicy(ctx, topic, policy)
 }
 
 func requireMirror(topic *state.Topic) error {
@@ -73,19 +67,6 @@ func requireMirror(topic *state.Topic) error {
 func errNotOfSource(name string) error {
 	return fault.New(fault.Conflict, "topic_exists",
 		"Topic %q exists and does not belong to the source. Delete it, or choose another name with \"as\"", name)
-}
-
-// keepingMirrorRetention wraps a user's change of settings, so that it fails if it changes the retention of a mirrored
-// topic. topic may be nil.
-func keepingMirrorRetention(topic *state.Topic, change func(*bus.TopicSettings) error) func(*bus.TopicSettings) error {
-	return func(s *bus.TopicSettings) error {
-		before := s.Retention
-		err := change(s)
-		if err == nil && topic != nil && topic.Mirrored && s.Retention != before {
-			return bus.OwnedError(topic.Name, bus.MirrorRetention)
-		}
-		return err
-	}
 }
 
 // checkMirrored returns an error if a command appends to a mirrored partition without the fence of its source or

@@ -26,15 +26,21 @@ const (
 
 // Moments finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
 type Moments struct {
-	shards *shards
-	peers  *peers
-	follow *router // forwards to the leader
-	pins   *pinTable
+	shards  *shards
+	peers   *peers
+	follow  *router // forwards to the leader
+	version *clusterVersion
+	pins    pinTable
+}
+
+// newMoments returns the Moments of a node. forwarding has to forward commands to other leaders.
+func newMoments(all *shards, peers *peers, forwarding *router, version *clusterVersion) *Moments {
+	return &Moments{shards: all, peers: peers, follow: forwarding, version: version}
 }
 
 // HasMoments reports whether the version of the cluster has moments. The other methods may be called only then.
 func (m *Moments) HasMoments(context.Context) bool {
-	return m.peers.version.Active().Has(feature.Moments)
+	return m.version.Active().Has(feature.Moments)
 }
 
 // shardEnds is the part of a call of Ends that concerns one shard.
@@ -168,7 +174,7 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{AwaitedMs: atMs}
 	for _, s := range m.shards.data() {
-		if s.isDown() || !m.peers.isOpen(s) {
+		if s.isDown() || !m.shards.isOpen(s) {
 			continue
 		}
 		e, err := reads.Do(ctx, s.contents, reads.Ends{})

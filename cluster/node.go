@@ -51,9 +51,14 @@ type Node struct {
 	buffers  *buffers
 	backups  backups
 
-	control     *control.Controller
-	comparison  *comparison
-	maintenance *maintenance
+	obstacles    *control.Obstacles // of this node; the others report theirs in their status
+	version      *clusterVersion
+	admitter     *admitter
+	intake       *intake
+	participants *participants
+	control      *control.Controller
+	comparison   *comparison
+	maintenance  *maintenance
 }
 
 // Services are the functions of a node for clients and queries. If another node is the leader of the shard, a write
@@ -90,73 +95,22 @@ func (l *lifecycle) awaitFailure(ctx context.Context) error {
 	}
 }
 
-// fail makes the node shut down.
-func (l *lifecycle) fail(reason error) {
+// SetUnready makes the node report that it is not ready.
+func (l *lifecycle) SetUnready() { l.ready.Store(false) }
+
+// Fail makes the node shut down.
+func (l *lifecycle) Fail(reason error) {
 	select {
 	case l.failure <- reason:
 	default:
 	}
 }
 
-// newNode creates the parts of a node and connects them.
-func newNode(config *Config, lock io.Closer) *Node {
-	all := newShards()
-	health := newHealth(all)
-	n := &Node{
-		config: config, identity: new(membership.Identity), lock: lock,
-		files: log.NewFileCache(health.watchdog.Watch(config.FS), config.OpenFiles),
-		life:  &lifecycle{failure: make(chan error, 1)}, shards: all,
-		disk: new(disk.Space), Freezes: &arrival.Freezes{After: config.After},
-	}
-	n.raftLog = host.NewRaftLog(config.Dir, n.files, disk.SegmentBytes(config.FS, config.Dir), config.clustered())
-	n.peers = &peers{config: config, identity: n.identity, shards: n.shards, disk: n.disk, health: health}
-	n.peers.obstacles, n.shards.peers = &control.Obstacles{Logger: config.Logger}, n.peers
-	n.peers.version = newClusterVersion(n.peers)
-	unwritten := &backlog{shards: n.shards, raftLog: n.raftLog, disk: n.disk, now: time.Now}
-	n.buffers = newBuffers(config.Memory, n.shards, n.raftLog)
-	n.peers.intake = &intake{peers: n.peers, backlog: unwritten, buffers: n.buffers}
-	n.control = &control.Controller{
-		View: view{n}, Raft: raftGroups{n}, Obstacles: n.peers.obstacles, Logger: config.Logger,
-	}
-	n.Leaders = &Leaders{config: config, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
-	moved := make(chan struct{})
-	n.Leaders.moved.Store(&moved)
-	direct := &router{shards: n.shards, peers: n.peers, disk: n.disk, freezes: n.Freezes}
-	forwarding := &router{shards: n.shards, peers: n.peers, disk: n.disk, freezes: n.Freezes, forwards: true}
-	shared := &topicState{changes: newChangeLock()}
-	n.Filler = &Filler{direct: direct}
-	n.Moments = &Moments{shards: n.shards, peers: n.peers, follow: forwarding, pins: new(pinTable)}
-	services := func(r *router) Services {
-		documents := &Documents{router: r, shards: n.shards}
-		storage := &Storage{
-			config: config, shards: n.shards, documents: documents, peers: n.peers, disk: n.disk, follow: forwarding,
-			pins: n.Moments.pins,
-		}
-		topics := &Topics{
-			router: r, follow: forwarding, shards: n.shards, storage: storage, config: config, shared: shared,
-		}
-		return Services{
-			Topics:    topics,
-			Consumers: &Consumers{topics: topics, router: r, shards: n.shards, config: config},
-			Documents: documents,
-			Storage:   storage,
-			Admin: &Admin{
-				router: r, shards: n.shards, peers: n.peers, leaders: n.Leaders, documents: documents,
-				raftLog: n.raftLog, filler: n.Filler, control: n.control, backups: &n.backups,
-			},
-		}
-	}
-	n.Services, n.Forwarding = services(direct), services(forwarding)
-	n.Transactions = newCoordinator(n.Forwarding)
-	n.Forwarding.Transactions = n.Transactions
-	n.Locks = newLocks(n.Forwarding)
-	n.Filler.admin = n.Forwarding.Admin
-	n.comparison = &comparison{config: config, shards: n.shards, peers: n.peers, life: n.life}
-	n.maintenance = &maintenance{
-		config: config, shards: n.shards, disk: n.disk, peers: n.peers, topics: n.Topics, raftLog: n.raftLog,
-		backlog: unwritten,
-	}
-	return n
+// KeepForReplays sets how the node learns which records queries would read again after a crash. Without it, retention
+// keeps none for them. Call it before Run.
+func (n *Node) KeepForReplays(r Replays) {
+	n.Storage.useReplays(r)
+	n.Forwarding.Storage.useReplays(r)
 }
 
 // Run serves until ctx ends, then closes the node and returns. All goroutines of the node have ended by then.
@@ -175,7 +129,7 @@ func (n *Node) Run(ctx context.Context) error {
 	for _, task := range tasks {
 		group.Go(func() error { return task(ctx) })
 	}
-	err := n.maintenance.run(ctx)
+	err := n.maintenance.run(ctx, func() { n.Topics.shared.forgetTurns(n.shards.MetaStore().Topics()) })
 	if !n.life.ending.Load() {
 		leaving, left := context.WithTimeout(context.Background(), handOverTimeout)
 		n.HandOver(leaving)
@@ -183,7 +137,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	stop() // also stop the tasks after an error
 	err = errors.Join(err, group.Wait())
-	n.shards.scope.Close()
+	n.shards.close()
 	n.host.Close()
 	n.backups.cuts.ReleaseAll()
 	return disk.Explain(n.config.FS, n.config.Dir, errors.Join(err, n.lock.Close()))
@@ -193,12 +147,12 @@ func (n *Node) Run(ctx context.Context) error {
 // that is far behind can take hours to catch up.
 func (n *Node) tasks() []func(context.Context) {
 	c, watchdog := n.config, n.Watchdog()
-	monitor := &healthMonitor{health: n.peers.health, peers: n.peers, leaders: n.Leaders, logger: c.Logger}
 	tasks := []func(context.Context){
 		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },
 		func(ctx context.Context) { watchdog.Probe(ctx, c.FS, membership.LockFile(c.Dir), c.Logger) },
-		monitor.run,
-		n.maintenance.expire, n.maintenance.watchDisk, n.maintenance.tendPayloads, n.Storage.enforce, n.Storage.compact,
+		func(ctx context.Context) { n.shards.health.monitor(ctx, c.Logger) },
+		n.maintenance.expire, n.maintenance.watchDisk, n.maintenance.tendPayloads, n.Storage.enforce,
+		func(ctx context.Context) { n.Storage.compact(ctx, c.CheckpointEvery) },
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
 	}
 	for _, s := range n.shards.here() {
@@ -210,9 +164,10 @@ func (n *Node) tasks() []func(context.Context) {
 	return append(tasks,
 		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
-		func(ctx context.Context) { n.peers.version.run(ctx, n.Admin) },
+		func(ctx context.Context) { n.version.run(ctx, versionMetadata{n.Admin}, c.Logger) },
 		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
-		n.comparison.run, n.maintenance.removeLateSnapshots, n.Freezes.Run,
+		func(ctx context.Context) { n.comparison.run(ctx, c.CompareEvery) },
+		n.maintenance.removeLateSnapshots, n.Freezes.Run,
 	)
 }
 
@@ -246,7 +201,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if n.shards.meta().caughtUp.Load() && n.Forwarding.Admin.agreeOnID(failed) {
-			n.peers.version.settle(failed)
+			n.version.settle(failed)
 			break
 		}
 	}
@@ -283,7 +238,7 @@ func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
 	ticker := time.NewTicker(leaderPoll)
 	defer ticker.Stop()
 	for ctx.Err() == nil && !s.store.Closed() {
-		if s.leader.Load().id != 0 {
+		if s.Leader().id != 0 {
 			err := s.reads.Wait(ctx)
 			if err == nil {
 				s.caughtUp.Store(true)
@@ -308,7 +263,7 @@ func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
 func (n *Node) reconcileTopics(ctx context.Context) {
 	meta := n.shards.meta()
 	for ctx.Err() == nil {
-		lead, pause := meta.leader.Load(), n.config.CompareEvery
+		lead, pause := meta.Leader(), n.config.CompareEvery
 		var err error
 		if lead.id == meta.self {
 			// reconcile blocks other changes of topics, so it must not wait long for a shard that has just gone down.
@@ -318,7 +273,7 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 			}
 			cancel()
 		}
-		n.peers.obstacles.Report("complete changes of topics", 0, err)
+		n.obstacles.Report("complete changes of topics", 0, err)
 		select {
 		case <-ctx.Done():
 		case <-lead.changed:

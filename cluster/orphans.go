@@ -15,7 +15,7 @@ const orphansEvery = 5 * time.Second
 // watchOrphans calls abortOrphans periodically, until ctx ends.
 func (n *Node) watchOrphans(ctx context.Context) {
 	for range tick.Every(ctx, orphansEvery) {
-		n.peers.obstacles.Report("check open transactions", 0, n.abortOrphans(ctx, orphansEvery))
+		n.obstacles.Report("check open transactions", 0, n.abortOrphans(ctx, orphansEvery))
 	}
 }
 

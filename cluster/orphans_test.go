@@ -28,7 +28,7 @@ func testOrphanedTransaction(t *testing.T) {
 		others = (&proposal.TxnStep{Txn: txn, Action: proposal.TxnAbort, Targets: targets}).Encode(others)
 	}
 	proposal.SetTime(others, s.clock.NowMs()+1)
-	_, _, err = s.Propose(ctx, s.leader.Load().term, others, func() {})
+	_, _, err = s.Propose(ctx, s.Leader().term, others, func() {})
 	must(t, err)
 
 	orphan := r.beginUncoordinated(t, "t", late.Producer, late.ID)

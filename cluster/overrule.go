@@ -1,34 +1,30 @@
 package cluster
 
+import (
+	"github.com/lni/dragonboat/v4/raftio"
+
+	"leat/cluster/peer"
+)
+
 // overrule corrects the leaders that raft has reported, because raft reports nothing while it waits for the disk. This
 // node stops leading a shard once another member claims a later term. While abstains is true it leads none, and takes
 // the leaders from the polls.
-func (l *Leaders) overrule(abstains bool) {
-	l.peers.network.Abstain(abstains)
-	for _, s := range l.shards.here() {
-		if s.overrule(abstains, l.peers.claimedLeader(s.id)) {
-			l.announceMove()
+func (all *shards) overrule(abstains bool) {
+	all.peers.network.Abstain(abstains)
+	for _, s := range all.here() {
+		if s.overrule(abstains, all.peers.claimedLeader(s.id)) {
+			all.announceMove()
 		}
 	}
 }
 
-// claimedLeader returns the other member that claims to lead a shard in the latest term, or the zero Leader.
-func (p *peers) claimedLeader(shard uint64) (claim Leader) {
-	for _, other := range p.members().everyOther {
-		if status := other.status.Load(); status != nil && status.Leads[shard] > claim.Term {
-			claim = Leader{other.ReplicaID, status.Leads[shard]}
-		}
-	}
-	return claim
-}
-
-// overrule is Leaders.overrule for one shard. It reports whether the leader has changed.
+// overrule is shards.overrule for one shard. It reports whether the leader has changed.
 func (s *shard) overrule(abstains bool, claim Leader) bool {
 	if !s.leading.TryLock() { // its holder may be waiting for the store; the next round tries again
 		return false
 	}
 	defer s.leading.Unlock()
-	old, resumes := s.leader.Load(), s.abstains && !abstains
+	old, resumes := s.Leader(), s.abstains && !abstains
 	s.abstains = abstains
 	switch {
 	case abstains, old.id == s.self && claim.Term > old.term:
@@ -37,4 +33,38 @@ func (s *shard) overrule(abstains bool, claim Leader) bool {
 		return s.changeLeader(s.reported.Member, s.reported.Term)
 	}
 	return false
+}
+
+// LeaderUpdated records the leader of a shard.
+func (all *shards) LeaderUpdated(info raftio.LeaderInfo) {
+	s := all.find(info.ShardID)
+	if s == nil || s.replica != info.ReplicaID {
+		return
+	}
+	if info.LeaderID == 0 && s.contents.IsLacking() && !s.leads() {
+		return // a replica outside the group is not told who leads it, see hearOfLeader
+	}
+	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
+		all.announceMove()
+	}
+}
+
+// announceMove wakes the callers of LeadersChanged.
+func (all *shards) announceMove() { close(*all.moved.Swap(new(make(chan struct{})))) }
+
+// leadersChanged returns a channel that is closed at the next change of a shard's leader.
+func (all *shards) leadersChanged() <-chan struct{} { return *all.moved.Load() }
+
+// HearOfLeaders implements LocalShards.
+func (all *shards) HearOfLeaders(member uint64, status *Status) {
+	for _, s := range all.all() {
+		var leader Leader
+		if status != nil {
+			leader = status.Follows[s.id]
+			if term, leads := status.Leads[s.id]; leads {
+				leader = Leader{Member: member, Term: term}
+			}
+		}
+		s.hearOfLeader(member, leader.Member, leader.Term)
+	}
 }

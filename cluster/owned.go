@@ -31,11 +31,8 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 			return bus.Topic{}, err
 		}
 	}
-	c := proposal.CreateWithDocs{
-		Topic:  state.Topic{Name: name, Shards: []uint64{shard}, Owned: true},
-		Prefix: retentionPrefix,
-		Docs:   settingsDocs(bus.TopicSettings{Retention: bus.Retention{Cleanup: bus.CleanupCompact}}),
-	}
+	compacted := bus.TopicSettings{Retention: bus.Retention{Cleanup: bus.CleanupCompact}}
+	c := createCommand(state.Topic{Name: name, Shards: []uint64{shard}, Owned: true}, compacted)
 	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	if existed && !topic.Owned {
 		return bus.Topic{}, errNotOfSource(name)

@@ -21,7 +21,25 @@ import (
 // sends one command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may
 // have had an effect in some partitions, and can be repeated.
 type participants struct {
-	consumers *Consumers
+	shards  *shards
+	router  *router // forwards to the leader
+	version *clusterVersion
+	host    ParticipantHost
+}
+
+// ParticipantHost is what participants needs from the topics and consumer groups of its node.
+type ParticipantHost interface {
+	// AdmitGroup returns an error if a committed offset for id would exceed the quota of the shard.
+	AdmitGroup(ctx context.Context, s *shard, id state.GroupID) error
+	// AdmitMetadata returns an error if the metadata of a committed offset would exceed the quota of its shard.
+	AdmitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error
+	// FinishCreation opens the partitions of a topic whose creation was interrupted.
+	FinishCreation(ctx context.Context, topic string) error
+}
+
+// newParticipants returns the participants of a node. forwarding has to forward commands to other leaders.
+func newParticipants(all *shards, forwarding *router, version *clusterVersion, host ParticipantHost) *participants {
+	return &participants{shards: all, router: forwarding, version: version, host: host}
 }
 
 // Open lets a transaction append records to partitions. Errors: NotFound "unknown_topic", bus.CodeProducerFenced,
@@ -54,7 +72,7 @@ func (p *participants) StoreOffsets(
 func (p *participants) admitOffset(
 	ctx context.Context, id state.PartitionID, o *bus.PendingCommit,
 ) (t proposal.TxnTarget, err error) {
-	_, s, err := p.consumers.shards.locate(o.Place.Topic, o.Place.Partition)
+	_, s, err := p.shards.locate(o.Place.Topic, o.Place.Partition)
 	if err != nil {
 		return t, err
 	}
@@ -64,11 +82,11 @@ func (p *participants) admitOffset(
 	}
 	if note := (state.Note{Metadata: o.Commit.Metadata, Negative: o.Commit.Negative}); note != (state.Note{}) {
 		t.Note = &note
-		if err := p.consumers.admitMetadata(ctx, o.Place, note.Metadata); err != nil {
+		if err := p.host.AdmitMetadata(ctx, o.Place, note.Metadata); err != nil {
 			return t, err
 		}
 	}
-	return t, p.consumers.admitGroup(ctx, s, t.ID)
+	return t, p.host.AdmitGroup(ctx, s, t.ID)
 }
 
 // Prepare returns a commit time for a transaction with records in some partitions. It is after the log time of all
@@ -82,14 +100,14 @@ func (p *participants) Prepare(
 	if !p.maySpanShards(partitions) {
 		return 0, nil
 	}
-	version, err := p.consumers.shards.peers.version.confirmed(ctx, feature.Moments)
+	version, err := p.version.confirmed(ctx, feature.Moments)
 	if err != nil || !version.Has(feature.Moments) {
 		return 0, err
 	}
 	for left := slices.Clone(partitions); ; {
 		left = slices.DeleteFunc(left, func(id state.PartitionID) bool {
-			_, shard := p.locate(id)
-			return skipsDown && shard != 0 && p.consumers.shards.of(shard).isDown()
+			_, shard := p.shards.locateID(id)
+			return skipsDown && shard != 0 && p.shards.of(shard).isDown()
 		})
 		attempt, cancel := context.WithTimeout(ctx, prepareTime)
 		step := proposal.TxnStep{Txn: txn, Action: proposal.TxnPrepare, Targets: proposal.TxnTargets(left...)}
@@ -113,11 +131,10 @@ func (p *participants) maySpanShards(partitions []state.PartitionID) bool {
 	if len(partitions) < 2 {
 		return false
 	}
-	shards := p.consumers.shards
-	_, first := p.locate(partitions[0])
-	return slices.ContainsFunc(shards.data(), shards.peers.isFilling) ||
+	_, first := p.shards.locateID(partitions[0])
+	return slices.ContainsFunc(p.shards.data(), p.shards.isFilling) ||
 		slices.ContainsFunc(partitions[1:], func(id state.PartitionID) bool {
-			_, shard := p.locate(id)
+			_, shard := p.shards.locateID(id)
 			return shard != first
 		})
 }
@@ -151,7 +168,7 @@ func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (err
 	_, _ = bus.RetryMoving(ctx, func() (none struct{}, again error) { // errs has the errors
 		byShard := make(map[uint64][]int)
 		for _, i := range left {
-			_, shard := p.locate(step.Targets[i].ID.PartitionID)
+			_, shard := p.shards.locateID(step.Targets[i].ID.PartitionID)
 			byShard[shard] = append(byShard[shard], i)
 		}
 		var sending sync.WaitGroup
@@ -172,15 +189,6 @@ func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (err
 	return errs, times
 }
 
-// locate returns the topic and the shard of a partition, or nil and 0 if this node does not know the partition.
-func (p *participants) locate(id state.PartitionID) (*state.Topic, uint64) {
-	t := p.consumers.shards.meta().store.TopicByID(id.Topic)
-	if t == nil || id.Partition < 0 || int(id.Partition) >= len(t.Shards) {
-		return nil, 0
-	}
-	return t, t.Shards[id.Partition]
-}
-
 // runIn takes a step in those of its targets that locate expects in one shard, and sets their elements of errs. It
 // returns the log time with which the shard has answered a TxnPrepare.
 func (p *participants) runIn(
@@ -196,7 +204,7 @@ func (p *participants) runIn(
 	}
 	if slices.Contains(codes, byte(proposal.NotOpen)) {
 		// With an outdated topic table, an end could take a moved partition for deleted and leave it open for ever.
-		err = p.consumers.shards.confirm(ctx, bus.MetaShard)
+		err = p.shards.confirm(ctx, bus.MetaShard)
 	}
 	for n, i := range indexes {
 		switch {
@@ -217,7 +225,7 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
 	encoded := step.Encode(nil)
-	r, err := p.consumers.topics.follow.do(ctx, p.consumers.shards.of(shard), command{
+	r, err := p.router.do(ctx, p.shards.of(shard), command{
 		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: step.Action.Adds(),
 	})
 	if err != nil {
@@ -228,7 +236,7 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 
 // notOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
 func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
-	switch topic, shard := p.locate(id); {
+	switch topic, shard := p.shards.locateID(id); {
 	case topic != nil && shard != in:
 		return raftfault.Moving()
 	case !action.Adds():
@@ -236,25 +244,6 @@ func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, i
 	case topic == nil:
 		return fault.New(fault.NotFound, codeUnknownTopic, "A topic of the transaction has been deleted")
 	default:
-		return cmp.Or[error](p.consumers.topics.finishCreation(ctx, topic.Name), raftfault.Moving())
+		return cmp.Or[error](p.host.FinishCreation(ctx, topic.Name), raftfault.Moving())
 	}
-}
-
-// refusedTxnStep returns the error for the outcome of a step in one partition, nil if it has succeeded.
-func refusedTxnStep(code proposal.Code, producer int64) error {
-	switch code {
-	case proposal.Moving:
-		return raftfault.Moving()
-	case proposal.Fenced:
-		return errCommitFenced()
-	case proposal.FencedProducer:
-		return errProducerFenced(producer)
-	case proposal.TxnState:
-		return fault.New(fault.Conflict, bus.CodeTransactionState, "The transaction of producer %d has ended", producer)
-	case proposal.TxnLimit:
-		return fault.New(fault.Exhausted, "quota_exceeded",
-			"A partition has %d open transactions or %d offsets that wait for one, which is the limit",
-			state.MaxOpenTxns, state.MaxPendingCommits)
-	}
-	return nil
 }

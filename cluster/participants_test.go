@@ -22,7 +22,7 @@ type uncoordinated struct {
 }
 
 func (r *running) asCoordinator() *participants {
-	return &participants{consumers: r.Node.Forwarding.Consumers}
+	return r.participants
 }
 
 // beginUncoordinated appends a record with the key "k" to each partition, and stores the number of the producer as the
@@ -170,16 +170,19 @@ func testTransactionsInCompactedTopics(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir(), CheckpointEvery: time.Hour}), within(t, testenv.Patience)
 	_, err := r.CreateTopic(ctx, "t", 1)
 	must(t, err)
-	must(t, r.SetRetention(ctx, "t", bus.AnyPartition, bus.Retention{Cleanup: bus.CleanupCompact}))
+	must(t, r.ChangeSettings(ctx, "t", bus.AnyPartition, func(s *bus.TopicSettings) error {
+		s.Retention.Cleanup, s.Named[bus.MaxCompactionLag] = bus.CleanupCompact, "1"
+		return nil
+	}))
 	p, s, err := r.shards.partition("t", 0)
 	must(t, err)
 	id := state.PartitionID{Topic: r.shards.topic("t").ID}
 	compactsTo := func(want string) {
 		t.Helper()
 		must(t, p.Seal())
-		must(t, s.kept.machine.Sync())
-		due := map[state.PartitionID]log.Offset{id: -1}
-		must(t, s.kept.compactFiles(ctx, id, compactionRules{on: true}, p.Next(), due, func() bool { return false }))
+		must(t, s.local().machine.Sync())
+		time.Sleep(10 * time.Millisecond) // the records are then overdue
+		must(t, r.newCompactor().compact(ctx, r.shards.topic("t"), 0))
 		if got := r.inFiles(t, "t", id); got != want {
 			t.Fatalf("the partition has %q, want %q", got, want)
 		}

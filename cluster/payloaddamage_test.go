@@ -110,7 +110,7 @@ func (g *payloadTrial) awaitRepair(i int) {
 	testenv.Eventually(g.t, "the payload file is repaired", func() bool {
 		g.nodes[i].raftLog.DB().VerifyPayloads(s.id, s.replica, s.store.Applied())
 		_, repaired := g.nodes[i].repairs()
-		return repaired > 0 && len(s.payloads.damaged(0, math.MaxUint64)) == 0
+		return repaired > 0 && len(g.nodes[i].raftLog.DB().Damaged(s.id, s.replica, 0, math.MaxUint64)) == 0
 	})
 }
 

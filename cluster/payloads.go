@@ -33,10 +33,33 @@ type payloads struct {
 	shard, replica uint64
 	raftLog        *host.RaftLog
 	store          *fsm.Store
-	peers          *peers
+	life           context.Context // ends when the node stops
+	others         Others          // nil if the node has no cluster
 	repairs        *repair.Shard
 	logger         *slog.Logger
 }
+
+// Others are the other nodes of the cluster, which have copies of the records.
+type Others interface {
+	// Names returns their names, in the order in which they should be asked.
+	Names() []string
+	// Blocks asks one of them for the blocks of a raft entry.
+	Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error
+}
+
+// newPayloads returns the payload files of a replica. life ends when the node stops, and others is nil if the node has
+// no cluster. Call useStore before the state machine is opened.
+func newPayloads(
+	life context.Context, shard, replica uint64, raftLog *host.RaftLog, others Others, repairs *repair.Shard,
+	logger *slog.Logger,
+) *payloads {
+	return &payloads{
+		life: life, shard: shard, replica: replica, raftLog: raftLog, others: others, repairs: repairs, logger: logger,
+	}
+}
+
+// useStore sets the store of the replica's state machine.
+func (p *payloads) useStore(store *fsm.Store) { p.store = store }
 
 // BlocksRequest asks for the blocks that a raft entry appends to a partition, back to back.
 type BlocksRequest struct {
@@ -58,7 +81,7 @@ func (p *payloads) Reread(index uint64) (cmd []byte, lost []state.PartitionID, e
 	if !p.raftLog.DB().WasDamaged(p.shard, p.replica, index) {
 		return nil, nil, nil
 	}
-	if _, err := p.repairForApply(p.peers.shards.life(), index, index); err != nil {
+	if _, err := p.repairForApply(p.life, index, index); err != nil {
 		return nil, nil, err
 	}
 	cmd, intact, err := p.raftLog.Proposal(p.shard, p.replica, index)
@@ -96,7 +119,7 @@ func (p *payloads) repairUnapplied(ctx context.Context) error {
 func (p *payloads) repairForApply(ctx context.Context, first, last uint64) (lost []raftlog.Damage, err error) {
 	for _, d := range p.damaged(first, last) {
 		err := p.repair(ctx, &d, false)
-		if err != nil && p.peers.network != nil {
+		if err != nil && p.others != nil {
 			err = p.awaitCopy(ctx, &d)
 		}
 		switch {
@@ -129,7 +152,7 @@ func (p *payloads) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 // a wrong guess would change the offsets of all later ones.
 func (p *payloads) mayLose(d *raftlog.Damage) bool {
 	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
-	return p.peers.network == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
+	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
 }
 
 // repairFound tries to repair the damage that reads have found. It returns the last applied entry that may remain
@@ -163,7 +186,7 @@ var errNoCopy = errors.New("no other copy of the records was found")
 func (p *payloads) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
 	blocks := p.findHere(r, repairRecords)
-	if blocks == nil && p.peers.network != nil {
+	if blocks == nil && p.others != nil {
 		blocks = p.fetch(ctx, r)
 	}
 	if blocks == nil {
@@ -197,10 +220,10 @@ func (p *payloads) findHere(r *BlocksRequest, repairRecords bool) []byte {
 
 // fetch returns the blocks of a request from another node, nil if none sends them. Release 0.5 refuses the call.
 func (p *payloads) fetch(ctx context.Context, r *BlocksRequest) []byte {
-	for _, node := range p.peers.copies().Names() {
+	for _, node := range p.others.Names() {
 		call, cancel := context.WithTimeout(ctx, copyTimeout)
 		var blocks []byte
-		err := p.peers.network.CallLarge(call, node, "Blocks", r, &blocks)
+		err := p.others.Blocks(call, node, r, &blocks)
 		cancel()
 		if err == nil && r.Payload.Matches(blocks) {
 			return blocks

@@ -4,19 +4,21 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
+	"net/rpc"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
-	"leat/cluster/control"
-	"leat/cluster/disk"
+	"leat/cluster/fsm"
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
-	"leat/cluster/reads"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/internal/links"
 	"leat/log/bus"
 )
@@ -30,75 +32,101 @@ const (
 	// neverReached is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
 	// it may still be starting.
 	neverReached = 5
-	// firstProbeTimeout is how long a new node waits for the others to report whether they already know another node
-	// with its name.
-	firstProbeTimeout = 2 * time.Second
 	// maxLag is how many entries a node may be behind to become the leader or a voter. A shard accepts no writes until
 	// its new leader has caught up.
 	maxLag = 100
 )
 
-// peers has the other nodes of the cluster and their status.
-type peers struct {
-	disk      *disk.Space // the disk of this node
-	config    *Config
-	identity  *membership.Identity
-	shards    *shards
-	admission *membership.Admission // nil for a single node without a cluster, as is network
-	network   *peer.Network
-	intake    *intake
-	links     links.Monitor
-	health    *health
-	version   *clusterVersion
-	obstacles *control.Obstacles // of this node; the others report theirs in their status
-	current   atomic.Pointer[members]
-	using     sync.Mutex     // held while current is replaced
-	probes    sync.WaitGroup // those that are left after a refusal end when the network is closed
-	tickets   sync.Map       // func() bool by Ticket.Number, of the commands that are being forwarded
-	distant   atomic.Bool    // see Topics.Distant
-	near      atomic.Bool    // all other nodes are near, see roundTrip.isNear
+// peersConfig has the settings of peers. See Config for their meaning.
+type peersConfig struct {
+	Settings    *membership.Settings
+	URL         string
+	Listener    net.Listener
+	Dialer      peer.Dialer
+	Credentials *peer.Credentials
+	Replicas    int
+	Clock       func() time.Time
+	Logger      *slog.Logger
 }
 
-// connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
-// node of this name with another directory. Then this node has lost its directory, and connect returns an error.
-func (p *peers) connect(ctx context.Context, isNew bool, handler *service, fail func(error)) error {
-	if !p.config.clustered() {
+// LocalShards is what peers needs from the shards of this node.
+type LocalShards interface {
+	// MetaStore returns this node's replica of the metadata shard.
+	MetaStore() *fsm.Store
+	// MetaCaughtUp reports whether that replica has caught up with its leader since the node started.
+	MetaCaughtUp() bool
+	// Applied returns the applied raft index of each local replica, by shard.
+	Applied() map[uint64]uint64
+	// HearOfLeaders receives the status of a member after each poll. status is nil if the poll failed.
+	HearOfLeaders(member uint64, status *Status)
+}
+
+// Versions is what peers needs from the cluster version.
+type Versions interface {
+	// CheckStatus returns an error if the status shows that the member's release is too old.
+	CheckStatus(other *remote, status *Status) error
+	// Refresh reads the version from the local replica of the metadata shard.
+	Refresh()
+}
+
+// peers has the other nodes of the cluster and their status.
+type peers struct {
+	identity  *membership.Identity  // of this node
+	admission *membership.Admission // nil for a single node without a cluster, as is network
+	network   *peer.Network
+	links     links.Monitor
+
+	config   peersConfig
+	shards   LocalShards
+	versions Versions
+	current  atomic.Pointer[members]
+	using    sync.Mutex     // held while current is replaced
+	probes   sync.WaitGroup // those that are left after a refusal end when the network is closed
+}
+
+// newPeers returns peers that are not connected yet. identity has to be loaded before connect is called.
+func newPeers(config peersConfig, identity *membership.Identity) *peers {
+	return &peers{config: config, identity: identity}
+}
+
+// isLone reports whether the node runs without a cluster. It is only valid after connect.
+func (p *peers) isLone() bool { return p.network == nil }
+
+// nodeName returns the name of this node.
+func (p *peers) nodeName() string { return p.config.Settings.NodeID }
+
+// connect creates the network to the other nodes, unless this node has no cluster. handler receives their calls.
+// supported is the highest version that this node supports, and fail is called if the others refuse it permanently.
+func (p *peers) connect(
+	shards LocalShards, versions Versions, supported feature.Version, handler any, fail func(error),
+) (err error) {
+	p.shards, p.versions = shards, versions
+	c := &p.config
+	if !c.Settings.Clustered() {
 		p.current.Store(&members{})
 		return nil
 	}
-	var err error
-	c := p.config
-	p.links.Self, p.links.Logger = c.NodeID, c.Logger
-	if p.admission, err = membership.NewAdmission(c.settings(), p.identity.Founders, c.Logger, fail); err != nil {
+	p.links.Self, p.links.Logger = p.nodeName(), c.Logger
+	if p.admission, err = membership.NewAdmission(c.Settings, p.identity.Founders, c.Logger, fail); err != nil {
 		return err
 	}
-	p.use(p.identity.Members(c.Members), 0)
+	p.use(p.identity.Members(c.Settings.Nodes), 0)
 	hello := peer.Hello{
-		Cluster: p.identity.Cluster, Node: c.NodeID, URL: c.URL,
-		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation, Supports: p.version.supported,
+		Cluster: p.identity.Cluster, Node: p.nodeName(), URL: c.URL,
+		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation, Supports: supported,
 	}
-	reads.Register()
-	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.RaftListener, c.Dialer,
+	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.Listener, c.Dialer,
 		handler, c.Credentials, c.Logger)
-	if err != nil {
-		return err
-	}
-	p.network.LimitIntake(p.intake)
-	p.network.UseVersions(p.version)
-	p.network.OnDroppedProposal(func(shard, client uint64) { p.shards.of(shard).sessions.noteDropped(client) })
-	if !isNew {
-		return nil
-	}
-	return p.probe(ctx, firstProbeTimeout, nil)
+	return err
 }
 
 // close closes the network. Only call it if raft has not started: after that, raft owns the network.
 func (p *peers) close() error {
 	defer p.probes.Wait()
-	if p.network != nil {
+	if !p.isLone() {
 		return p.network.Close()
 	}
-	if l := p.config.RaftListener; l != nil {
+	if l := p.config.Listener; l != nil {
 		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
 			return err
 		}
@@ -131,13 +159,13 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 	var polls sync.WaitGroup
 	defer polls.Wait()
 	ends, version := make(map[uint64]func()), uint64(0)
-	meta := p.shards.meta().store
+	meta := p.shards.MetaStore()
 	for ctx.Err() == nil {
 		changed := meta.DocsChanged()
 		// Until this node has caught up with the metadata shard, the list there may be older than the saved one.
-		caughtUp := p.shards.meta().caughtUp.Load()
+		caughtUp := p.shards.MetaCaughtUp()
 		p.refresh()
-		p.version.learn(p.version.stored())
+		p.versions.Refresh()
 		m := p.members()
 		if caughtUp {
 			if version = p.save(version); version >= m.version {
@@ -159,7 +187,7 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 			}
 		}
 		if meta.Closed() { // raft closes the state machine of a removed replica
-			fail(membership.ErrRemoved(p.config.NodeID, p.identity.ReplicaID))
+			fail(membership.ErrRemoved(p.nodeName(), p.identity.ReplicaID))
 			changed = nil
 		}
 		select {
@@ -206,9 +234,7 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		other.ended.Store(false)
 	}
 	if err != nil {
-		for _, s := range p.shards.all() {
-			s.hearOfLeader(other.ReplicaID, 0, 0)
-		}
+		p.shards.HearOfLeaders(other.ReplicaID, nil)
 		now := time.Now()
 		other.silent.CompareAndSwap(nil, &now)
 		if other.status.Swap(nil) != nil {
@@ -225,14 +251,8 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	other.services.Store(&status.Services)
 	p.admission.NoteApplied(other.ReplicaID, status.Applied)
 	other.replicas.Store(int32(status.Replicas))
-	status.own, status.asked = p.shards.applied(), p.config.Clock()
-	for _, s := range p.shards.all() {
-		leader := status.Follows[s.id]
-		if term, leads := status.Leads[s.id]; leads {
-			leader = Leader{other.ReplicaID, term}
-		}
-		s.hearOfLeader(other.ReplicaID, leader.Member, leader.Term)
-	}
+	status.own, status.asked = p.shards.Applied(), p.config.Clock()
+	p.shards.HearOfLeaders(other.ReplicaID, status)
 	if other.status.Swap(status) == nil {
 		p.config.Logger.Info("a node is reachable", "node", other.ID)
 	}
@@ -257,7 +277,7 @@ func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error)
 		return nil, err
 	}
 	other.roundTrip.add(time.Since(began))
-	if err := p.version.checkStatus(other, status); err != nil {
+	if err := p.versions.CheckStatus(other, status); err != nil {
 		return nil, err
 	}
 	return status, nil
@@ -272,15 +292,10 @@ func (p *peers) noteEnded(node string) {
 	}
 }
 
-// leaderStatus returns the last status of a shard's leader. It is nil if there is no leader, or if it is this node.
-func (p *peers) leaderStatus(s *shard) *Status {
-	return p.status(s.leader.Load().id)
-}
-
 // status returns the last status of another member, nil if it is not reachable.
 func (p *peers) status(member uint64) *Status {
 	if other := p.members().others[member]; other != nil {
-		return other.status.Load()
+		return other.Status()
 	}
 	return nil
 }
@@ -294,24 +309,12 @@ func (p *peers) hangs(replica uint64) bool {
 	return !p.network.HeardWithin(p.name(replica), hangsAfter)
 }
 
-// hasCaughtUp reports whether another node was at most maxLag entries behind this one in a shard at the last poll.
-func (p *peers) hasCaughtUp(replica uint64, s *shard) bool {
-	status := p.status(replica)
-	if status == nil {
-		return false
-	}
-	applied, keeps := status.Applied[s.id]
-	wanted, _ := p.members().ReplicaIn(replica, s.id)
-	keeps = keeps && status.Numbers[s.id] == wanted // it may still have a replica that was removed
-	return keeps && applied+maxLag >= status.own[s.id]
-}
-
 // unreachable returns a text with the names of the unreachable members, to be appended to a message; "" if there are
 // none.
 func (p *peers) unreachable() string {
 	var names []string
 	for _, other := range p.members().others {
-		if other.status.Load() == nil {
+		if other.Status() == nil {
 			names = append(names, other.ID)
 		}
 	}
@@ -329,10 +332,72 @@ func (p *peers) agreedMs(now time.Time) (ms int64, ok bool) {
 	all := []int64{now.UnixMilli()}
 	m := p.members()
 	for _, other := range m.others {
-		if status := other.status.Load(); status != nil && status.WallMs != 0 {
+		if status := other.Status(); status != nil && status.WallMs != 0 {
 			all = append(all, status.WallMs+now.Sub(status.asked).Milliseconds())
 		}
 	}
 	slices.Sort(all)
 	return all[(len(all)-1)/2], len(all) > 1 || len(m.others) == 0
+}
+
+// wallMsAt estimates the wall clock of a member from its last status. The estimate is never ahead of that clock. It is
+// 0 if the member is not reachable.
+func (p *peers) wallMsAt(member uint64) int64 {
+	status := p.status(member)
+	if status == nil {
+		return 0
+	}
+	return status.WallMs + p.config.Clock().Sub(status.asked).Milliseconds()
+}
+
+// askAgain asks a node for its status before the next poll. Concurrent callers share one request.
+func (p *peers) askAgain(ctx context.Context, other *remote) {
+	_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.ask(context.WithoutCancel(ctx), other) })
+}
+
+// errDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
+// give it no leadership and do not wait for it. The text is part of the protocol.
+var errDiskHangs = errors.New("its disk does not respond")
+
+// reportsHangingDisk reports whether a poll was answered with errDiskHangs.
+func reportsHangingDisk(err error) bool { return errors.Is(err, rpc.ServerError(errDiskHangs.Error())) }
+
+// suspectsLink reports whether a poll may have failed because of the link to a node.
+func (p *peers) suspectsLink(node string, err error) bool {
+	if errors.As(err, new(rpc.ServerError)) || fault.CodeOf(err) == "not_a_member" { // the node has answered
+		return false
+	}
+	// A congested link delays polls, but keeps its connections and delivers raft's messages.
+	return errors.Is(err, peer.ErrNotSent) || !p.network.HeardWithin(node, hangsAfter)
+}
+
+// collectHellos returns the hellos of the other members that answer in time, by replica.
+func (p *peers) collectHellos(ctx context.Context, timeout time.Duration) map[uint64]peer.Hello {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	others := p.members().others
+	answers := make(chan *peer.Hello, len(others))
+	for _, other := range others {
+		p.probes.Go(func() {
+			hello, _ := p.network.Identify(ctx, other.ID) // askOthers reports refusals
+			answers <- hello
+		})
+	}
+	hellos := make(map[uint64]peer.Hello)
+	for range others {
+		select {
+		case <-ctx.Done():
+			return hellos
+		case hello := <-answers:
+			if hello != nil {
+				hellos[hello.Replica] = *hello
+			}
+		}
+	}
+	return hellos
+}
+
+// errNoLeader returns the error for a call that needs the leader of a shard that has none.
+func (p *peers) errNoLeader(shard uint64) error {
+	return raftfault.NoQuorum(fmt.Errorf("shard %d has no leader%s", shard, p.unreachable()))
 }

@@ -71,10 +71,10 @@ func (t *pinTable) moments(wanted func(bus.Pin) bool) (list []int64) {
 	return slices.Compact(list)
 }
 
-// firstNeeded returns the offset of the first record of a partition that is newer than a pinned moment. It is MaxInt64
+// FirstNeeded returns the offset of the first record of a partition that is newer than a pinned moment. It is MaxInt64
 // if nothing is pinned.
-func (t *pinTable) firstNeeded(p *log.Partition) (log.Offset, error) {
-	all := t.moments(func(bus.Pin) bool { return true })
+func (m *Moments) FirstNeeded(p *log.Partition) (log.Offset, error) {
+	all := m.pins.moments(func(bus.Pin) bool { return true })
 	if len(all) == 0 {
 		return math.MaxInt64, nil
 	}
@@ -109,7 +109,7 @@ func (m *Moments) PinEverywhere(ctx context.Context, ms int64) (release func(), 
 			}
 		})
 	})
-	if m.peers.network == nil {
+	if m.peers.isLone() {
 		reached.raise(m.shards.seenLogMs())
 	}
 	return release, reached.Load(), !unreported.Load()
@@ -121,13 +121,13 @@ func (m *Moments) hold(
 ) (release func()) {
 	call := PinCall{ID: rand.Uint64(), Pin: pin, LeaseMs: pinLease.Milliseconds()}
 	m.pins.set(call.ID, pin, bus.MaxPinTime)
-	if m.peers.network == nil {
+	if m.peers.isLone() {
 		return func() { m.pins.set(call.ID, pin, 0) }
 	}
 	told := m.concerned(pin)
 	announce(ctx, call, told)
 	held, stop := context.WithTimeout(m.shards.life(), bus.MaxPinTime)
-	m.shards.scope.Start(func(ctx context.Context) {
+	m.shards.start(func(ctx context.Context) {
 		for tick.Sleep(held, pinRenewal) == nil {
 			told = m.concerned(pin)
 			m.send(ctx, call, told)
@@ -145,7 +145,7 @@ func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
 	for _, other := range m.peers.members().others {
 		runs := pin.Queries == nil
 		for _, shard := range pin.Queries {
-			runs = runs || m.shards.of(shard).leader.Load().id == other.ReplicaID
+			runs = runs || m.shards.of(shard).Leader().id == other.ReplicaID
 		}
 		if runs && !m.peers.hangs(other.ReplicaID) {
 			members = append(members, other.ReplicaID)
@@ -179,35 +179,7 @@ type PinCall struct {
 	LeaseMs int64 // 0 ends the pin
 }
 
-// Pin receives a PinCall.
-func (s *service) Pin(c *PinCall, _ *bool) error {
-	s.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
-	return nil
-}
-
-// PinAndReport is like Pin, and returns the highest log time that the jobs of this node may have seen without the pin.
-// Releases 0.5 and 0.6 refuse it.
-func (s *service) PinAndReport(c *PinCall, seenMs *int64) error {
-	err := s.Pin(c, nil)
-	if s.life.serving.Load() { // otherwise it runs no jobs
-		*seenMs = s.router.shards.seenLogMs()
-	}
-	return err
-}
-
-// seenLogMs returns the highest log time of a data shard that reads on this node have been able to see.
-func (s *shards) seenLogMs() int64 {
-	ms := s.remoteLogMs.Load()
-	for _, one := range s.data() {
-		ms = max(ms, one.store.LogTimeMs())
-	}
-	return ms
-}
-
-// watermark is a number that only rises. It is safe for concurrent use.
-type watermark struct{ atomic.Int64 }
-
-func (w *watermark) raise(to int64) {
-	for old := w.Load(); old < to && !w.CompareAndSwap(old, to); old = w.Load() {
-	}
+// receive sets or ends the pin of another node.
+func (m *Moments) receive(c *PinCall) {
+	m.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
 }

@@ -21,7 +21,7 @@ func (g *group) placed(shards int, members ...string) {
 	testenv.Eventually(g.t, fmt.Sprintf("%d shards are distributed over %v", shards, members), func() bool {
 		clear(load)
 		r := g.up()
-		if len(r.shards.data()) != shards || slices.ContainsFunc(r.shards.data(), r.peers.isFilling) {
+		if len(r.shards.data()) != shards || slices.ContainsFunc(r.shards.data(), r.shards.isFilling) {
 			return false
 		}
 		for _, s := range r.shards.data() {
@@ -265,9 +265,8 @@ func testNewReplicaAfterAbsence(t *testing.T) {
 	testenv.Eventually(t, "the old replica does not pass for a new one that has caught up", func() bool {
 		r := g.nodes[g.leader(id)]
 		d := r.peers.members().others[r.peers.members().Node("d").ReplicaID]
-		d.status.Store(&Status{Applied: map[uint64]uint64{id: 1}, Numbers: map[uint64]uint64{id: old}})
-		defer d.status.Store(nil)
-		return !r.peers.hasCaughtUp(d.ReplicaID, r.shards.of(id)) && d.status.Load() != nil
+		status := &Status{Applied: map[uint64]uint64{id: 1}, Numbers: map[uint64]uint64{id: old}}
+		return !r.peers.members().hasCaughtUp(d.ReplicaID, id, status)
 	})
 	g.restart(absent)
 	g.placed(4, "a", "b", "c", "d")

@@ -3,7 +3,9 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"slices"
 
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
@@ -18,7 +20,7 @@ func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.identity.C
 // changes. ok is false while a starting node does not know it yet.
 func (a *Admin) PublicID() (id string, ok bool) {
 	own, meta := a.peers.identity, a.shards.meta()
-	if a.peers.network == nil {
+	if a.peers.isLone() {
 		return cmp.Or(own.PublicID, sharedID), true
 	}
 	caughtUp := meta.caughtUp.Load() // read before the document, which may arrive in between
@@ -47,14 +49,13 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	defer cancel()
 	id, key := a.peers.identity.PublicID, a.publicIDKey()
 	var puts []bus.Doc
-	switch proposing, others := a.peers.countProposers(ctx); {
+	switch proposing, others := a.countProposers(ctx); {
 	case others > 0:
 		id = sharedID
 	case 2*proposing <= len(a.peers.identity.Founders):
 		return false
 	default:
-		first, _ := a.peers.version.common()
-		puts = append(puts, versionDoc(max(first, a.Version())))
+		puts = append(puts, a.version.firstDoc())
 	}
 	// This fails if another node was first. After any other error the caller tries again.
 	_, _ = a.documents.transact(ctx, bus.Txn{
@@ -66,15 +67,59 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 
 // countProposers asks the other nodes for their status. It returns how many nodes propose an ID, including this one,
 // and how many others have answered.
-func (p *peers) countProposers(ctx context.Context) (proposing, others int) {
-	p.askAll(ctx)
+func (a *Admin) countProposers(ctx context.Context) (proposing, others int) {
+	a.peers.askAll(ctx)
 	proposing = 1
-	for _, other := range p.members().others {
-		if status := other.status.Load(); status != nil && status.ProposesID {
+	for _, other := range a.peers.members().others {
+		if status := other.Status(); status != nil && status.ProposesID {
 			proposing++
 		} else if status != nil {
 			others++
 		}
 	}
 	return proposing, others
+}
+
+// Version returns the version of the cluster. It may be too low while the node is behind, but not after Topics.Barrier.
+func (a *Admin) Version() feature.Version { return a.version.Active() }
+
+// VersionStatus returns the version of the cluster, and the members that hold it back. It returns the zero value
+// while a starting node does not know the first version.
+func (a *Admin) VersionStatus() feature.Status {
+	s := feature.Status{Active: a.Version(), Supported: a.version.supported}
+	if s.Active >= s.Supported || a.shards.health.diskHangs() {
+		return s
+	}
+	if _, founded := a.PublicID(); !founded {
+		return feature.Status{}
+	}
+	for _, other := range a.peers.members().everyOther {
+		m := feature.Member{ID: other.ID}
+		if status := other.Status(); status != nil {
+			m.Reachable, m.Supported = true, status.Commands
+		}
+		if m.Supported < s.Supported {
+			s.HeldBackBy = append(s.HeldBackBy, m)
+		}
+	}
+	slices.SortFunc(s.HeldBackBy, func(a, b feature.Member) int { return cmp.Compare(a.ID, b.ID) })
+	return s
+}
+
+// versionMetadata implements Metadata with an Admin that does not forward writes.
+type versionMetadata struct{ admin *Admin }
+
+func (m versionMetadata) IsFounded() bool {
+	_, founded := m.admin.PublicID()
+	return founded
+}
+
+func (m versionMetadata) ListVersion(ctx context.Context) (uint64, error) {
+	_, listVersion, err := memberStore{m.admin}.Read(ctx)
+	return listVersion, err
+}
+
+func (m versionMetadata) Transact(ctx context.Context, t bus.Txn) error {
+	_, err := m.admin.documents.transact(ctx, t, false)
+	return err
 }

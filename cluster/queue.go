@@ -17,8 +17,8 @@ import (
 const maxLeases = 1_000_000
 
 // leasable returns how many records of a partition can be leased, at most limit, and the shard of the partition.
-func (s *shards) leasable(ctx context.Context, g bus.GroupOffset, limit int) (reads.Leases, *shard, error) {
-	return readPartition(ctx, s, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
+func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) (reads.Leases, *shard, error) {
+	return readPartition(ctx, c.shards, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
 		return reads.Leasable{Group: state.GroupID{PartitionID: id, Group: g.Group}, Limit: limit}
 	})
 }
@@ -26,7 +26,7 @@ func (s *shards) leasable(ctx context.Context, g bus.GroupOffset, limit int) (re
 // Leasable returns how many records of a partition Lease can lease, at most limit, as far as this node knows. If they
 // are fewer, dueMs is the time until the next lease ends, 0 if there is none.
 func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs int64, err error) {
-	a, _, err := c.shards.leasable(c.shards.life(), g, limit)
+	a, _, err := c.leasable(c.shards.life(), g, limit)
 	return a.Records, a.DueMs, err
 }
 
@@ -37,7 +37,7 @@ func (c *Consumers) Lease(ctx context.Context, g bus.GroupOffset, limit int, for
 }
 
 func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, forMs int64) ([]bus.Leased, error) {
-	ready, s, err := c.shards.leasable(ctx, g, 1)
+	ready, s, err := c.leasable(ctx, g, 1)
 	if err != nil || ready.Records == 0 {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // isLone reports whether the node has no cluster, so that confirmations cost nothing.
-func (s *shards) isLone() bool { return s.peers == nil || s.peers.network == nil }
+func (s *shards) isLone() bool { return s.peers == nil || s.peers.isLone() }
 
 // together returns a context in which some shards are confirmed in parallel, and only once.
 func (s *shards) together(ctx context.Context, expected readscope.Shards) context.Context {
@@ -41,14 +41,14 @@ type scopeNode struct{ shards *shards }
 
 func (n scopeNode) Available() (ids []uint64) {
 	for _, s := range n.shards.all() {
-		if s.leader.Load().id != 0 {
+		if s.Leader().id != 0 {
 			ids = append(ids, s.id)
 		}
 	}
 	return ids
 }
 
-func (n scopeNode) Near() bool { return n.shards.peers.near.Load() }
+func (n scopeNode) Near() bool { return n.shards.near.Load() }
 
 func (n scopeNode) Revision(shard uint64) uint64 {
 	if shard == bus.MetaShard {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"leat/cluster/disk"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -23,8 +24,8 @@ func (n *Node) Ready() error {
 			With("entries_behind", behind).With("reason", string(bus.CatchingUp))
 	}
 	for _, s := range n.shards.here() {
-		now := n.peers.health.serving(s.shard)
-		if now.OK() && s.id == bus.MetaShard && s.leader.Load().id == 0 {
+		now := n.shards.health.serving(s.shard)
+		if now.OK() && s.id == bus.MetaShard && s.Leader().id == 0 {
 			now.Reason = bus.NoLeader // already during an election
 		}
 		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.shard) {
@@ -49,7 +50,7 @@ func (n *Node) isReadyWithout(s *shard) bool {
 // entriesBehind returns how many raft entries this node is behind in all shards together. known is false while no other
 // node has answered.
 func (n *Node) entriesBehind() (entries int64, known bool) {
-	for _, m := range n.peers.report() {
+	for _, m := range n.Admin.Members() {
 		if m.ReplicaID != n.identity.ReplicaID {
 			known = known || m.Reachable
 			continue
@@ -60,3 +61,16 @@ func (n *Node) entriesBehind() (entries int64, known bool) {
 	}
 	return entries, known
 }
+
+// Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
+// cheap enough for each request.
+func (a *Admin) Serving(shard uint64) bus.Serving { return a.shards.health.serving(a.shards.of(shard)) }
+
+// Outages returns Serving for the shards that this node cannot serve.
+func (a *Admin) Outages() map[uint64]bus.Serving { return a.shards.health.outages() }
+
+// ServingChanged returns a channel that is closed soon after the reason of Serving has changed for any shard.
+func (a *Admin) ServingChanged() <-chan struct{} { return a.shards.health.Changed() }
+
+// Watchdog returns the watchdog of the disk, for other parts of the process that write to the data directory.
+func (n *Node) Watchdog() *disk.Watchdog { return &n.shards.health.watchdog }

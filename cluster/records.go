@@ -16,6 +16,7 @@ import (
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/howto"
+	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -59,7 +60,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if c.Keyed {
 		keyed = &Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
-	if lead := s.leader.Load(); a.Async && lead.id == s.self && s.store.Moves().State(c.Partition) == state.Settled {
+	if lead := s.Leader(); a.Async && lead.id == s.self && s.store.Moves().State(c.Partition) == state.Settled {
 		err := t.router.submit(ctx, s, lead, command{size: c.SizeBytes(), encode: c.Encode, keyed: keyed, append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
@@ -133,10 +134,6 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 	return nil
 }
 
-func errProducerFenced(producer int64) error {
-	return fault.New(fault.Conflict, bus.CodeProducerFenced, "Producer %d has a newer epoch", producer)
-}
-
 // Producers returns the producers that a partition remembers, sorted by ID. The result may be stale unless the caller
 // has confirmed the shard.
 func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error) {
@@ -147,7 +144,7 @@ func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.Pr
 }
 
 // Lone reports whether this node runs without a cluster, so that it receives every append.
-func (t *Topics) Lone() bool { return t.router.peers.network == nil }
+func (t *Topics) Lone() bool { return t.shards.isLone() }
 
 // KeepsPacked reports whether an append to a partition should be a packed batch. The partition must not be compacted,
 // because compaction would unpack the batch again.
@@ -222,7 +219,7 @@ func murmur2(key []byte) uint32 {
 
 // preferLed returns the first partition, from the given one on, of which this node is the leader. If there is none, it
 // returns the first one whose shard is not down, or else the given one.
-func (s *shards) preferLed(topic *state.Topic, partition int32) int32 {
+func preferLed(s *shards, topic *state.Topic, partition int32) int32 {
 	count := int32(len(topic.Shards))
 	for i := range count {
 		if next := (partition + i) % count; s.leads(topic.Shards[next]) {
@@ -259,7 +256,7 @@ func (t *Topics) nextPartition(topic *state.Topic) int32 {
 		if s := shardOf(partition); s.leads() && s.coalescer.NextBatch() == uint32(old>>32) {
 			return partition
 		}
-		partition = t.shards.preferLed(topic, (partition+1)%partitions)
+		partition = preferLed(t.shards, topic, (partition+1)%partitions)
 		if last.CompareAndSwap(old, uint64(shardOf(partition).coalescer.NextBatch())<<32|uint64(partition)) {
 			return partition
 		}
@@ -287,8 +284,8 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 		return bus.Location{}, false
 	}
 	return bus.Location{
-		Shard: s.id, Leader: s.leader.Load().id, Local: !t.shards.peers.health.diskHangs() && s.contents.IsCurrent(),
-		Offline: s.isDown() && t.shards.meta().leader.Load().id != 0,
+		Shard: s.id, Leader: s.Leader().id, Local: !t.shards.health.diskHangs() && s.contents.IsCurrent(),
+		Offline: s.isDown() && t.shards.meta().Leader().id != 0,
 	}, true
 }
 
@@ -296,4 +293,45 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 func (t *Topics) HasReplica(topic string, partition int32) bool {
 	_, s, err := t.shards.locate(topic, partition)
 	return err == nil && s.isHere()
+}
+
+// Distant reports whether the other nodes are so far away that even small appends should overlap.
+func (t *Topics) Distant() bool { return t.shards.isDistant() }
+
+// Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
+// names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
+// the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
+//
+// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, its start counts as that of the call.
+func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
+	ctx = t.shards.together(ctx, readscope.All)
+	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	if err := t.version.await(ctx); err != nil {
+		return err
+	}
+	needed := map[uint64]bool{shard: true}
+	for _, name := range topics {
+		if topic := t.shards.topic(name); topic != nil {
+			for _, id := range topic.Shards {
+				needed[id] = true
+			}
+		}
+	}
+	// The metadata may name a shard that this node has not opened yet.
+	last := uint64(len(t.shards.all()))
+	for id := range needed {
+		last = max(last, id)
+	}
+	for id := firstDataShard; id <= last; id++ {
+		confirm := t.shards.confirmUnlessDown
+		if needed[id] {
+			confirm = t.shards.confirmShard
+		}
+		if err := confirm(ctx, id); err != nil {
+			return err
+		}
+	}
+	return nil
 }

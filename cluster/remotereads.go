@@ -3,59 +3,44 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
 	"leat/internal/feature"
+	"leat/internal/memory"
 )
 
-// read answers a read of a shard whose replica on this node is missing or behind. It asks the leader. If the shard is
+// readRemote answers a read of a shard whose replica on this node is missing or behind. It asks the leader. If the shard is
 // down, it asks a remaining replica instead, so that the reads that need no quorum work on every node.
 //
 // It fails with NoQuorum if nobody has answered. The cause is reads.ErrDown if another attempt would fail too.
-func (p *peers) read(ctx context.Context, id uint64, r *reads.Request) (reads.Result, error) {
-	s := p.shards.find(id)
+func (all *shards) readRemote(ctx context.Context, id uint64, r *reads.Request) (reads.Result, error) {
+	s := all.find(id)
 	if s == nil {
 		return reads.Result{}, raftfault.NoQuorum(errNoLeader)
 	}
-	from := s.leader.Load().id
+	from := s.Leader().id
 	switch {
 	case from == s.self: // this node has got a replica since the caller looked up the shard
 		return s.answer(ctx, r)
 	case from == 0 && (r.Confirm || !s.isDown()):
-		return reads.Result{}, p.errNoLeader(id)
+		return reads.Result{}, all.peers.errNoLeader(id)
 	case from == 0:
-		if from = p.survivor(id, max(r.Index, r.Seen)); from == 0 {
-			return reads.Result{}, raftfault.NoQuorum(fmt.Errorf("shard %d: %w%s", id, reads.ErrDown, p.unreachable()))
+		if from = all.peers.survivor(id, max(r.Index, r.Seen)); from == 0 {
+			return reads.Result{}, raftfault.NoQuorum(fmt.Errorf("shard %d: %w%s", id, reads.ErrDown, all.peers.unreachable()))
 		}
 	}
 	r.TimeoutMs = timeoutMs(ctx)
-	if !p.version.Active().Has(feature.Prefetch) {
+	if !all.version().Has(feature.Prefetch) {
 		r.Prefetch = nil
 	}
 	var a Contents
-	if err := p.network.CallLarge(ctx, p.name(from), "Read", r, &a); err != nil {
+	if err := all.peers.network.CallLarge(ctx, all.peers.name(from), "Read", r, &a); err != nil {
 		return reads.Result{}, raftfault.NoQuorum(err)
 	}
-	p.shards.remoteLogMs.raise(a.Result.LogMs)
+	all.remoteLogMs.raise(a.Result.LogMs)
 	return a.Result, a.Refusal.err()
-}
-
-// errNoLeader returns the error for a call that needs the leader of a shard that has none.
-func (p *peers) errNoLeader(shard uint64) error {
-	return raftfault.NoQuorum(fmt.Errorf("shard %d has no leader%s", shard, p.unreachable()))
-}
-
-// survivor returns the reachable member whose replica of a shard has applied the most entries, and at least the one at
-// index. It returns 0 if there is none.
-func (p *peers) survivor(shard, index uint64) (member uint64) {
-	most := max(index, 1) - 1
-	for _, other := range p.members().othersIn(shard) {
-		if status := other.status.Load(); status != nil && status.Applied[shard] > most {
-			member, most = other.ReplicaID, status.Applied[shard]
-		}
-	}
-	return member
 }
 
 // answer executes a read for a node that cannot use a replica of its own.
@@ -75,4 +60,42 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 		return reads.Result{}, raftfault.NoQuorum(errReplicaRemoved)
 	}
 	return a, err
+}
+
+// Contents is the result of a read for another node, or the reason why that was refused.
+type Contents struct {
+	Result  reads.Result
+	Refusal Refusal
+
+	pool *memory.Pool
+	held int64 // bytes in pool
+}
+
+// Release implements peer.Releaser.
+func (c *Contents) Release() { c.pool.Release(c.held) }
+
+// serveRead executes a read for another node. The memory of the answer counts in pool until the answer is sent.
+func (s *localShard) serveRead(ctx context.Context, r *reads.Request, pool *memory.Pool, a *Contents) {
+	a.pool, a.held = pool, r.Reserve(pool)
+	var err error
+	if a.Result, err = s.answer(ctx, r); err != nil {
+		a.Refusal = refusalOf(err)
+	}
+}
+
+// seenLogMs returns the highest log time of a data shard that reads on this node have been able to see.
+func (s *shards) seenLogMs() int64 {
+	ms := s.remoteLogMs.Load()
+	for _, one := range s.data() {
+		ms = max(ms, one.store.LogTimeMs())
+	}
+	return ms
+}
+
+// watermark is a number that only rises. It is safe for concurrent use.
+type watermark struct{ atomic.Int64 }
+
+func (w *watermark) raise(to int64) {
+	for old := w.Load(); old < to && !w.CompareAndSwap(old, to); old = w.Load() {
+	}
 }

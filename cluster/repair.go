@@ -18,19 +18,26 @@ func (n *Node) checkRecords(ctx context.Context) {
 }
 
 // copies returns the other nodes as the source of records that are damaged on this one, nil if there are none.
-func (p *peers) copies() repair.Others {
-	if p.network == nil {
+func (n *Node) copies() otherCopies {
+	if n.peers.isLone() {
 		return nil
 	}
-	return copies{p}
+	return copies{n.peers}
 }
 
+// otherCopies are the other nodes, from which damaged records and payload files are repaired.
+type otherCopies interface {
+	repair.Others
+	Others
+}
+
+// copies implements otherCopies.
 type copies struct{ peers *peers }
 
 // Names implements repair.Others.
 func (c copies) Names() (names []string) {
 	for _, other := range c.peers.members().others {
-		if other.status.Load() != nil {
+		if other.Status() != nil {
 			names = slices.Insert(names, 0, other.ID)
 		} else {
 			names = append(names, other.ID)
@@ -42,4 +49,9 @@ func (c copies) Names() (names []string) {
 // Records implements repair.Others.
 func (c copies) Records(ctx context.Context, node string, r *repair.Range, a *repair.Run) error {
 	return c.peers.network.CallLarge(ctx, node, "Records", r, a)
+}
+
+// Blocks implements Others.
+func (c copies) Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error {
+	return c.peers.network.CallLarge(ctx, node, "Blocks", r, blocks)
 }

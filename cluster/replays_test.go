@@ -13,16 +13,6 @@ import (
 	"leat/log/bus"
 )
 
-func TestBeforeReplays(t *testing.T) {
-	t.Parallel()
-	replays := []bus.OffsetRange{{From: 10, To: 20}, {From: 15, To: 40}}
-	for before, want := range map[log.Offset]log.Offset{5: 5, 10: 10, 12: 10, 20: 10, 21: 15, 40: 15, 41: 41} {
-		if got := beforeReplays(before, replays); got != want {
-			t.Errorf("deleting before %d deletes before %d, want %d", before, got, want)
-		}
-	}
-}
-
 // replayingQuery stands for a query that would read the records from 2 to 10 of the topic "in" again.
 type replayingQuery struct {
 	saved atomic.Bool  // it has saved its state, and needs no records

@@ -26,17 +26,17 @@ func (n *Node) followMembers(ctx context.Context) {
 			err, cleaned = n.removeLeftovers(), true
 		}
 		if err != nil && ctx.Err() == nil {
-			n.life.fail(err)
+			n.life.Fail(err)
 		}
 	}
 	polled := func() {
 		for _, s := range n.shards.all() {
 			s.clock.CatchUp()
 		}
-		n.peers.updateRoundTrips()
+		n.shards.updateRoundTrips()
 		n.comparison.check(ctx)
 	}
-	n.peers.follow(ctx, open, polled, n.life.fail)
+	n.peers.follow(ctx, open, polled, n.life.Fail)
 }
 
 // keepShards opens the replicas that this node is to keep according to the list, and removes the data of those that
@@ -59,7 +59,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 				continue
 			}
 			n.shards.put(n.absentShard(s.id))
-			if err := n.removeReplica(ctx, s.kept); err != nil && ctx.Err() == nil {
+			if err := n.removeReplica(ctx, s.local()); err != nil && ctx.Err() == nil {
 				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
 			}
 		case keeps && !s.isHere():
@@ -76,7 +76,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 					n.config.Logger.Error("a new replica cannot catch up", "shard", s.id, "error", err)
 				}
 			})
-			if err := n.startShard(s.kept, m.Shards); err != nil {
+			if err := n.startShard(s.local(), m.Shards); err != nil {
 				return err
 			}
 			n.config.Logger.Info("this node keeps another shard", "shard", s.id)
@@ -103,17 +103,6 @@ func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
 	})
 	n.config.Logger.Info("this node has given up a shard", "shard", s.id)
 	return nil
-}
-
-// hasSettled reports whether the leader of a shard has said that its replicas match this version of the list, or a
-// later one.
-func (p *peers) hasSettled(shard, version uint64) bool {
-	for _, other := range p.members().others {
-		if status := other.status.Load(); status != nil && status.Settled[shard] >= version {
-			return true
-		}
-	}
-	return false
 }
 
 // removeLeftovers removes what is left of replicas that this node has given up. A crash may have interrupted that.

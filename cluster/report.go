@@ -1,25 +1,23 @@
 package cluster
 
 import (
-	"math"
-	"slices"
-
+	"leat/cluster/fsm"
 	"leat/cluster/membership"
 	"leat/log/bus"
 )
 
-// report returns the members as this node sees them, sorted by replica ID. It omits a member that is being replaced by
-// a new one with the same name.
-func (p *peers) report() []bus.Member {
-	now := p.members()
+// Members returns the nodes of the cluster as this node sees them, sorted by replica ID; none if it runs alone. It
+// omits a member that is being replaced by a new one with the same name.
+func (a *Admin) Members() []bus.Member {
+	now := a.peers.members()
 	var all []bus.Member
 	for _, m := range now.Members {
 		if now.Node(m.ID).ReplicaID == m.ReplicaID {
-			all = append(all, p.describe(&m))
+			all = append(all, a.describeMember(&m))
 		}
 	}
-	for _, s := range p.shards.all() {
-		lags := p.lags(now, s)
+	for _, s := range a.shards.all() {
+		lags := a.peers.lags(now, s.id, s.Leader().id, s.isHere())
 		for i := range all {
 			if lag, known := lags[all[i].ReplicaID]; known && all[i].Reachable {
 				all[i].Lag[s.id] = lag
@@ -29,64 +27,81 @@ func (p *peers) report() []bus.Member {
 	return all
 }
 
-func (p *peers) describe(m *membership.Member) bus.Member {
+func (a *Admin) describeMember(m *membership.Member) bus.Member {
 	out := bus.Member{
-		ReplicaID: m.ReplicaID, ID: m.ID, URL: p.url(m.ReplicaID),
+		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.url(m.ReplicaID),
 		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
-	_, out.Full, _ = p.diskOf(p.members(), m.ReplicaID)
-	other := p.members().others[m.ReplicaID]
+	_, out.Full, _ = a.admitter.diskOf(a.peers.members(), m.ReplicaID)
+	other := a.peers.members().others[m.ReplicaID]
 	if other == nil {
-		out.Reachable, out.Disk, out.Services, out.Obstacles = true, p.disk.State(), p.config.Services, p.obstacles.List()
-		out.Unserved = p.health.unserved()
+		out.Reachable, out.Disk, out.Services, out.Obstacles = true, a.disk.State(), a.services, a.obstacles.List()
+		out.Unserved = a.shards.health.unserved()
 		return out
 	}
-	out.Diverged, out.Unserved = other.divergedShards(), p.unservedBy(other)
-	if status := other.status.Load(); status != nil {
+	out.Diverged, out.Unserved = other.divergedShards(), a.unservedBy(other)
+	if status := other.Status(); status != nil {
 		out.Reachable, out.Disk, out.Obstacles = true, status.Disk, status.Obstacles
 	}
-	if services := other.services.Load(); services != nil {
-		out.Services = *services
-	}
+	out.Services = other.Services()
 	return out
 }
 
-// lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
-//
-// The members reported their raft indexes at different times, so each index is compared with the one that this node had
-// at that time. A node without a replica cannot do that, and uses the figures of the leader where it has them.
-func (p *peers) lags(m *members, s *shard) map[uint64]int64 {
-	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
-	if m.Keeps(s.self, s.id) {
-		ahead[s.self], most = 0, 0
+// Stand returns the status of this node.
+func (s *service) Stand(_ int, status *Status) error {
+	if !s.node.life.serving.Load() || s.node.life.ending.Load() {
+		return errNotServing
 	}
-	for _, other := range m.othersIn(s.id) {
-		if status := other.status.Load(); status != nil {
-			ahead[other.ReplicaID] = int64(status.Applied[s.id]) - int64(status.own[s.id])
-			most = max(most, ahead[other.ReplicaID])
+	shards, space, peers := s.node.shards, s.node.disk, s.node.peers
+	if shards.health.diskHangs() {
+		return errDiskHangs
+	}
+	*status = Status{
+		Applied: shards.Applied(), Digests: make(map[uint64][]fsm.Digest),
+		WallMs: s.node.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
+		Disk:     space.State(),
+		Commands: s.node.version.supported, ClusterVersion: s.node.version.Active(),
+		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
+		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
+		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.node.backups.inProgress(),
+		Refusing: s.node.intake.isRefusing(), ProposesID: peers.identity.PublicID != "",
+		Memory: s.node.admitter.reportMemory(), Links: peers.links.Report(),
+	}
+	status.Memory.Refusing = s.node.intake.lacksMemory()
+	status.Unserved = shards.health.unserved()
+	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
+	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
+	for _, shard := range shards.here() {
+		if lead := shard.Leader(); lead.id == shard.self {
+			status.Leads[shard.id], status.Settled[shard.id] = lead.term, s.node.control.Settled(shard.id)
+			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
+			own := shard.store.Status()
+			status.Led[shard.id] = LedShard{
+				Checkpointed: own.Checkpointed, DocBytes: own.DocBytes,
+				Lag: peers.lags(peers.members(), shard.id, lead.id, true),
+			}
+		} else {
+			status.Follows[shard.id] = Leader{Member: lead.id, Term: lead.term}
+		}
+		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
+		if shard.repairs.IsDamaged() {
+			status.Damaged = append(status.Damaged, shard.id)
 		}
 	}
-	var told map[uint64]int64
-	if status := p.leaderStatus(s); status != nil && !s.isHere() {
-		told = status.Led[s.id].Lag
-	}
-	lags := make(map[uint64]int64, len(ahead))
-	for member := range ahead {
-		lag, known := told[member]
-		if !known {
-			lag = most - ahead[member]
-		}
-		lags[member] = lag
-	}
-	return lags
+	return nil
 }
 
-// divergedShards returns the shards in which the node's state differed from that of the majority.
-func (p *remote) divergedShards() (shards []uint64) {
-	p.diverged.Range(func(shard, _ any) bool {
-		shards = append(shards, shard.(uint64))
-		return true
-	})
-	slices.Sort(shards)
-	return shards
+// unservedBy returns the reasons that another member has reported. The caller must not change the result.
+func (a *Admin) unservedBy(other *remote) map[uint64]bus.Reason {
+	if status := other.Status(); status != nil {
+		return status.Unserved
+	}
+	if !other.hasHangingDisk() {
+		return nil
+	}
+	reasons := make(map[uint64]bus.Reason)
+	for _, s := range a.shards.all() {
+		reasons[s.id] = bus.DiskHangs
+	}
+	return reasons
 }

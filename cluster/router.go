@@ -4,36 +4,44 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"leat/cluster/batch"
-	"leat/cluster/disk"
+	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/membership"
-	"leat/cluster/peer"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/arrival"
 	"leat/internal/fault"
-	"leat/internal/tick"
 )
 
-var (
-	errNoLeader  = errors.New("the shard has no leader")
-	errNoAddress = errors.New("where clients reach the leader is not known yet")
-)
+var errNoAddress = errors.New("where clients reach the leader is not known yet")
 
 // router sends commands to the leaders of their shards.
 type router struct {
 	shards   *shards
 	peers    *peers
-	disk     *disk.Space
+	admitter *admitter
 	freezes  *arrival.Freezes
-	forwards bool // forward commands to the leader; otherwise return NotLeader with its address
+	clock    func() time.Time
+	tickets  *sync.Map // func() bool by Ticket.Number, of the commands that are being forwarded
+	forwards bool      // forward commands to the leader; otherwise return NotLeader with its address
 }
+
+// newRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
+// forwarding sends the command there. clock is the wall clock.
+func newRouters(
+	all *shards, peers *peers, admitter *admitter, freezes *arrival.Freezes, clock func() time.Time,
+) (direct, forwarding *router) {
+	r := router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
+	direct = new(r)
+	r.forwards = true
+	return direct, &r
+}
+
+// Forwards reports whether the router forwards commands to other leaders.
+func (r *router) Forwards() bool { return r.forwards }
 
 // command is a command that the leader of a shard has to propose.
 type command struct {
@@ -79,7 +87,7 @@ func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Resu
 
 // attempt sends a command to the present leader of a shard, unless its request is stale.
 func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result, error) {
-	lead := s.leader.Load()
+	lead := s.Leader()
 	if lead.id != s.self && lead.id != 0 {
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
@@ -100,16 +108,16 @@ func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result
 // idempotency keys.
 func (r *router) doHere(ctx context.Context, s *shard, term uint64, c command) (batch.Result, error) {
 	if c.grows {
-		if err := r.admit(ctx, s, c.size+c.copies); err != nil {
+		if err := r.admitter.checkDisk(ctx, s.id, c.size+c.copies); err != nil {
 			return batch.Result{}, err
 		}
-		growth, err := memoryAdmission{r.peers, s}.admit(ctx, &c)
+		growth, err := r.reserveMemory(ctx, s, &c)
 		if err != nil {
 			return batch.Result{}, err
 		}
 		defer s.growing.release(growth)
 	}
-	if err := cmp.Or(checkClient(ctx), r.peers.checkTicket(ctx, c.ticket), s.admit(c.keyed)); err != nil {
+	if err := cmp.Or(checkClient(ctx), r.checkTicket(ctx, c.ticket), admitKey(s, c.keyed)); err != nil {
 		return batch.Result{}, err
 	}
 	done, err := s.callIn(ctx, term, c.size, c.encode)
@@ -122,13 +130,13 @@ func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c comma
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return err
 	}
-	if err := s.admit(c.keyed); err != nil {
+	if err := admitKey(s, c.keyed); err != nil {
 		return err
 	}
-	if err := r.admit(ctx, s, c.size); err != nil {
+	if err := r.admitter.checkDisk(ctx, s.id, c.size); err != nil {
 		return err
 	}
-	growth, err := memoryAdmission{r.peers, s}.admit(ctx, &c)
+	growth, err := r.reserveMemory(ctx, s, &c)
 	if err != nil {
 		return err
 	}
@@ -139,8 +147,35 @@ func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c comma
 	return s.coalescer.Submit(ctx, lead.term, c.size, c.encode)
 }
 
-// admit returns an error if the shard would forget a recent idempotency key for a new one.
-func (s *shard) admit(k *Keyed) error {
+// reserveMemory reserves memory for a command. Unless it fails, the caller has to pass the result to
+// shard.growing.release.
+func (r *router) reserveMemory(ctx context.Context, s *shard, c *command) (fsm.Growth, error) {
+	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
+		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && r.admitter.reserveUnlessQueued(ctx, s.growing, g) == nil {
+			return g, nil
+		}
+	}
+	g := c.growth(s.store)
+	return g, r.admitter.reserve(ctx, s.growing, g)
+}
+
+// growth estimates the memory that the command takes in a replica.
+func (c *command) growth(store *fsm.Store) fsm.Growth {
+	e := store.Estimator()
+	switch {
+	case c.append != nil:
+		return e.Append(c.append)
+	case c.txn != nil:
+		return e.Txn(c.txn)
+	case c.body != nil:
+		return e.Command(c.body)
+	default:
+		return e.Command(c.encode(make([]byte, 0, c.size)))
+	}
+}
+
+// admitKey returns an error if the shard would forget a recent idempotency key for a new one.
+func admitKey(s *shard, k *Keyed) error {
 	if k == nil {
 		return nil
 	}
@@ -158,181 +193,9 @@ func (r *router) notLeader(leader uint64) error {
 		With("leader", url).With("leader_id", name)
 }
 
-// timeoutMs returns the timeout for a call to another node: the time until the deadline of ctx.
-func timeoutMs(ctx context.Context) int64 {
-	if deadline, ok := ctx.Deadline(); ok {
-		return time.Until(deadline).Milliseconds()
-	}
-	return proposeTimeout.Milliseconds()
-}
-
-// forward sends a command to the leader, and waits until this node has applied it too.
-func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c command) (batch.Result, error) {
-	ticket, release := r.peers.newTicket(lead.id, r.stillWanted(ctx, s, lead))
-	defer release()
-	// The order matters: a freeze that begins after this check makes the ticket late.
-	if err := r.checkFresh(ctx, s, lead); err != nil {
-		return batch.Result{}, err
-	}
-	request := Command{Shard: s.id, Body: c.encode(make([]byte, 0, c.size)), Adds: c.grows, TimeoutMs: timeoutMs(ctx),
-		Keyed: c.keyed, Ticket: ticket}
-	var a Answer
-	leading, stop := r.whileLeads(ctx, s, lead.id)
-	err := r.peers.network.CallLarge(leading, r.peers.name(lead.id), "Do", &request, &a)
-	stop()
-	switch {
-	case errors.Is(err, peer.ErrNotSent):
-		return batch.Result{}, raftfault.NoQuorum(err)
-	case err != nil:
-		return batch.Result{}, raftfault.UnknownOutcome(err)
-	}
-	if a.Refusal.Code == raftfault.CodeShuttingDown { // the leader has not executed it: retry with the next leader
-		return batch.Result{}, raftfault.NoQuorum(errNotLeading)
-	}
-	if err := a.Refusal.err(); err != nil {
-		return batch.Result{}, err
-	}
-	if !s.isBehind() {
-		s.store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
-	}
-	s.contents.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
-	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
-}
-
-// whileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
-// once if the old one hangs, else after twice outcomeTimeout. The old leader answers the calls that it has received,
-// but may itself wait outcomeTimeout for their results.
-func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (context.Context, context.CancelFunc) {
-	leading, end := context.WithCancelCause(ctx)
-	var watching sync.WaitGroup
-	watching.Go(func() {
-		for {
-			now := r.shards.of(s.id)
-			lead := now.leader.Load()
-			if lead.id != leader && lead.id != 0 {
-				break
-			}
-			select {
-			case <-lead.changed:
-			case <-now.replaced:
-			case <-leading.Done():
-				return
-			}
-		}
-		if !r.peers.hangs(leader) {
-			_ = tick.Sleep(leading, 2*outcomeTimeout) // an error means that the call has returned
-		}
-		end(errNotLeading)
-	})
-	return leading, func() {
-		end(nil)
-		watching.Wait()
-	}
-}
-
-// forwardTransfer asks the leader of a shard to transfer the leadership. The error is NotLeader if that node is no
-// longer the leader.
-func (r *router) forwardTransfer(ctx context.Context, leader, shard, replica uint64) error {
-	m := Move{Shard: shard, Replica: replica, TimeoutMs: timeoutMs(ctx)}
-	var refusal Refusal
-	if err := r.peers.network.Call(ctx, r.peers.name(leader), "Transfer", &m, &refusal); err != nil {
-		return raftfault.NoQuorum(err)
-	}
-	return refusal.err()
-}
-
-// awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
-const awaitEvery = 100 * time.Millisecond
-
-// awaitEverywhere waits until every voting member has applied a committed entry.
-func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
-	defer cancel()
-	now := r.peers.members()
-	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id)
-	})
-	missing := r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: index})
-	if len(missing) == 0 {
-		return nil
-	}
-	slices.Sort(missing)
-	return fault.New(fault.Timeout, "unknown_outcome",
-		"The write is committed, but not yet on every node: it is missing on %s",
-		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
-}
-
-// awaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
-// names of those that have not when ctx ends.
-func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string) {
-	now := r.peers.members()
-	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id) || r.peers.status(m.ReplicaID) == nil
-	})
-	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
-}
-
-// metadataTimeout is how long awaitMetadata waits for a node.
-const metadataTimeout = time.Second
-
-// awaitMetadata waits until the other nodes have applied the metadata that this one has. An append does not confirm the
-// metadata, which would cost a round trip each time. So a change on which appends depend, such as the number of
-// partitions, calls awaitMetadata before it is acknowledged.
-//
-// It skips the nodes that are not reachable, and those that have not yet applied a change for which it waited in vain.
-func (r *router) awaitMetadata(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
-	defer cancel()
-	meta := r.shards.meta()
-	place := Place{Shard: meta.id, Index: meta.store.Applied()}
-	var waits sync.WaitGroup
-	for _, other := range r.peers.members().others {
-		status := other.status.Load()
-		if status == nil && r.peers.links.Detour(other.ID) == "" {
-			continue
-		}
-		if status != nil && status.Applied[meta.id] < other.missed.Load() {
-			continue
-		}
-		waits.Go(func() {
-			if !r.awaitAt(ctx, other.ID, place) {
-				other.missed.Store(place.Index)
-			}
-		})
-	}
-	waits.Wait()
-}
-
-// awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.
-func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
-	lacks := make(chan string, len(members))
-	for _, m := range members {
-		go func() { // the loop below waits for its result
-			if r.awaitAt(ctx, m.ID, place) {
-				lacks <- ""
-				return
-			}
-			lacks <- m.ID
-		}()
-	}
-	for range members {
-		if id := <-lacks; id != "" {
-			missing = append(missing, id)
-		}
-	}
-	return missing
-}
-
-// awaitAt reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so
-// awaitAt calls it again.
-func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
-	for {
-		place.TimeoutMs = timeoutMs(ctx)
-		if r.peers.callAwait(ctx, node, place) {
-			return true
-		}
-		if tick.Sleep(ctx, awaitEvery) != nil {
-			return false
-		}
-	}
+// Keyed is an append with an idempotency key.
+type Keyed struct {
+	Topic     uint64
+	Partition int32
+	Key       state.KeyHash
 }

@@ -27,14 +27,12 @@ func testUnknownLeader(t *testing.T) {
 		return err
 	}
 	known := n.peers.members()
-	unknown := &members{List: known.Clone(), version: known.version, others: known.others}
+	unknown := known.Clone()
 	unknown.Members = slices.DeleteFunc(unknown.Members, func(m membership.Member) bool { return m.ReplicaID == 1 })
-	n.peers.current.Store(unknown)
-	n.peers.admission.Use(&unknown.List)
+	n.peers.use(unknown, known.version+1)
 	kind(t, write(n.services, 200*time.Millisecond), fault.Unavailable, "no_quorum")
 	kind(t, write(n.Forwarding(), 200*time.Millisecond), fault.Unavailable, "no_quorum")
-	n.peers.admission.Use(&known.List)
-	n.peers.current.Store(known)
+	n.peers.use(known.List, known.version+2)
 	kind(t, write(n.services, 20*time.Second), fault.NotLeader, "not_leader")
 	if err := write(n.Forwarding(), 20*time.Second); err != nil {
 		t.Error(err)
@@ -101,10 +99,11 @@ func TestLatePollIsNoHang(t *testing.T) { virtual(t, testLatePollIsNoHang) }
 func testLatePollIsNoHang(t *testing.T) {
 	g := startLed(t)
 	leader, peers := g.nodes[0].ID(), g.nodes[2].peers
-	polled := &peers.members().others[leader].status
+	other := peers.members().others[leader]
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
 	testenv.Eventually(t, "the leader counts as working without a status", func() bool {
-		polled.Store(nil)
-		return !peers.hangs(leader) && polled.Load() == nil
+		return peers.ask(cancelled, other) != nil && !peers.hangs(leader) && other.Status() == nil
 	})
 	g.stop(0)
 	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.hangs(leader) })

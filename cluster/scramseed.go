@@ -26,7 +26,7 @@ func (a *Admin) ScramSeed(ctx context.Context) string {
 	if d, found := meta.store.Doc(scramSeedKey); found {
 		return string(d.Value)
 	}
-	if meta.leader.Load().id == 0 || !a.Version().Has(feature.ScramSeed) {
+	if meta.Leader().id == 0 || !a.Version().Has(feature.ScramSeed) {
 		return ""
 	}
 	// The callers are not authenticated yet, so they share one write. After an error the next login tries again.

@@ -1,17 +1,12 @@
 package cluster
 
 import (
-	"errors"
-	"net/rpc"
 	"sync/atomic"
 	"time"
 
 	"leat/cluster/disk"
 	"leat/log/bus"
 )
-
-// electionTimeout is the longest time for which raft keeps a leader that it does not hear from.
-const electionTimeout = 2 * electionTicks * tickMs * time.Millisecond
 
 // health answers whether this node can serve a shard. It only loads atomic values, because a goroutine that waits for
 // the disk may hold any lock of a store. What takes time to find out comes from the healthMonitor.
@@ -47,7 +42,7 @@ func (h *health) diskHangs() bool { return h.watchdog.Hang() != nil }
 // serving returns whether this node can serve a shard. An election is too short to count: requests wait for it.
 func (h *health) serving(s *shard) bus.Serving {
 	var now bus.Serving
-	hang, outage, lead := h.watchdog.Hang(), s.health.outage.Load(), s.leader.Load()
+	hang, outage, lead := h.watchdog.Hang(), s.health.outage.Load(), s.Leader()
 	starting := s.isStarting()
 	switch {
 	case hang != nil:
@@ -101,37 +96,5 @@ func (h *health) unserved() map[uint64]bus.Reason {
 	return reasons
 }
 
-// errDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
-// give it no leadership and do not wait for it. The text is part of the protocol.
-var errDiskHangs = errors.New("its disk does not respond")
-
-// reportsHangingDisk reports whether a poll was answered with errDiskHangs.
-func reportsHangingDisk(err error) bool { return errors.Is(err, rpc.ServerError(errDiskHangs.Error())) }
-
-// unservedBy returns the reasons that another member has reported. The caller must not change the result.
-func (p *peers) unservedBy(other *remote) map[uint64]bus.Reason {
-	if status := other.status.Load(); status != nil {
-		return status.Unserved
-	}
-	if !other.diskHangs.Load() {
-		return nil
-	}
-	reasons := make(map[uint64]bus.Reason)
-	for _, s := range p.shards.all() {
-		reasons[s.id] = bus.DiskHangs
-	}
-	return reasons
-}
-
-// Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
-// cheap enough for each request.
-func (a *Admin) Serving(shard uint64) bus.Serving { return a.peers.health.serving(a.shards.of(shard)) }
-
-// Outages returns Serving for the shards that this node cannot serve.
-func (a *Admin) Outages() map[uint64]bus.Serving { return a.peers.health.outages() }
-
-// ServingChanged returns a channel that is closed soon after the reason of Serving has changed for any shard.
-func (a *Admin) ServingChanged() <-chan struct{} { return *a.peers.health.changed.Load() }
-
-// Watchdog returns the watchdog of the disk, for other parts of the process that write to the data directory.
-func (n *Node) Watchdog() *disk.Watchdog { return &n.peers.health.watchdog }
+// Changed returns a channel that is closed soon after the reason that serving returns has changed for any shard.
+func (h *health) Changed() <-chan struct{} { return *h.changed.Load() }

@@ -77,11 +77,11 @@ func (s *Storage) tryChange(
 		txn.Puts = append(txn.Puts, bus.Doc{Key: key + d.Key, Value: d.Value})
 	}
 	txn.Deletes = []string{key, key + namedSuffix}[len(docs):]
-	if _, err := s.documents.Transact(ctx, txn); err != nil {
+	if _, err := s.config.Documents.Transact(ctx, txn); err != nil {
 		return fmt.Errorf("change %s: %w", key, err)
 	}
 	if !maps.Equal(changed.Named, old.Named) { // they have the rules for the batches of producers
-		s.documents.router.awaitMetadata(ctx)
+		s.config.Router.awaitMetadata(ctx)
 	}
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
@@ -161,32 +161,29 @@ func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, er
 	return decoded, d.Version, nil
 }
 
-// CreateTopicWith creates a topic together with its settings, so that no client or crash finds it without them. If the
-// topic exists, the error is Conflict "topic_exists" and its settings stay as they are.
-func (t *Topics) CreateTopicWith(
-	ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
-) (bus.Topic, error) {
-	if t.shards.topic(name) != nil {
-		return bus.Topic{}, errTopicExists(name)
+// keepingMirrorRetention wraps a user's change of settings, so that it fails if it changes the retention of a mirrored
+// topic. topic may be nil.
+func keepingMirrorRetention(topic *state.Topic, change func(*bus.TopicSettings) error) func(*bus.TopicSettings) error {
+	return func(s *bus.TopicSettings) error {
+		before := s.Retention
+		err := change(s)
+		if err == nil && topic != nil && topic.Mirrored && s.Retention != before {
+			return bus.OwnedError(topic.Name, bus.MirrorRetention)
+		}
+		return err
 	}
-	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
-		return bus.Topic{}, err
-	}
-	added := t.newTopic(name, partitions, hash)
-	c := proposal.CreateWithDocs{Topic: added, Prefix: retentionPrefix, Docs: settingsDocs(settings)}
-	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
-	if err != nil {
-		return topic, err
-	}
-	if existed {
-		return bus.Topic{}, errTopicExists(name)
-	}
-	if created := t.shards.topic(name); created != nil {
-		err = t.storage.compactNew(ctx, created, 0)
-	}
-	return topic, err
 }
 
-func errTopicExists(name string) error {
-	return fault.New(fault.Conflict, "topic_exists", "Topic %q exists", name)
+// replacePolicy makes one attempt to replace the retention policy of a topic. Unlike ChangeSettings, it accepts a
+// mirrored topic.
+func (s *Storage) replacePolicy(ctx context.Context, t *state.Topic, policy bus.Retention) error {
+	return s.tryChange(ctx, t, retentionKey(t, bus.AnyPartition), func(settings *bus.TopicSettings) error {
+		settings.Retention = policy
+		return nil
+	})
+}
+
+// createCommand returns the command that creates a topic together with its settings.
+func createCommand(t state.Topic, settings bus.TopicSettings) proposal.CreateWithDocs {
+	return proposal.CreateWithDocs{Topic: t, Prefix: retentionPrefix, Docs: settingsDocs(settings)}
 }

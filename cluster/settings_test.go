@@ -110,7 +110,7 @@ func testCompactionBeginsAndEnds(t *testing.T) {
 	// Release 0.3 changed only the policy when a topic went back to "delete".
 	topic := r.shards.topic("t")
 	id, shard := state.PartitionID{Topic: topic.ID}, r.shards.of(topic.Shards[0])
-	must(t, proposeCompaction(ctx, r.Documents.router, shard, id, 0, 0))
+	must(t, proposeCompact(ctx, r.Documents.router, shard, id, 0, 0))
 	testenv.Succeeds(t, "the partition follows the policy", func() error {
 		_, err := r.Append(ctx, bus.Append{Topic: "t", Block: block("no key")})
 		return err
@@ -150,11 +150,11 @@ func TestCompactionLags(t *testing.T) {
 				_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 				must(t, err)
 			}
-			topic, deletions := n.shards.topic("prices"), make(map[state.PartitionID]log.Offset)
+			topic, compactor := n.shards.topic("prices"), n.newCompactor()
 			recordsAfter := func(d time.Duration) int {
 				clock.advance(d)
 				for range 3 {
-					must(t, n.Storage.compactPartition(ctx, topic, n.shards.findHere(firstDataShard), state.PartitionID{Topic: topic.ID}, deletions, new(cutCache)))
+					must(t, compactor.compact(ctx, topic, 0))
 				}
 				values, records, _ := n.read(t)
 				if !reflect.DeepEqual(values, c.values) {

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -15,7 +14,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
-	"leat/cluster/state"
+	"leat/cluster/repair"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -65,26 +64,43 @@ type leadership struct {
 const downAfter = 3 * time.Second
 
 // newShard returns a shard without a leader. earlier is the reader of the shard that it replaces, or nil.
-func newShard(
-	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, peers *peers, earlier *reads.Reader,
+func (all *shards) newShard(
+	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, earlier *reads.Reader,
 ) *shard {
 	s := &shard{id: id, self: self, replica: replica, store: store, clock: clock, replaced: make(chan struct{})}
-	places := func() map[state.PartitionID]uint64 { return peers.shards.places() }
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
-		return peers.read(ctx, id, r)
+		return all.readRemote(ctx, id, r)
 	}
-	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: places}
-	var scope *reads.Scope
-	if peers != nil {
-		own.Added, scope = peers.shards.added(s) >= 0, peers.shards.scope
-	}
-	s.contents = reads.NewReader(scope, own, leader, earlier)
+	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: all.places, Added: all.added(s) >= 0}
+	s.contents = reads.NewReader(all.scope, own, leader, earlier)
 	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.ProposalMs)
-	s.growing = newGrowthInFlight()
+	s.growing = newGrowthInFlight(id)
 	s.reads = batch.NewReadGate(s.readIndex)
 	s.contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
 	return s
+}
+
+// newAbsent returns a shard of which this node keeps no replica. Pass it to add or put.
+func (all *shards) newAbsent(id, self uint64, clock *batch.Clock) *shard {
+	return all.newShard(id, self, 0, fsm.EmptyStore(), clock, all.readerOf(id))
+}
+
+// newLocal returns a shard with the open state machine of a replica. Pass it to add or put.
+func (all *shards) newLocal(
+	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloads,
+) *shard {
+	s := all.newShard(id, self, replica, m.Store(), clock, all.readerOf(id))
+	s.kept = &localShard{shard: s, machine: m, repairs: repairs, payloads: stored}
+	return s
+}
+
+// readerOf returns the reader of a shard, nil if this node does not know the shard yet.
+func (all *shards) readerOf(id uint64) *reads.Reader {
+	if s := all.find(id); s != nil {
+		return s.contents
+	}
+	return nil
 }
 
 // use sets the node host, before raft starts.
@@ -93,8 +109,14 @@ func (s *shard) use(host *dragonboat.NodeHost) {
 	s.sessions.begin()
 }
 
+// Leader returns the last known leader. The caller must not change the result.
+func (s *shard) Leader() *leadership { return s.leader.Load() }
+
+// isPinned reports whether an operator has chosen this node as the leader, see localShard.pin.
+func (s *shard) isPinned() bool { return s.pinned.Load() != 0 }
+
 // leads reports whether this node is the leader of the shard.
-func (s *shard) leads() bool { return s.leader.Load().id == s.self }
+func (s *shard) leads() bool { return s.Leader().id == s.self }
 
 // pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It is
 // also called shortly before the node becomes the leader. It asks raft for the term, because s.leader may be outdated.
@@ -109,7 +131,7 @@ func (s *shard) isHere() bool { return s.kept != nil }
 // isDown reports whether the shard has had no leader for longer than an election takes. Work that spans several shards
 // skips such a shard instead of waiting for it.
 func (s *shard) isDown() bool {
-	lead := s.leader.Load()
+	lead := s.Leader()
 	return lead.id == 0 && time.Since(lead.since) > downAfter
 }
 
@@ -117,7 +139,7 @@ func (s *shard) isDown() bool {
 func (s *shard) setLeader(id, term uint64) bool {
 	s.leading.Lock()
 	defer s.leading.Unlock()
-	s.reported = Leader{id, term}
+	s.reported = Leader{Member: id, Term: term}
 	if s.abstains && id == s.self {
 		id = 0
 	}
@@ -135,7 +157,7 @@ func (s *shard) hearOfLeader(from, leader, term uint64) {
 	}
 	s.leading.Lock()
 	defer s.leading.Unlock()
-	old := s.leader.Load()
+	old := s.Leader()
 	claims, resigns := leader == from && term >= old.term, old.id == from && leader != from
 	if old.id != s.self && (claims || resigns) {
 		s.changeLeader(leader, max(term, old.term))
@@ -144,7 +166,7 @@ func (s *shard) hearOfLeader(from, leader, term uint64) {
 
 // changeLeader replaces the leader and returns whether it differs from the old one. The caller holds s.leading.
 func (s *shard) changeLeader(id, term uint64) bool {
-	old := s.leader.Load()
+	old := s.Leader()
 	if old.id == id && old.term == term {
 		return false
 	}
@@ -168,7 +190,7 @@ func (s *shard) changeLeader(id, term uint64) bool {
 //
 // s.leader may be outdated. Raft then forwards the entry to the new leader, but the network drops it.
 func (s *shard) Propose(ctx context.Context, term uint64, p []byte, ordered func()) (uint64, []byte, error) {
-	lead := s.leader.Load()
+	lead := s.Leader()
 	if lead.id != s.self || lead.term != term {
 		return 0, nil, raftfault.NoQuorum(errNotLeading)
 	}
@@ -203,7 +225,7 @@ func (s *shard) Propose(ctx context.Context, term uint64, p []byte, ordered func
 
 // call submits one command for the present term and waits for its result.
 func (s *shard) call(ctx context.Context, size int, encode func([]byte) []byte) (batch.Result, error) {
-	return s.callIn(ctx, s.leader.Load().term, size, encode)
+	return s.callIn(ctx, s.Leader().term, size, encode)
 }
 
 // callIn is like call, for a command that must not be proposed in any other term.
@@ -246,7 +268,7 @@ func (s *shard) isBehind() bool {
 // acknowledged before the call.
 func (s *shard) readIndex(ctx context.Context) error {
 	s.expireOverdue(ctx)
-	lead := s.leader.Load()
+	lead := s.Leader()
 	request, err := s.host.ReadIndex(s.id, confirmTimeout)
 	if err != nil {
 		return host.RequestError(err)
@@ -276,8 +298,31 @@ func (s *shard) expireOverdue(ctx context.Context) {
 	_, _ = s.call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick)
 }
 
-var (
-	errNotLeading     = errors.New("this node no longer leads the shard")
-	errReplicaRemoved = errors.New("the node has given up its replica of the shard")
-	errNoConfirmation = errors.New("the leader did not confirm the read")
-)
+// mark proposes a mark, an empty entry, in a shard whose leader is this node, and returns its raft index. If hold is
+// positive, the shard stops proposing other entries before the mark, until the next mark without hold or until that
+// time is over.
+func (s *shard) mark(ctx context.Context, hold time.Duration) (uint64, error) {
+	if hold > 0 {
+		if err := s.coalescer.Hold(ctx, hold); err != nil {
+			return 0, err
+		}
+	} else {
+		defer s.coalescer.Release()
+	}
+	p := proposal.EncodeTick(proposal.Begin(nil))
+	proposal.SetTime(p, s.clock.NowMs())
+	index, _, err := s.Propose(ctx, s.Leader().term, p, func() {})
+	return index, err
+}
+
+// hasTermSince reports whether the leader and the term of the shard have not changed since a time. The leader also asks
+// raft, because s.leader is updated with a delay.
+func (s *shard) hasTermSince(t time.Time) bool {
+	lead := s.Leader()
+	if lead.id == s.self {
+		if _, term, _, err := s.host.GetLeaderID(s.id); err != nil || term > lead.term {
+			return false
+		}
+	}
+	return !lead.began.After(t)
+}

@@ -4,18 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"testing"
 
-	sm "github.com/lni/dragonboat/v4/statemachine"
-
 	"leat/cluster/fsm"
+	"leat/cluster/fsm/fsmtest"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log/bus"
-	"leat/log/crashfs"
 )
 
 // stream takes a machine's snapshot.
@@ -26,19 +23,6 @@ func stream(t *testing.T, from *fsm.Machine) []byte {
 	var b bytes.Buffer
 	must(t, from.SaveSnapshot(cut, &b, nil))
 	return b.Bytes()
-}
-
-// machineWith is a machine of a shard that has applied some commands, each as an entry. The last one is that of index.
-func machineWith(t *testing.T, shard, index uint64, commands ...[]byte) *fsm.Machine {
-	t.Helper()
-	m := fsm.New(fsm.Config{Shard: shard, Dir: fmt.Sprint("/data/shards/", shard), FS: crashfs.New(shard).FS(), BootID: "b0"})
-	_, err := m.Open(nil)
-	must(t, err)
-	for i, c := range commands {
-		_, err := m.Update([]sm.Entry{{Index: index + uint64(i+1-len(commands)), Cmd: append(proposal.Begin(nil), c...)}})
-		must(t, err)
-	}
-	return m
 }
 
 // atEnd calls a function once everything has been read but the end.
@@ -58,7 +42,7 @@ func pausing(image []byte, do func()) io.Reader {
 // metaWithTopic is a metadata shard with the topic "in".
 func metaWithTopic(t *testing.T) *fsm.Machine {
 	t.Helper()
-	return machineWith(t, bus.MetaShard, 5, proposal.EncodeCreateTopic(nil, state.Topic{Name: "in", Shards: []uint64{2}}))
+	return fsmtest.Machine(t, bus.MetaShard, 5, proposal.EncodeCreateTopic(nil, state.Topic{Name: "in", Shards: []uint64{2}}))
 }
 
 // dataWithDoc is a data shard with records in "in" and the document "doc".
@@ -68,7 +52,7 @@ func dataWithDoc(t *testing.T, index uint64, doc string, values ...string) *fsm.
 		Appends: []proposal.Append{{Partition: state.PartitionID{Topic: 1}, Block: block(values...)}},
 		Puts:    []proposal.Put{{Key: "doc", Value: []byte(doc)}},
 	}
-	return machineWith(t, 2, index, proposal.EncodeOpen(nil, 1, []int32{0}), txn.Encode(nil))
+	return fsmtest.Machine(t, 2, index, proposal.EncodeOpen(nil, 1, []int32{0}), txn.Encode(nil))
 }
 
 // TestReadersDuringASnapshot: while a snapshot is restored, readers see the old documents and topic table, and reads of
@@ -77,7 +61,10 @@ func dataWithDoc(t *testing.T, index uint64, doc string, values ...string) *fsm.
 func TestReadersDuringASnapshot(t *testing.T) {
 	t.Parallel()
 	meta, data := metaWithTopic(t), dataWithDoc(t, 6, "old", "a")
-	both := newShards(newShard(bus.MetaShard, 1, 1, meta.Store(), nil, nil, nil), newShard(2, 1, 1, data.Store(), nil, nil, nil))
+	both := newShards(nil)
+	both.named = 1
+	both.add(both.newLocal(bus.MetaShard, 1, 1, meta, nil, nil, nil))
+	both.add(both.newLocal(2, 1, 1, data, nil, nil, nil))
 	n := services{Topics: &Topics{shards: both}, Documents: &Documents{shards: both}}
 	old, err := n.Wait("in", 0, 1)
 	if err != nil {

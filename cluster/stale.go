@@ -27,20 +27,12 @@ import (
 // errTermEnded is the error for a command whose request depends on a term that has ended. It was not executed.
 var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
 
-// errFrozen is wrapped in the error for a command whose request has waited in a freeze. Retrying it is of no use.
-var errFrozen = errors.New("the node was frozen after the request had arrived, so it was not carried out: send it again")
-
 // checkClient returns an error if the client of a request has abandoned it.
 func checkClient(ctx context.Context) error {
 	if arrival.Abandoned(ctx) {
 		return raftfault.Abandoned()
 	}
 	return nil
-}
-
-// isStale reports whether a command was refused for a reason that holds for all later attempts of its request.
-func isStale(err error) bool {
-	return errors.Is(err, errFrozen) || errors.Is(err, arrival.ErrAbandoned)
 }
 
 // checkFresh returns an error if a command for a shard with this leader belongs to a stale request.
@@ -81,18 +73,6 @@ func (r *router) stillWanted(ctx context.Context, s *shard, lead *leadership) fu
 	}
 }
 
-// hasTermSince reports whether the leader and the term of the shard have not changed since a time. The leader also asks
-// raft, because s.leader is updated with a delay.
-func (s *shard) hasTermSince(t time.Time) bool {
-	lead := s.leader.Load()
-	if lead.id == s.self {
-		if _, term, _, err := s.host.GetLeaderID(s.id); err != nil || term > lead.term {
-			return false
-		}
-	}
-	return !lead.began.After(t)
-}
-
 // lateAfter is how long a forwarded command may take to reach the leader before that asks whether it is still wanted.
 const lateAfter = 500 * time.Millisecond
 
@@ -104,25 +84,23 @@ type Ticket struct {
 
 // newTicket returns the ticket of a command for a leader. Until the caller calls release, isWanted answers the leader
 // with the result of wanted.
-func (p *peers) newTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
-	t = Ticket{Sender: p.identity.ReplicaID, Number: rand.Uint64()}
-	if status := p.status(leader); status != nil {
-		t.SentMs = status.WallMs + p.config.Clock().Sub(status.asked).Milliseconds()
-	}
-	p.tickets.Store(t.Number, wanted)
-	return t, func() { p.tickets.Delete(t.Number) }
+func (r *router) newTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
+	t = Ticket{Sender: r.peers.identity.ReplicaID, Number: rand.Uint64()}
+	t.SentMs = r.peers.wallMsAt(leader)
+	r.tickets.Store(t.Number, wanted)
+	return t, func() { r.tickets.Delete(t.Number) }
 }
 
 // isWanted reports whether the leader should still execute a command that this node has forwarded.
-func (p *peers) isWanted(number uint64) bool {
-	wanted, waiting := p.tickets.Load(number)
+func (r *router) isWanted(number uint64) bool {
+	wanted, waiting := r.tickets.Load(number)
 	return waiting && wanted.(func() bool)()
 }
 
 // checkTicket returns an error if a forwarded command is late, unless its sender confirms that it is still wanted. A
 // wrong clock or a slow network only costs that call.
-func (p *peers) checkTicket(ctx context.Context, t Ticket) error {
-	if t.Sender == 0 || p.config.Clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
+func (r *router) checkTicket(ctx context.Context, t Ticket) error {
+	if t.Sender == 0 || r.clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
 	}
 	// A late confirmation is outdated too. But if several in a row are late, the network is merely slow.
@@ -130,7 +108,7 @@ func (p *peers) checkTicket(ctx context.Context, t Ticket) error {
 	for range maxCalls {
 		asked := time.Now()
 		var wanted bool
-		if err := p.network.Call(ctx, p.name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
+		if err := r.peers.network.Call(ctx, r.peers.name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
 			return raftfault.NoQuorum(err)
 		}
 		if !wanted {

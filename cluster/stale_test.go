@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/lni/dragonboat/v4/raftio"
+
 	"leat/cluster/proposal"
 	"leat/internal/arrival"
 	"leat/internal/fault"
@@ -20,17 +22,18 @@ func testOutdatedLeaderForwardsNothing(t *testing.T) {
 	_, err := g.nodes[1].LatestPartition(within(t, testenv.Patience), "orders", 0)
 	must(t, err)
 	s := g.nodes[1].shards.of(firstDataShard)
-	lead := s.leader.Load()
-	s.setLeader(s.self, lead.term)
+	lead := s.Leader()
+	setLeader := func(id uint64) {
+		g.nodes[1].shards.LeaderUpdated(raftio.LeaderInfo{ShardID: s.id, ReplicaID: s.replica, LeaderID: id, Term: lead.term})
+	}
+	setLeader(s.self)
 	answer := make(chan error, 1)
 	go func() {
 		_, _, err := s.Propose(within(t, testenv.Patience), lead.term, proposal.EncodeTick(proposal.Begin(nil)), func() {})
 		answer <- err
 	}()
-	testenv.Eventually(t, "raft has handled the proposal", func() bool {
-		return len(answer) > 0 || s.sessions.wasDropped(s.sessions.last.Load())
-	})
-	s.setLeader(lead.id, lead.term)
+	time.Sleep(2 * tickMs * time.Millisecond) // raft handles the proposal
+	setLeader(lead.id)
 	kind(t, <-answer, fault.Unavailable, "no_quorum")
 }
 
@@ -45,7 +48,7 @@ func testWritesOfAnEndedTerm(t *testing.T) {
 	moveTo := func(n *running) {
 		must(t, first.Forwarding().Transfer(within(t, testenv.Patience), firstDataShard, n.ID()))
 		testenv.Eventually(t, "the first node knows the leader", func() bool {
-			return first.shards.of(firstDataShard).leader.Load().id == n.ID()
+			return first.shards.of(firstDataShard).Leader().id == n.ID()
 		})
 	}
 	var want []string
@@ -99,7 +102,7 @@ func testLateForwardedCommand(t *testing.T) {
 		"the request is stale":    {refusal: "no_quorum"},
 		"the sender has given up": {wanted: true, released: true, refusal: "no_quorum"},
 	} {
-		ticket, release := sender.newTicket(leader, func() bool { return c.wanted })
+		ticket, release := g.nodes[1].Topics.router.newTicket(leader, func() bool { return c.wanted })
 		ticket.SentMs -= time.Minute.Milliseconds()
 		if c.released {
 			release()

@@ -26,20 +26,13 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log/bus"
 )
 
-// The raft timing. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5 s
-// in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node
-// campaigns as soon as it starts. Every tick wakes all shards, also of an idle node.
-const (
-	tickMs         = 50
-	heartbeatTicks = 2
-	electionTicks  = 15
-
-	singleHeartbeatTicks = 1
-	singleElectionTicks  = 3
-)
+// firstProbeTimeout is how long a new node waits for the others to report whether they already know another node
+// with its name.
+const firstProbeTimeout = 2 * time.Second
 
 // endsProbeTimeout is how long a starting node waits for the others to report whether it had more entries before.
 const endsProbeTimeout = 500 * time.Millisecond
@@ -95,15 +88,11 @@ func (n *Node) open(ctx context.Context) error {
 	}
 	*n.identity = id
 	n.control.Self, n.control.InitialShards = id.ReplicaID, id.DataShards
-	handler := &service{
-		router: n.Topics.router, leaders: n.Leaders, comparison: n.comparison, life: n.life, config: n.config,
-		filler: n.Filler, backups: &n.backups, raftLog: n.raftLog, pins: n.Moments.pins,
-	}
 	if files, ok := n.config.FS.(disk.StatFS); ok && n.config.clustered() {
 		// The other nodes send entries and snapshots before Run. If this measurement fails, watchDisk reports it.
-		_ = n.maintenance.backlog.measure(files, n.config.Dir, n.maintenance.measured)
+		_ = n.maintenance.measureDisk(files)
 	}
-	if err := n.peers.connect(ctx, isNew, handler, n.life.fail); err != nil {
+	if err := n.connect(ctx, isNew); err != nil {
 		return err
 	}
 	if isNew { // save it only now, so that a crash cannot leave a directory that the others do not know
@@ -111,7 +100,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := n.peers.version.checkOthers(ctx); err != nil {
+	if err := n.version.checkOthers(ctx, endsProbeTimeout); err != nil {
 		return err
 	}
 	if err := id.CheckRaftLog(settings); err != nil {
@@ -125,7 +114,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 		n.shards.add(s)
-		if err := n.peers.version.checkStored(); err != nil { // before a data shard is opened
+		if err := n.version.checkStored(); err != nil { // before a data shard is opened
 			return err
 		}
 	}
@@ -137,11 +126,30 @@ func (n *Node) open(ctx context.Context) error {
 	if n.host, err = openHost(n.hostConfig()); err != nil {
 		return err
 	}
-	n.maintenance.host = n.host
+	n.maintenance.useHost(n.host)
 	if err = n.startRaft(ctx); err != nil {
 		n.host.Close()
 	}
 	return err
+}
+
+// connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
+// node of this name with another directory. Then this node has lost its directory, and connect returns an error.
+func (n *Node) connect(ctx context.Context, isNew bool) error {
+	if n.config.clustered() {
+		reads.Register()
+	}
+	err := n.peers.connect(n.shards, n.version, n.version.supported, &service{n}, n.life.Fail)
+	if err != nil || n.peers.isLone() {
+		return err
+	}
+	n.peers.network.LimitIntake(n.intake)
+	n.peers.network.UseVersions(n.version)
+	n.peers.network.OnDroppedProposal(n.shards.noteDropped)
+	if !isNew {
+		return nil
+	}
+	return n.peers.probe(ctx, firstProbeTimeout, nil)
 }
 
 // restore creates the data directory from a backup if Config.Restore is set.
@@ -192,35 +200,24 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 	if !keeps {
 		return n.absentShard(id), nil
 	}
-	repairs := repair.New(n.shards.life(), id, n.peers.copies(), n.config.Logger)
-	stored := &payloads{
-		shard: id, replica: replica, raftLog: n.raftLog, peers: n.peers, repairs: repairs, logger: n.config.Logger,
-	}
+	repairs := repair.New(n.shards.life(), id, n.copies(), n.config.Logger)
+	stored := newPayloads(n.shards.life(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
 	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
-	stored.store = m.Store()
+	stored.useStore(m.Store())
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
 	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, m.Store().LogTimeMs())
-	s := newShard(id, n.identity.ReplicaID, replica, m.Store(), clock, n.peers, n.readerOf(id))
+	s := n.shards.newLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
 	s.coalescer.LimitQueue(n.buffers.limit)
-	s.kept = &localShard{shard: s, machine: m, repairs: repairs, payloads: stored}
 	return s, nil
-}
-
-// readerOf returns the reader of a shard, nil if this node does not know the shard yet.
-func (n *Node) readerOf(id uint64) *reads.Reader {
-	if s := n.shards.find(id); s != nil {
-		return s.contents
-	}
-	return nil
 }
 
 // absentShard returns a shard of which this node keeps no replica.
 func (n *Node) absentShard(id uint64) *shard {
 	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, 0)
-	return newShard(id, n.identity.ReplicaID, 0, fsm.EmptyStore(), clock, n.peers, n.readerOf(id))
+	return n.shards.newAbsent(id, n.identity.ReplicaID, clock)
 }
 
 // dropDamagedFlags removes damaged files of dragonboat's own. It creates them again, with the same contents except for
@@ -266,7 +263,7 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 		NodeHostDir:       filepath.Join(n.config.Dir, "nodehost"),
 		RTTMillisecond:    tickMs,
 		RaftAddress:       n.identity.RaftAddress,
-		RaftEventListener: leaderEvents{n.Leaders},
+		RaftEventListener: n.shards,
 		Expert: dbconfig.ExpertConfig{
 			FS:               host.FS(n.config.FS),
 			LogDBFactory:     n.raftLog,
@@ -275,9 +272,9 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 			LogDB:            dbconfig.GetTinyMemLogDBConfig(),
 		},
 	}
-	if n.peers.network != nil {
+	if !n.peers.isLone() {
 		c.Expert.TransportFactory = n.peers.network
-		limit := uint64(min(queueBytes, n.buffers.pool.Max()))
+		limit := uint64(min(queueBytes, n.config.Memory.Pool(memory.Replication).Max()))
 		c.MaxSendQueueSize, c.MaxReceiveQueueSize = limit, limit
 	}
 	return c
@@ -356,7 +353,7 @@ func (n *Node) checkEnds() error {
 // askOthers asks the other nodes whether this one had more entries before. Then its directory is an old copy, and
 // askOthers returns an error. Nodes that do not answer are ignored.
 func (n *Node) askOthers(ctx context.Context) error {
-	if n.peers.network == nil {
+	if n.peers.isLone() {
 		return nil
 	}
 	db := n.raftLog.DB()
@@ -381,10 +378,7 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 	if err != nil {
 		return err
 	}
-	heartbeat, election := uint64(heartbeatTicks), uint64(electionTicks)
-	if n.peers.network == nil {
-		heartbeat, election = singleHeartbeatTicks, singleElectionTicks
-	}
+	heartbeat, election := raftTicks(n.peers.isLone())
 	err = n.host.StartOnDiskReplica(first, joined, create, dbconfig.Config{
 		IsNonVoting:        joined && !votes,
 		ReplicaID:          s.replica,
@@ -399,7 +393,7 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 	if err != nil {
 		return fmt.Errorf("start shard %d: %w", s.id, err)
 	}
-	if n.peers.network != nil {
+	if !n.peers.isLone() {
 		n.peers.network.AcceptSnapshots(s.id, s.replica)
 	}
 	return nil

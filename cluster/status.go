@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/cluster/fsm"
+	"leat/cluster/state"
 	"leat/internal/feature"
 	"leat/internal/links"
 	"leat/log/bus"
@@ -51,6 +52,10 @@ type Status struct {
 // staysBehind reports whether the node refuses entries for lack of disk space or memory.
 func (s *Status) staysBehind() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
 
+// addAdmitted counts bytes that this node has admitted for the member's disk. It returns their total since the status
+// arrived.
+func (s *Status) addAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
+
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
 type Leader struct{ Member, Term uint64 }
 
@@ -61,41 +66,22 @@ type LedShard struct {
 	Lag          map[uint64]int64 // the raft entries that each reachable replica lacks, by member
 }
 
-// Stand returns the status of this node.
-func (s *service) Stand(_ int, status *Status) error {
-	if !s.life.serving.Load() || s.life.ending.Load() {
-		return errNotServing
-	}
-	shards, space, peers := s.router.shards, s.router.disk, s.router.peers
-	if peers.health.diskHangs() {
-		return errDiskHangs
-	}
-	*status = Status{
-		Applied: shards.applied(), Digests: make(map[uint64][]fsm.Digest),
-		WallMs: s.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
-		Disk:     space.State(),
-		Commands: peers.version.supported, ClusterVersion: peers.version.Active(), Services: s.config.Services,
-		Replicas: s.config.Replicas, Arriving: s.filler.progress.Left(), Obstacles: peers.obstacles.List(),
-		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.backups.inProgress(),
-		Refusing: peers.intake.isRefusing(), ProposesID: peers.identity.PublicID != "", Memory: peers.reportMemory(),
-		Links: peers.links.Report(),
-	}
-	status.Unserved = peers.health.unserved()
-	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
-	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
-	for _, shard := range shards.here() {
-		if lead := shard.leader.Load(); lead.id == shard.self {
-			status.Leads[shard.id], status.Settled[shard.id] = lead.term, s.leaders.control.Settled(shard.id)
-			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
-			own := shard.store.Status()
-			status.Led[shard.id] = LedShard{own.Checkpointed, own.DocBytes, peers.lags(peers.members(), shard.shard)}
-		} else {
-			status.Follows[shard.id] = Leader{lead.id, lead.term}
-		}
-		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
-		if shard.repairs.IsDamaged() {
-			status.Damaged = append(status.Damaged, shard.id)
-		}
-	}
-	return nil
+// MemoryReport is what a node tells the others about its memory. Sizes are in bytes.
+type MemoryReport struct {
+	Total          int64
+	Limits, Maxima state.Usage           // of the pools, see memory.Pool
+	Shards         map[uint64]fsm.Memory // of its replicas
+	Refusing       bool                  // it lets a replica fall behind, see checkReplicaFits
+
+	arrived  time.Time    // at the polling node
+	admitted atomic.Int64 // bytes that the polling node has admitted since then
 }
+
+// age returns the time since the report arrived.
+func (r *MemoryReport) age() time.Duration { return time.Since(r.arrived) }
+
+// admittedBytes returns the memory that this node has admitted for the member since the report arrived.
+func (r *MemoryReport) admittedBytes() int64 { return r.admitted.Load() }
+
+// addAdmitted adds to admittedBytes.
+func (r *MemoryReport) addAdmitted(bytes int64) { r.admitted.Add(bytes) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"slices"
@@ -15,7 +16,7 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
-	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -26,15 +27,37 @@ const retentionEvery = time.Second
 
 // Storage deletes old records, according to retention policies and on request.
 type Storage struct {
-	config    *Config
-	shards    *shards
-	documents *Documents
-	peers     *peers
-	disk      *disk.Space
-	follow    *router // forwards to the leader
-	pins      *pinTable
-	replays   Replays // may be nil
+	config  StorageConfig
+	shards  *shards // config.Shards
+	replays Replays // may be nil
 }
+
+// StorageConfig has what a Storage uses.
+type StorageConfig struct {
+	Shards     *shards
+	Peers      *peers
+	Router     *router    // changes settings and deletes records; may refuse to forward
+	Forwarding *router    // always forwards to the leader
+	Documents  Transactor // writes through Router
+	Pins       Pins
+	Disk       *disk.Space
+	Memory     *memory.Budget
+	Logger     *slog.Logger
+}
+
+// Transactor commits transactions of documents and trims.
+type Transactor interface {
+	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
+}
+
+// Pins tells compaction which records are needed for pinned moments.
+type Pins interface {
+	// FirstNeeded returns the offset from which a partition must not be compacted.
+	FirstNeeded(p *log.Partition) (log.Offset, error)
+}
+
+// newStorage returns a Storage that knows no replays yet.
+func newStorage(c StorageConfig) *Storage { return &Storage{config: c, shards: c.Shards} }
 
 // Retention returns the policy that a topic itself has, or otherwise that for all topics. A bound of 0 means no limit.
 func (s *Storage) Retention(topic string) (bus.Retention, error) {
@@ -85,35 +108,45 @@ func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
 	if len(txn.Deletes) == 0 {
 		return nil
 	}
-	_, err := s.documents.Transact(ctx, txn)
+	_, err := s.config.Documents.Transact(ctx, txn)
 	return err
 }
 
 // enforce periodically deletes the records that retention policies do not keep, until ctx ends.
 func (s *Storage) enforce(ctx context.Context) {
-	lulls := make(map[uint64]lull)
+	trimmer := s.newTrimmer()
 	for range tick.Every(ctx, retentionEvery) {
 		if len(s.shards.meta().store.Docs(retentionPrefix, "", 1)) == 0 {
 			continue
 		}
-		if err := s.trimAll(ctx, lulls); err != nil && ctx.Err() == nil {
+		if err := trimmer.trimAll(ctx); err != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("retention not enforced in time", "error", err)
 		}
 	}
 }
 
+// trimmer enforces the retention policies. It is not safe for concurrent use.
+type trimmer struct {
+	storage *Storage
+	lulls   map[uint64]lull // by shard
+}
+
+// newTrimmer returns a trimmer whose first round searches all shards.
+func (s *Storage) newTrimmer() *trimmer { return &trimmer{storage: s, lulls: make(map[uint64]lull)} }
+
 // trimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
-func (s *Storage) trimAll(ctx context.Context, lulls map[uint64]lull) error {
+func (t *trimmer) trimAll(ctx context.Context) error {
+	s := t.storage
 	if !slices.ContainsFunc(s.shards.data(), (*shard).leads) {
 		return nil
 	}
 	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
-	due, err := s.dueTrims(ctx, lulls)
+	due, err := s.dueTrims(ctx, t.lulls)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
-		_, failed := s.documents.router.call(ctx, s.shards.of(shard), 64+32*len(trims), c.Encode)
+		_, failed := s.config.Router.call(ctx, s.shards.of(shard), 64+32*len(trims), c.Encode)
 		err = cmp.Or(err, failed)
 	}
 	return err
@@ -144,7 +177,7 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 			in.clock.NowMs() < last.untilMs {
 			continue
 		}
-		trims, untilMs, failed := in.dueTrims(topics, all())
+		trims, untilMs, failed := dueTrims(in, topics, all())
 		err = cmp.Or(err, failed)
 		if len(trims) == 0 && failed == nil {
 			next.untilMs = untilMs
@@ -168,7 +201,7 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 
 // dueTrims returns the trims that the policies require in the partitions of a shard, and the log time at which the
 // first of the remaining records expires.
-func (s *shard) dueTrims(topics []*state.Topic, all policies) (trims []state.Trim, expiryMs int64, err error) {
+func dueTrims(s *shard, topics []*state.Topic, all policies) (trims []state.Trim, expiryMs int64, err error) {
 	expiryMs = math.MaxInt64
 	for _, t := range topics {
 		if t.Internal || t.Owned || !slices.Contains(t.Shards, s.id) {
@@ -179,7 +212,7 @@ func (s *shard) dueTrims(topics []*state.Topic, all policies) (trims []state.Tri
 			if shard != s.id {
 				continue
 			}
-			trim, ownMs, failed := s.dueTrim(state.PartitionID{Topic: t.ID, Partition: int32(partition)}, &own)
+			trim, ownMs, failed := dueTrim(s, state.PartitionID{Topic: t.ID, Partition: int32(partition)}, &own)
 			expiryMs, err = min(expiryMs, ownMs), cmp.Or(err, failed)
 			if trim.First > 0 {
 				trims = append(trims, trim)
@@ -190,7 +223,7 @@ func (s *shard) dueTrims(topics []*state.Topic, all policies) (trims []state.Tri
 }
 
 // dueTrim is like dueTrims, for one partition. The First of the trim is 0 if there is nothing to delete.
-func (s *shard) dueTrim(id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
+func dueTrim(s *shard, id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
 	trim.ID = id
 	policy, err := own.of(id.Partition)
 	if err != nil || policy == (bus.Retention{}) || !policy.Cleanup.Deletes() {
@@ -201,7 +234,7 @@ func (s *shard) dueTrim(id state.PartitionID, own *topicPolicies) (trim state.Tr
 		return trim, 0, nil // it is being opened or restored, and may have expired records then
 	}
 	first := p.First()
-	kept, expiryMs, err := s.firstKept(p, policy)
+	kept, expiryMs, err := firstKept(s, p, policy)
 	if kept > first {
 		trim.First = kept
 	}
@@ -210,7 +243,7 @@ func (s *shard) dueTrim(id state.PartitionID, own *topicPolicies) (trim state.Tr
 
 // firstKept returns the first offset that a policy keeps in a partition of the shard, and the log time until which its
 // TTL removes no further record.
-func (s *shard) firstKept(p *log.Partition, policy bus.Retention) (first log.Offset, expiryMs int64, err error) {
+func firstKept(s *shard, p *log.Partition, policy bus.Retention) (first log.Offset, expiryMs int64, err error) {
 	first, expiryMs = p.First(), math.MaxInt64
 	if policy.TTLMs > 0 {
 		young, youngMs, err := p.FirstAtTime(s.clock.NowMs() - policy.TTLMs)
@@ -236,7 +269,7 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 	if err != nil {
 		return 0, err
 	}
-	first, _, err := shard.firstKept(p, policy)
+	first, _, err := firstKept(shard, p, policy)
 	return first, s.shards.explainClosed(topic, shard, err)
 }
 
@@ -248,23 +281,15 @@ func (s *Storage) Reclaim(shard uint64) error {
 	return nil
 }
 
-// reclaim frees the disk space of trimmed records. Only whole segments are removed, see log.Partition.DropTrimmed.
-func (s *localShard) reclaim() error {
-	if err := s.machine.Sync(); err != nil && !s.store.Closed() {
-		return fault.New(fault.Internal, "internal", "free what was deleted: %w", err)
-	}
-	return nil
-}
-
 // reclaimWhereRead frees the disk space of trimmed records in the replica that answers the reads of this node: its own
 // or the leader's. The other replicas follow at their next checkpoint.
 func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	in := s.shards.of(id)
-	if in.contents.IsCurrent() || s.peers.network == nil {
+	if in.contents.IsCurrent() || s.config.Peers.isLone() {
 		return s.Reclaim(id)
 	}
 	// The records are deleted even if the call fails, for example because the leader runs an older release.
-	_ = s.peers.network.Call(ctx, s.peers.name(in.leader.Load().id), "Reclaim", id, new(int))
+	_ = s.config.Peers.network.Call(ctx, s.config.Peers.name(in.Leader().id), "Reclaim", id, new(int))
 	return nil
 }
 
@@ -294,7 +319,7 @@ func (s *Storage) deleteBefore(
 		return 0, 0, err
 	}
 	trim := bus.Trim{Topic: topic, Partition: partition, Before: before}
-	done, err := s.documents.Transact(ctx, bus.Txn{Shard: old.Shard, Trims: []bus.Trim{trim}})
+	done, err := s.config.Documents.Transact(ctx, bus.Txn{Shard: old.Shard, Trims: []bus.Trim{trim}})
 	if err != nil {
 		return 0, 0, fmt.Errorf("delete before %d in %s/%d: %w", before, topic, partition, err)
 	}
@@ -310,9 +335,9 @@ func (s *Storage) deleteBefore(
 // Shortage returns the number of bytes that have to be freed so that no node refuses writes: the maximum over this node
 // and all reachable nodes.
 func (s *Storage) Shortage() int64 {
-	lack := s.disk.Lack()
-	for _, other := range s.peers.members().others {
-		if status := other.status.Load(); status != nil {
+	lack := s.config.Disk.Lack()
+	for _, other := range s.config.Peers.members().others {
+		if status := other.Status(); status != nil {
 			lack = max(lack, status.Lack)
 		}
 	}
@@ -321,7 +346,7 @@ func (s *Storage) Shortage() int64 {
 
 // AdmitCopy returns an error if this node has no space for bytes of a local copy of data that the log has. Otherwise it
 // counts them as written.
-func (s *Storage) AdmitCopy(bytes int) error { return s.disk.AdmitCopy(bytes) }
+func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(bytes) }
 
 // Spare returns how many bytes can be added to the disk of this node before it begins to free space.
-func (s *Storage) Spare() int64 { return disk.Spare(s.disk.State()) }
+func (s *Storage) Spare() int64 { return disk.Spare(s.config.Disk.State()) }

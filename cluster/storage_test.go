@@ -1,19 +1,11 @@
 package cluster
 
 import (
-	"slices"
 	"testing"
 	"time"
 
-	sm "github.com/lni/dragonboat/v4/statemachine"
-
-	"leat/cluster/batch"
-	"leat/cluster/fsm"
-	"leat/cluster/proposal"
-	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
-	"leat/log"
 	"leat/log/bus"
 )
 
@@ -69,99 +61,6 @@ func testRetentionByAge(t *testing.T) {
 	if p, err := r.Partition("long", 0); err != nil || p.First != 0 {
 		t.Fatalf("the other topic: %+v, %v", p, err)
 	}
-}
-
-// TestRetentionBesideADamagedPartition: a partition that cannot be read does not keep the records of the others. A trim
-// names the topic by its number, so that it never deletes records of a new topic with the same name.
-func TestRetentionBesideADamagedPartition(t *testing.T) {
-	t.Parallel()
-	shardsOfTopic := []uint64{firstDataShard}
-	policy := proposal.Txn{Puts: []proposal.Put{{Key: retentionKey(nil, 0), Value: []byte(`{"max_bytes":1}`)}}}
-	meta := machineWith(t, bus.MetaShard, 3, proposal.EncodeCreateTopic(nil, state.Topic{Name: "broken", Shards: shardsOfTopic}),
-		proposal.EncodeCreateTopic(nil, state.Topic{Name: "whole", Shards: shardsOfTopic}), policy.Encode(nil))
-	broken, whole := state.PartitionID{Topic: 1}, state.PartitionID{Topic: 2}
-	appends := proposal.Txn{Appends: []proposal.Append{
-		{Partition: broken, Block: block("a")}, {Partition: whole, Block: block("a")},
-	}}
-	data := machineWith(t, firstDataShard, 4, proposal.EncodeOpen(nil, broken.Topic, []int32{0}),
-		proposal.EncodeOpen(nil, whole.Topic, []int32{0}), appends.Encode(nil), appends.Encode(nil))
-	both := leading(nil, meta, data)
-	p, err := data.Store().Partition(broken)
-	must(t, err)
-	must(t, p.Close())
-	s := &Storage{shards: both, documents: &Documents{shards: both}}
-	due, err := s.dueTrims(t.Context(), map[uint64]lull{})
-	want := []state.Trim{{ID: whole, First: 1}}
-	if err == nil || !slices.Equal(due[firstDataShard], want) {
-		t.Errorf("%v, %v, want %v and an error", due, err, want)
-	}
-}
-
-// TestRetentionInALull: an idle shard is not searched until a record expires, a policy changes or a record is appended.
-func TestRetentionInALull(t *testing.T) {
-	t.Parallel()
-	id := state.PartitionID{Topic: 1}
-	policy := func(value string) []byte {
-		return (&proposal.Txn{Puts: []proposal.Put{{Key: retentionKey(nil, 0), Value: []byte(value)}}}).Encode(nil)
-	}
-	record := (&proposal.Txn{Appends: []proposal.Append{{Partition: id, Block: block("a")}}}).Encode(nil)
-	meta := machineWith(t, bus.MetaShard, 2,
-		proposal.EncodeCreateTopic(nil, state.Topic{Name: "t", Shards: []uint64{firstDataShard}}), policy(`{"ttl_ms":1000}`))
-	data := machineWith(t, firstDataShard, 2, proposal.EncodeOpen(nil, id.Topic, []int32{0}), record) // at log time 0
-	apply := func(m *fsm.Machine, command []byte) {
-		_, err := m.Update([]sm.Entry{{Index: m.Store().Applied() + 1, Cmd: append(proposal.Begin(nil), command...)}})
-		must(t, err)
-	}
-	var nowMs int64
-	clock := batch.NewClock(func() time.Time { return time.UnixMilli(nowMs) },
-		func(time.Time) (int64, bool) { return 0, true }, 0)
-	s, lulls := &Storage{shards: leading(clock, meta, data)}, map[uint64]lull{}
-	check := func(when string, first log.Offset, searched bool) {
-		t.Helper()
-		due, err := s.dueTrims(t.Context(), lulls)
-		must(t, err)
-		trims := due[firstDataShard]
-		if first == 0 && len(trims) > 0 || first > 0 && !slices.Equal(trims, []state.Trim{{ID: id, First: first}}) {
-			t.Errorf("%s: %v, want the first offset %d", when, trims, first)
-		}
-		if until := lulls[firstDataShard].untilMs; searched == (until == 999) {
-			t.Errorf("%s: the lull lasts until %d ms", when, until)
-		}
-	}
-	shorten := func() { // a search would restore the time
-		l := lulls[firstDataShard]
-		l.untilMs = 999
-		lulls[firstDataShard] = l
-	}
-	check("at first", 0, true)
-	if until := lulls[firstDataShard].untilMs; until != 1000 {
-		t.Errorf("the lull lasts until %d ms, want 1000", until)
-	}
-	shorten()
-	nowMs = 998
-	check("in the lull", 0, false)
-	nowMs = 1001
-	check("after the expiry", 1, true)
-	check("while the trim is not applied", 1, true)
-	apply(meta, policy(`{"max_bytes":1}`))
-	check("with a limit that keeps the last record", 0, true)
-	apply(data, record)
-	check("after an append", 1, true)
-	apply(meta, policy(`{"ttl_ms":5000}`))
-	check("with a longer time", 0, true)
-	apply(meta, policy(`{"ttl_ms":10}`))
-	check("with a shorter time", 2, true)
-}
-
-// leading returns the metadata shard and a data shard, both led by this node.
-func leading(clock *batch.Clock, meta, data *fsm.Machine) *shards {
-	both := newShards()
-	for i, m := range []*fsm.Machine{meta, data} {
-		s := &shard{id: bus.MetaShard + uint64(i), self: 1, replica: 1, store: m.Store(), clock: clock}
-		s.leader.Store(&leadership{id: 1})
-		both.add(s)
-	}
-	return both
 }
 
 // TestRetentionForEver: a topic or partition without a bound keeps its records whatever the wider policies say.

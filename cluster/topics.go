@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"leat/cluster/control"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
@@ -28,12 +29,15 @@ const internalPrefix = "$"
 
 // Topics creates and deletes topics, and appends and reads records.
 type Topics struct {
-	router  *router
-	follow  *router // always forwards to the leader, as changes also affect shards of other leaders
-	shards  *shards
-	storage *Storage
-	config  *Config
-	shared  *topicState
+	router    *router
+	follow    *router // always forwards to the leader, as changes also affect shards of other leaders
+	shards    *shards
+	storage   *Storage
+	version   *clusterVersion
+	admitter  *admitter
+	obstacles *control.Obstacles
+	config    *Config
+	shared    *topicState
 }
 
 // topicState is shared by all Topics of a node.
@@ -147,7 +151,7 @@ func (t *Topics) newTopic(name string, partitions int32, hash bus.KeyHash) state
 
 // placement distributes the partitions of a topic over the data shards.
 func (t *Topics) placement(name string, partitions int32) []uint64 {
-	data := t.router.peers.usableShards()
+	data := t.shards.usableShards()
 	first := int(hashName(name) % uint64(len(data)))
 	shards := make([]uint64, partitions)
 	for i := range shards {
@@ -238,7 +242,7 @@ func (t *Topics) CheckPartitions(ctx context.Context, more int) error {
 				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
 		}
 		meta, growth := t.shards.meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
-		err := memoryAdmission{t.router.peers, meta}.reserve(ctx, growth)
+		err := t.admitter.reserve(ctx, meta.growing, growth)
 		if err == nil {
 			meta.growing.release(growth)
 		}
@@ -351,7 +355,7 @@ func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
 	case topic.Owned:
 		return bus.OwnedError(topic.Name, bus.NoDeletion)
 	}
-	if err := t.shards.peers.version.require(ctx, feature.TopicIDs); err != nil {
+	if err := t.version.require(ctx, feature.TopicIDs); err != nil {
 		return fmt.Errorf("delete topic %q: %w", topic.Name, err)
 	}
 	return t.deleteWith(ctx, topic.Name, func(*state.Topic) error { return nil }, func(dst []byte) []byte {
@@ -464,4 +468,33 @@ func (t *Topics) AwaitPartition(ctx context.Context, topic string, partition int
 // LatestPartition is like AwaitPartition, but the status includes everything that was acknowledged before the call.
 func (t *Topics) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	return t.shards.latestStatus(ctx, topic, partition)
+}
+
+// CreateTopicWith creates a topic together with its settings, so that no client or crash finds it without them. If the
+// topic exists, the error is Conflict "topic_exists" and its settings stay as they are.
+func (t *Topics) CreateTopicWith(
+	ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
+) (bus.Topic, error) {
+	if t.shards.topic(name) != nil {
+		return bus.Topic{}, errTopicExists(name)
+	}
+	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
+		return bus.Topic{}, err
+	}
+	c := createCommand(t.newTopic(name, partitions, hash), settings)
+	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
+	if err != nil {
+		return topic, err
+	}
+	if existed {
+		return bus.Topic{}, errTopicExists(name)
+	}
+	if created := t.shards.topic(name); created != nil {
+		err = t.storage.compactNew(ctx, created, 0)
+	}
+	return topic, err
+}
+
+func errTopicExists(name string) error {
+	return fault.New(fault.Conflict, "topic_exists", "Topic %q exists", name)
 }

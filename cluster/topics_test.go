@@ -24,9 +24,9 @@ func startLed(t *testing.T, change ...func(*Config)) *group {
 	for _, shard := range []uint64{bus.MetaShard, firstDataShard} {
 		// Another node may win the first election. The nodes learn one by one that it has handed over.
 		testenv.Eventually(t, "all nodes know that the first one leads", func() bool {
-			first := g.nodes[0].shards.of(shard).leader.Load()
+			first := g.nodes[0].shards.of(shard).Leader()
 			return !slices.ContainsFunc(g.nodes, func(r *running) bool {
-				known := r.shards.of(shard).leader.Load()
+				known := r.shards.of(shard).Leader()
 				return known.id != g.nodes[0].ID() || known.term != first.term
 			})
 		})
@@ -165,7 +165,7 @@ func testTopicMadeAgain(t *testing.T) {
 	}
 	g.wantValues(0, "orders", 0, []string{"new"})
 	topic := g.nodes[0].shards.topic("orders")
-	if policy, err := g.nodes[0].Storage.policy(topic, 0); err != nil || policy.MaxBytes != 1<<20 || len(topic.Shards) != 2 {
+	if policy, err := g.nodes[0].PartitionRetention(topic.Name, 0); err != nil || policy.MaxBytes != 1<<20 || len(topic.Shards) != 2 {
 		t.Errorf("the topic has %d partitions and the policy %+v, %v", len(topic.Shards), policy, err)
 	}
 }

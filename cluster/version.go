@@ -1,10 +1,9 @@
 package cluster
 
 import (
-	"cmp"
 	"context"
 	"errors"
-	"slices"
+	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +22,8 @@ const (
 	versionKey = "commands"
 	// raiseTimeout is how long a starting node waits for a raise that is due. The leader may not reach all members.
 	raiseTimeout = 3 * time.Second
+	// raisePoll is the interval at which it checks for that raise.
+	raisePoll = 10 * time.Millisecond
 )
 
 // clusterVersion tracks and raises the version of the cluster. It is safe for concurrent use.
@@ -38,49 +39,50 @@ const (
 // A node without a cluster has the version of its program, and stores none.
 type clusterVersion struct {
 	peers     *peers
+	shards    *shards
+	obstacles *control.Obstacles
 	supported feature.Version // by this node
 	known     atomic.Uint32
 	settled   chan struct{} // closed once known is at least the version that the cluster had when the node started
 }
 
-func newClusterVersion(p *peers) *clusterVersion {
-	v := &clusterVersion{peers: p, supported: cmp.Or(p.config.supported, feature.Latest), settled: make(chan struct{})}
+// newClusterVersion returns the tracker of a node whose program supports the versions up to supported.
+func newClusterVersion(
+	supported feature.Version, clustered bool, peers *peers, all *shards, obstacles *control.Obstacles,
+) *clusterVersion {
+	v := &clusterVersion{supported: supported, peers: peers, shards: all, obstacles: obstacles}
+	v.settled = make(chan struct{})
 	v.known.Store(uint32(feature.Oldest))
-	if !p.config.clustered() {
-		v.known.Store(uint32(v.supported))
+	if !clustered {
+		v.known.Store(uint32(supported))
 	}
 	return v
 }
 
-// Version returns the version of the cluster. It may be too low while the node is behind, but not after Topics.Barrier.
-func (a *Admin) Version() feature.Version { return a.peers.version.Active() }
+// Metadata is the metadata shard, as far as raising the version needs it. It must not forward writes to another
+// leader: the delayed write of a former leader could lower the version.
+type Metadata interface {
+	// IsFounded reports whether the cluster has stored its ID and its first version.
+	IsFounded() bool
+	// ListVersion returns the version of the document with the member list, after a linearizable read.
+	ListVersion(ctx context.Context) (uint64, error)
+	// Transact commits a transaction, even if a disk is full.
+	Transact(ctx context.Context, t bus.Txn) error
+}
 
-// VersionStatus returns the version of the cluster, and the members that hold it back. It returns the zero value
-// while a starting node does not know the first version.
-func (a *Admin) VersionStatus() feature.Status {
-	s := feature.Status{Active: a.Version(), Supported: a.peers.version.supported}
-	if s.Active >= s.Supported || a.peers.health.diskHangs() {
-		return s
-	}
-	if _, founded := a.PublicID(); !founded {
-		return feature.Status{}
-	}
-	for _, other := range a.peers.members().everyOther {
-		m := feature.Member{ID: other.ID}
-		if status := other.status.Load(); status != nil {
-			m.Reachable, m.Supported = true, status.Commands
-		}
-		if m.Supported < s.Supported {
-			s.HeldBackBy = append(s.HeldBackBy, m)
-		}
-	}
-	slices.SortFunc(s.HeldBackBy, func(a, b feature.Member) int { return cmp.Compare(a.ID, b.ID) })
-	return s
+// Refresh implements Versions.
+func (v *clusterVersion) Refresh() { v.learn(v.stored()) }
+
+// firstDoc returns the document with the first version of a new cluster: the highest that all reachable founders
+// support, but not less than that of a restored backup.
+func (v *clusterVersion) firstDoc() bus.Doc {
+	first, _ := v.common()
+	return versionDoc(max(first, v.Active()))
 }
 
 // Active returns the version as far as this node knows it.
 func (v *clusterVersion) Active() feature.Version {
-	if feature.Version(v.known.Load()) < v.supported && !v.peers.health.diskHangs() {
+	if feature.Version(v.known.Load()) < v.supported && !v.shards.health.diskHangs() {
 		v.learn(v.stored())
 	}
 	return feature.Version(v.known.Load())
@@ -88,7 +90,7 @@ func (v *clusterVersion) Active() feature.Version {
 
 // stored returns the version in this node's replica of the metadata, 0 if there is none or the shard is not open yet.
 func (v *clusterVersion) stored() feature.Version {
-	if meta := v.peers.shards.find(bus.MetaShard); meta != nil {
+	if meta := v.shards.find(bus.MetaShard); meta != nil {
 		if d, _ := meta.store.Doc(versionKey); len(d.Value) == 1 {
 			return feature.Version(d.Value[0])
 		}
@@ -116,7 +118,7 @@ func (v *clusterVersion) await(ctx context.Context) error {
 	case <-v.settled:
 		return nil
 	case <-ctx.Done():
-	case <-v.peers.shards.life().Done():
+	case <-v.shards.life().Done():
 	}
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
@@ -129,7 +131,7 @@ func (v *clusterVersion) confirmed(ctx context.Context, f feature.Feature) (feat
 	if err := v.await(ctx); err != nil {
 		return 0, err
 	}
-	err := v.peers.shards.confirmShard(ctx, bus.MetaShard)
+	err := v.shards.confirmShard(ctx, bus.MetaShard)
 	return v.Active(), err
 }
 
@@ -146,7 +148,7 @@ func (v *clusterVersion) require(ctx context.Context, f feature.Feature) error {
 func (v *clusterVersion) common() (lowest feature.Version, complete bool) {
 	lowest, complete = v.supported, true
 	for _, other := range v.peers.members().everyOther {
-		if status := other.status.Load(); status != nil {
+		if status := other.Status(); status != nil {
 			lowest = min(lowest, status.Commands)
 		} else {
 			complete = false
@@ -165,7 +167,7 @@ func (v *clusterVersion) settle(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
 	v.peers.askAll(ctx)
-	for range tick.Every(ctx, leaderPoll) {
+	for range tick.Every(ctx, raisePoll) {
 		if next, complete := v.common(); !complete || next <= v.Active() {
 			return
 		}
@@ -173,25 +175,24 @@ func (v *clusterVersion) settle(ctx context.Context) {
 }
 
 // run raises the version whenever this node leads the metadata shard and all members support more, until ctx ends.
-// admin must not forward writes: a delayed one of a former leader could lower the version.
-func (v *clusterVersion) run(ctx context.Context, admin *Admin) {
+func (v *clusterVersion) run(ctx context.Context, meta Metadata, logger *slog.Logger) {
 	for range tick.Every(ctx, pollEvery) {
 		var err error
-		if next, complete := v.common(); complete && next > v.stored() && v.peers.shards.meta().leads() {
-			err = v.raise(ctx, admin)
+		if next, complete := v.common(); complete && next > v.stored() && v.shards.meta().leads() {
+			err = v.raise(ctx, meta, logger)
 		}
-		v.peers.obstacles.Report("raise the version of the cluster", 0, err)
+		v.obstacles.Report("raise the version of the cluster", 0, err)
 	}
 }
 
 // raise makes one attempt to store the highest version that all members support.
-func (v *clusterVersion) raise(ctx context.Context, admin *Admin) error {
-	if _, founded := admin.PublicID(); !founded {
+func (v *clusterVersion) raise(ctx context.Context, meta Metadata, logger *slog.Logger) error {
+	if !meta.IsFounded() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 	defer cancel()
-	_, listVersion, err := memberStore{admin}.Read(ctx)
+	listVersion, err := meta.ListVersion(ctx)
 	if err != nil {
 		return err
 	}
@@ -200,12 +201,12 @@ func (v *clusterVersion) raise(ctx context.Context, admin *Admin) error {
 	if !complete || next <= v.stored() {
 		return nil
 	}
-	_, err = admin.documents.transact(ctx, bus.Txn{
+	err = meta.Transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: membership.DocumentKey, Version: listVersion},
 		Puts: []bus.Doc{versionDoc(next)},
-	}, false)
+	})
 	if err == nil {
-		v.peers.config.Logger.Info("the version of the cluster was raised", "version", next.String())
+		logger.Info("the version of the cluster was raised", "version", next.String())
 	}
 	return err
 }

@@ -78,7 +78,7 @@ func (g *group) storeVersion(v feature.Version) {
 		return err
 	})
 	for _, n := range g.nodes {
-		testenv.Eventually(g.t, "the version is applied", func() bool { return n == nil || n.peers.version.stored() == v })
+		testenv.Eventually(g.t, "the version is applied", func() bool { return n == nil || n.version.stored() == v })
 	}
 }
 
@@ -200,7 +200,7 @@ func testNewNodesLearnTheVersion(t *testing.T) {
 			t.Errorf("node %d starts with version %s", i, got)
 		}
 		n.awaitReady(t)
-		if got := n.peers.version.stored(); got != feature.V07 {
+		if got := n.version.stored(); got != feature.V07 {
 			t.Errorf("node %d has stored version %s", i, got)
 		}
 	}

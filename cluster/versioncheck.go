@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"leat/cluster/peer"
 	"leat/internal/fault"
@@ -39,12 +40,12 @@ func (v *clusterVersion) Vet(ctx context.Context, hello peer.Hello, mayCall bool
 	return err
 }
 
-// checkStatus notes the versions in the status of a member. It returns an error if that member is too old.
-func (v *clusterVersion) checkStatus(other *remote, status *Status) error {
+// CheckStatus notes the versions in the status of a member. It returns an error if that member is too old.
+func (v *clusterVersion) CheckStatus(other *remote, status *Status) error {
 	v.learn(status.ClusterVersion)
 	before := feature.Version(other.supported.Swap(uint32(status.Commands)))
 	if status.Commands >= v.Active() {
-		v.peers.obstacles.Report(taskWorkWith(other.ID), 0, nil)
+		v.obstacles.Report(taskWorkWith(other.ID), 0, nil)
 		return nil
 	}
 	if before == feature.V05 { // Vet has relied on that
@@ -66,47 +67,21 @@ func (v *clusterVersion) refuse(node, release string) error {
 			"node %q runs release %s, which cannot work beside release %s: stop all nodes and then start them with the "+
 				"new release, or first upgrade all nodes to %s, one at a time", node, release, v.supported, active)
 	}
-	v.peers.obstacles.Report(taskWorkWith(node), 0, err)
+	v.obstacles.Report(taskWorkWith(node), 0, err)
 	return err
 }
 
 // checkOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
 // node calls it before it changes its data, so that it can return to that release. If another member tells of a later
 // version, the old node is a stray one, and is no reason not to start.
-func (v *clusterVersion) checkOthers(ctx context.Context) error {
-	if v.peers.network == nil {
+func (v *clusterVersion) checkOthers(ctx context.Context, timeout time.Duration) error {
+	if v.peers.isLone() {
 		return nil
 	}
-	for _, hello := range v.peers.collectHellos(ctx) {
+	for _, hello := range v.peers.collectHellos(ctx, timeout) {
 		if err := v.Vet(ctx, hello, true); peer.IsOldRelease(err) && v.Active() == feature.Oldest {
 			return err
 		}
 	}
 	return ctx.Err()
-}
-
-// collectHellos returns the hellos of the other members that answer in time, by replica.
-func (p *peers) collectHellos(ctx context.Context) map[uint64]peer.Hello {
-	ctx, cancel := context.WithTimeout(ctx, endsProbeTimeout)
-	defer cancel()
-	others := p.members().others
-	answers := make(chan *peer.Hello, len(others))
-	for _, other := range others {
-		p.probes.Go(func() {
-			hello, _ := p.network.Identify(ctx, other.ID) // askOthers reports refusals
-			answers <- hello
-		})
-	}
-	hellos := make(map[uint64]peer.Hello)
-	for range others {
-		select {
-		case <-ctx.Done():
-			return hellos
-		case hello := <-answers:
-			if hello != nil {
-				hellos[hello.Replica] = *hello
-			}
-		}
-	}
-	return hellos
 }

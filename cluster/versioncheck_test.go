@@ -190,7 +190,7 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 			}
 			a := g.nodes[0]
 			testenv.Eventually(t, "the status has the reason", func() bool {
-				return slices.ContainsFunc(a.peers.obstacles.List(), func(o bus.Obstacle) bool {
+				return slices.ContainsFunc(a.obstacles.List(), func(o bus.Obstacle) bool {
 					return strings.Contains(o.Reason, c.refusal)
 				})
 			})

@@ -28,10 +28,10 @@ type wakeCall struct {
 // equal hints share one call.
 func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration) {
 	s := l.shards.find(shard)
-	if s == nil || s.leads() || l.peers.network == nil {
+	if s == nil || s.leads() || l.peers.isLone() {
 		return
 	}
-	if leader := s.leader.Load().id; !l.peers.hangs(leader) {
+	if leader := s.Leader().id; !l.peers.hangs(leader) {
 		hint := Wake{id, watch.Milliseconds()}
 		delivered := s.contents.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
 			return l.peers.network.Call(ctx, l.peers.name(leader), "Wake", &hint, new(bool))
@@ -45,8 +45,8 @@ func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch 
 
 // Wake receives a hint for a job on this node.
 func (s *service) Wake(w *Wake, found *bool) error {
-	if s.life.serving.Load() && s.leaders.wake != nil {
-		*found = s.leaders.wake(w.ID, time.Duration(w.WatchMs)*time.Millisecond)
+	if s.node.life.serving.Load() && s.node.Leaders.wake != nil {
+		*found = s.node.Leaders.wake(w.ID, time.Duration(w.WatchMs)*time.Millisecond)
 	}
 	return nil
 }

@@ -1,0 +1,131 @@
+package cluster
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"leat/cluster/membership"
+	"leat/internal/fault"
+	"leat/internal/tick"
+)
+
+// Place identifies a raft entry that a node has to apply.
+type Place struct {
+	Shard, Index uint64
+	TimeoutMs    int64
+}
+
+// PlaceAt identifies a raft entry that a third node has to apply.
+type PlaceAt struct {
+	Node  string
+	Place Place
+}
+
+// awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
+const awaitEvery = 100 * time.Millisecond
+
+// awaitEverywhere waits until every voting member has applied a committed entry.
+func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	defer cancel()
+	now := r.peers.members()
+	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
+		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id)
+	})
+	missing := r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: index})
+	if len(missing) == 0 {
+		return nil
+	}
+	slices.Sort(missing)
+	return fault.New(fault.Timeout, "unknown_outcome",
+		"The write is committed, but not yet on every node: it is missing on %s",
+		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
+}
+
+// awaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
+// names of those that have not when ctx ends.
+func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string) {
+	now := r.peers.members()
+	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
+		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id) || r.peers.status(m.ReplicaID) == nil
+	})
+	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
+}
+
+// metadataTimeout is how long awaitMetadata waits for a node.
+const metadataTimeout = time.Second
+
+// awaitMetadata waits until the other nodes have applied the metadata that this one has. An append does not confirm the
+// metadata, which would cost a round trip each time. So a change on which appends depend, such as the number of
+// partitions, calls awaitMetadata before it is acknowledged.
+//
+// It skips the nodes that are not reachable, and those that have not yet applied a change for which it waited in vain.
+func (r *router) awaitMetadata(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
+	defer cancel()
+	meta := r.shards.meta()
+	place := Place{Shard: meta.id, Index: meta.store.Applied()}
+	var waits sync.WaitGroup
+	for _, other := range r.peers.members().others {
+		status := other.Status()
+		if status == nil && r.peers.links.Detour(other.ID) == "" {
+			continue
+		}
+		if status != nil && status.Applied[meta.id] < other.missed.Load() {
+			continue
+		}
+		waits.Go(func() {
+			if !r.awaitAt(ctx, other.ID, place) {
+				other.missed.Store(place.Index)
+			}
+		})
+	}
+	waits.Wait()
+}
+
+// awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.
+func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
+	lacks := make(chan string, len(members))
+	for _, m := range members {
+		go func() { // the loop below waits for its result
+			if r.awaitAt(ctx, m.ID, place) {
+				lacks <- ""
+				return
+			}
+			lacks <- m.ID
+		}()
+	}
+	for range members {
+		if id := <-lacks; id != "" {
+			missing = append(missing, id)
+		}
+	}
+	return missing
+}
+
+// awaitAt reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so
+// awaitAt calls it again.
+func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
+	for {
+		place.TimeoutMs = timeoutMs(ctx)
+		if r.callAwait(ctx, node, place) {
+			return true
+		}
+		if tick.Sleep(ctx, awaitEvery) != nil {
+			return false
+		}
+	}
+}
+
+// callAwait calls Await of a node, through another one if the link is down. Most other calls need no such detour,
+// because they go to a leader or try each replica.
+func (r *router) callAwait(ctx context.Context, node string, place Place) (applied bool) {
+	reply := new(bool) // a late answer may still write it
+	if via := r.peers.links.Detour(node); via != "" {
+		return r.peers.network.Call(ctx, via, "AwaitAt", &PlaceAt{node, place}, reply) == nil && *reply
+	}
+	return r.peers.network.Call(ctx, node, "Await", &place, reply) == nil && *reply
+}

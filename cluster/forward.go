@@ -1,0 +1,114 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"leat/cluster/batch"
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/peer"
+	"leat/cluster/proposal"
+	"leat/internal/tick"
+)
+
+// Command is a command that a node forwards to the leader.
+type Command struct {
+	Shard     uint64
+	Body      []byte // encoded
+	Adds      bool
+	TimeoutMs int64
+	Keyed     *Keyed // nil if the command has no idempotency key
+	Ticket    Ticket
+}
+
+// Answer is the result of a Command, or the reason why it was refused.
+type Answer struct {
+	Code    uint8
+	Body    []byte
+	Outcome batch.Outcome
+	Refusal Refusal
+}
+
+// forward sends a command to the leader, and waits until this node has applied it too.
+func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c command) (batch.Result, error) {
+	ticket, release := r.newTicket(lead.id, r.stillWanted(ctx, s, lead))
+	defer release()
+	// The order matters: a freeze that begins after this check makes the ticket late.
+	if err := r.checkFresh(ctx, s, lead); err != nil {
+		return batch.Result{}, err
+	}
+	request := Command{Shard: s.id, Body: c.encode(make([]byte, 0, c.size)), Adds: c.grows, TimeoutMs: timeoutMs(ctx),
+		Keyed: c.keyed, Ticket: ticket}
+	var a Answer
+	leading, stop := r.whileLeads(ctx, s, lead.id)
+	err := r.peers.network.CallLarge(leading, r.peers.name(lead.id), "Do", &request, &a)
+	stop()
+	switch {
+	case errors.Is(err, peer.ErrNotSent):
+		return batch.Result{}, raftfault.NoQuorum(err)
+	case err != nil:
+		return batch.Result{}, raftfault.UnknownOutcome(err)
+	}
+	if a.Refusal.Code == raftfault.CodeShuttingDown { // the leader has not executed it: retry with the next leader
+		return batch.Result{}, raftfault.NoQuorum(errNotLeading)
+	}
+	if err := a.Refusal.err(); err != nil {
+		return batch.Result{}, err
+	}
+	if !s.isBehind() {
+		s.store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
+	}
+	s.contents.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
+	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
+}
+
+// whileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
+// once if the old one hangs, else after twice outcomeTimeout. The old leader answers the calls that it has received,
+// but may itself wait outcomeTimeout for their results.
+func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (context.Context, context.CancelFunc) {
+	leading, end := context.WithCancelCause(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		for {
+			now := r.shards.of(s.id)
+			lead := now.Leader()
+			if lead.id != leader && lead.id != 0 {
+				break
+			}
+			select {
+			case <-lead.changed:
+			case <-now.replaced:
+			case <-leading.Done():
+				return
+			}
+		}
+		if !r.peers.hangs(leader) {
+			_ = tick.Sleep(leading, 2*outcomeTimeout) // an error means that the call has returned
+		}
+		end(errNotLeading)
+	})
+	return leading, func() {
+		end(nil)
+		watching.Wait()
+	}
+}
+
+// execute executes a command that another node has forwarded, if this node leads its shard.
+func (r *router) execute(c *Command) Answer {
+	if !r.shards.leads(c.Shard) {
+		return Answer{Refusal: refusalOf(raftfault.NoQuorum(errNotLeading))}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
+	defer cancel()
+	s := r.shards.of(c.Shard)
+	result, err := r.doHere(ctx, s, s.Leader().term, command{
+		size: len(c.Body), encode: func(dst []byte) []byte { return append(dst, c.Body...) }, grows: c.Adds, keyed: c.Keyed,
+		body: c.Body, ticket: c.Ticket,
+	})
+	if err != nil {
+		return Answer{Refusal: refusalOf(err)}
+	}
+	return Answer{Code: uint8(result.Code), Body: result.Body, Outcome: result.Outcome}
+}

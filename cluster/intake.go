@@ -1,0 +1,168 @@
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"leat/cluster/control"
+	"leat/cluster/disk"
+	"leat/cluster/fsm"
+	"leat/cluster/peer"
+	"leat/cluster/state"
+	"leat/internal/memory"
+	"leat/internal/tick"
+	"leat/internal/usertext"
+	"leat/log/bus"
+)
+
+// intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
+type intake struct {
+	peers     *peers
+	shards    *shards
+	disk      *disk.Space
+	memory    *memory.Budget
+	obstacles *control.Obstacles
+	backlog   *backlog
+	buffers   *buffers
+	dropping  atomic.Bool               // the last entries were refused
+	refused   atomic.Pointer[time.Time] // when entries or a snapshot were last refused
+	outgrown  atomic.Pointer[time.Time] // the same for lack of memory
+}
+
+// newIntake returns the intake of a node.
+func newIntake(
+	peers *peers, backlog *backlog, buffers *buffers, budget *memory.Budget, obstacles *control.Obstacles,
+) *intake {
+	return &intake{
+		peers: peers, shards: backlog.shards, disk: backlog.disk, memory: budget, obstacles: obstacles,
+		backlog: backlog, buffers: buffers,
+	}
+}
+
+const (
+	// refusalPause is how long a node waits before it refuses a snapshot. The leader sends the next one at once.
+	refusalPause = time.Second
+	// refusalLife is how long a node counts as refusing. A leader tries again after about a second.
+	refusalLife = 5 * time.Second
+)
+
+// The tasks for which intake reports obstacles.
+const (
+	taskCatchUp = "catch up with the other nodes"
+	taskCopy    = "receive a copy"
+	taskHold    = "hold its replica"
+)
+
+// isRefusing reports whether this node has recently refused entries or a snapshot for lack of space.
+func (i *intake) isRefusing() bool { return isRecentRefusal(i.refused.Load()) }
+
+// lacksMemory reports whether this node has recently refused entries or a snapshot for lack of memory.
+func (i *intake) lacksMemory() bool { return isRecentRefusal(i.outgrown.Load()) }
+
+func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) < refusalLife }
+
+// refuse records a refusal and returns its reason.
+func (i *intake) refuse(task string, shard uint64) error {
+	i.refused.Store(new(time.Now()))
+	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
+		i.disk.State().Free>>20)
+	i.obstacles.Report(task, shard, err)
+	return err
+}
+
+// checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
+// metadata is always accepted, because the node needs it to give up replicas.
+func (i *intake) checkMemory(s *shard) error {
+	if s.id == bus.MetaShard {
+		return nil
+	}
+	err := i.checkReplicaFits(s)
+	if err != nil {
+		i.outgrown.Store(new(time.Now()))
+	}
+	if i.outgrown.Load() != nil {
+		i.obstacles.Report(taskHold, s.id, err)
+	}
+	return err
+}
+
+// HasMemory implements peer.Intake.
+func (i *intake) HasMemory(shard, committed uint64, bytes int) bool {
+	s := i.shards.findHere(shard)
+	if s == nil {
+		return true // raft drops them
+	}
+	ctx := i.shards.life()
+	if i.checkMemory(s.shard) != nil || !i.buffers.acceptsEntries(ctx, s) {
+		return false
+	}
+	i.buffers.drain(ctx, s, committed, bytes)
+	return true
+}
+
+// Entries implements peer.Intake.
+func (i *intake) Entries(bytes int, urgent bool) bool {
+	if !i.disk.Receive(bytes, urgent) {
+		i.dropping.Store(true)
+		_ = i.refuse(taskCatchUp, 0) // the entries are dropped without an answer
+		return false
+	}
+	if !urgent && i.dropping.Load() {
+		i.dropping.Store(false)
+		i.obstacles.Report(taskCatchUp, 0, nil)
+	}
+	return true
+}
+
+// Snapshot implements peer.Intake. A snapshot is first stored as a file. Then the old contents of the replica are
+// deleted, and the file is unpacked.
+func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
+	shard := chunk.Shard
+	s := i.shards.findHere(shard)
+	if s == nil {
+		return nil // the network refuses it
+	}
+	size := chunk.Offset + chunk.Bytes
+	if status := i.peers.status(s.Leader().id); status != nil && chunk.Offset == 0 && !chunk.Last {
+		size = max(size, status.Sizes[shard])
+	}
+	err := i.checkMemory(s.shard)
+	if err == nil {
+		if i.backlog.admitChunk(s, chunk, size) {
+			i.obstacles.Report(taskCopy, shard, nil)
+			return nil
+		}
+		err = i.refuse(taskCopy, shard)
+	}
+	_ = tick.Sleep(ctx, refusalPause) // the snapshot is refused either way
+	return err
+}
+
+// maxStatePercent is the part of a node's budget beyond which it lets its replicas fall behind. Leaders stop writes
+// much earlier, but the node may be new to a shard, or have less memory than before.
+const maxStatePercent = 80
+
+// checkReplicaFits returns an error if this node cannot hold the state that the leader of a shard has reported. Before
+// the first report, it checks the present state.
+func (i *intake) checkReplicaFits(s *shard) error {
+	total, needed := i.memory.Total(), int64(0)
+	if status := i.peers.status(s.Leader().id); status != nil {
+		if status.Memory == nil {
+			return nil
+		}
+		theirs, own := status.Memory.Shards[s.id], s.store.Memory()
+		if needed = theirs.Usage.Sum() - own.Usage.Sum(); theirs.Applied <= own.Applied || needed <= total/100 {
+			return nil // a replica that is about current continues, so that it gets deletions
+		}
+	}
+	for part := range state.Parts {
+		needed += fsm.PoolOf(i.memory, part).Used()
+	}
+	if needed > total/100*maxStatePercent {
+		return fmt.Errorf("its %s of memory are too little for %s of keys, values and offsets: give it more memory",
+			usertext.Size(total), usertext.Size(needed))
+	}
+	return nil
+}

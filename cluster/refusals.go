@@ -1,0 +1,65 @@
+package cluster
+
+import (
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/proposal"
+	"leat/cluster/state"
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+const (
+	codeUnknownTopic     = "unknown_topic"
+	codeUnknownPartition = "invalid_partition"
+)
+
+func errUnknownTopic(name string) error {
+	return fault.New(fault.NotFound, codeUnknownTopic, "There is no topic %q", name)
+}
+
+func errUnknownPartition(name string, partition, partitions int32) error {
+	return fault.New(fault.Invalid, codeUnknownPartition,
+		"Topic %q has partitions 0 to %d, not %d", name, partitions-1, partition)
+}
+
+func errKeyless() error {
+	return fault.New(fault.Invalid, "missing_key", "The topic is compacted: each of its records needs a key")
+}
+
+func errProducerFenced(producer int64) error {
+	return fault.New(fault.Conflict, bus.CodeProducerFenced, "Producer %d has a newer epoch", producer)
+}
+
+func errCommitFenced() error {
+	return fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
+}
+
+// refusedExpectation returns the error for the outcome of a command that another write has preceded, or else nil.
+func refusedExpectation(code proposal.Code) error {
+	switch code {
+	case proposal.Changed:
+		return fault.New(fault.Conflict, bus.CodePartitionChanged, "A partition has changed since it was read")
+	case proposal.Locked:
+		return fault.New(fault.Conflict, bus.CodePartitionLocked, "Another statement has locked a partition")
+	}
+	return nil
+}
+
+// refusedTxnStep returns the error for the outcome of a step in one partition, nil if it has succeeded.
+func refusedTxnStep(code proposal.Code, producer int64) error {
+	switch code {
+	case proposal.Moving:
+		return raftfault.Moving()
+	case proposal.Fenced:
+		return errCommitFenced()
+	case proposal.FencedProducer:
+		return errProducerFenced(producer)
+	case proposal.TxnState:
+		return fault.New(fault.Conflict, bus.CodeTransactionState, "The transaction of producer %d has ended", producer)
+	case proposal.TxnLimit:
+		return fault.New(fault.Exhausted, "quota_exceeded",
+			"A partition has %d open transactions or %d offsets that wait for one, which is the limit",
+			state.MaxOpenTxns, state.MaxPendingCommits)
+	}
+	return nil
+}

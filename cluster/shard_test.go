@@ -1,0 +1,20 @@
+package cluster
+
+import "testing"
+
+// TestPinned: a node that an operator has chosen stays the leader although it hears only afterwards of the one before,
+// until another node is elected.
+func TestPinned(t *testing.T) {
+	t.Parallel()
+	s := &shard{self: 3}
+	s.leader.Store(&leadership{changed: make(chan struct{})})
+	s.pinned.Store(7)
+	s.setLeader(1, 7)
+	if !s.isPinned() {
+		t.Error("the leader at the time of the choice ends it")
+	}
+	s.setLeader(2, 8)
+	if s.isPinned() {
+		t.Error("the choice outlasts the election of another node")
+	}
+}

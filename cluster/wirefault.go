@@ -1,0 +1,25 @@
+package cluster
+
+import "leat/internal/fault"
+
+// Refusal is a fault in the form in which it is sent to another node. If Code is "", there is no error.
+type Refusal struct {
+	Kind    uint8
+	Code    string
+	Message string
+}
+
+func (r *Refusal) err() error {
+	if r.Code == "" {
+		return nil
+	}
+	return fault.New(fault.Kind(r.Kind), r.Code, "%s", r.Message)
+}
+
+func refusalOf(err error) Refusal {
+	f := fault.As(err)
+	if f == nil {
+		f = fault.New(fault.Internal, "internal", "%w", err)
+	}
+	return Refusal{Kind: uint8(f.Kind), Code: f.Code, Message: f.Message}
+}

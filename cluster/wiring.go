@@ -1,0 +1,86 @@
+package cluster
+
+import (
+	"cmp"
+	"io"
+	"time"
+
+	"leat/cluster/control"
+	"leat/cluster/disk"
+	"leat/cluster/host"
+	"leat/cluster/membership"
+	"leat/cluster/transactions"
+	"leat/internal/arrival"
+	"leat/internal/feature"
+	"leat/log"
+)
+
+// newNode creates the parts of a node and connects them.
+func newNode(c *Config, lock io.Closer) *Node {
+	n := &Node{
+		config: c, identity: new(membership.Identity), lock: lock, life: &lifecycle{failure: make(chan error, 1)},
+		disk: new(disk.Space), obstacles: &control.Obstacles{Logger: c.Logger}, Freezes: &arrival.Freezes{After: c.After},
+	}
+	n.peers = newPeers(peersConfig{
+		Settings: c.settings(), URL: c.URL, Listener: c.RaftListener, Dialer: c.Dialer, Credentials: c.Credentials,
+		Replicas: c.Replicas, Clock: c.Clock, Logger: c.Logger,
+	}, n.identity)
+	n.shards = newShards(n.peers)
+	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
+	n.raftLog = host.NewRaftLog(c.Dir, n.files, disk.SegmentBytes(c.FS, c.Dir), c.clustered())
+	n.version = newClusterVersion(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
+	n.shards.version = n.version.Active
+
+	unwritten := newBacklog(n.shards, n.raftLog, n.disk, time.Now)
+	n.buffers = newBuffers(c.Memory, n.shards, n.raftLog)
+	n.intake = newIntake(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
+	n.admitter = newAdmitter(n.peers, n.shards, n.disk, c.Memory)
+	direct, forwarding := newRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
+
+	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
+	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
+	n.Filler = &Filler{direct: direct, copyRate: c.CopyRate}
+	n.Moments = newMoments(n.shards, n.peers, forwarding, n.version)
+	shared := &topicState{changes: newChangeLock()}
+	n.Services, n.Forwarding = n.newServices(direct, forwarding, shared), n.newServices(forwarding, forwarding, shared)
+	n.Filler.admin = n.Forwarding.Admin
+
+	n.participants = newParticipants(n.shards, forwarding, n.version, participantHost{n.Forwarding.Consumers})
+	coordinated := coordinatorView{n.Forwarding.Documents}
+	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
+	n.Forwarding.Transactions = n.Transactions
+	n.Locks = newLocks(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
+
+	n.comparison = newComparison(c.settings(), n.shards, n.peers, n.life, c.Logger)
+	n.maintenance = newMaintenance(MaintenanceConfig{
+		Dir: c.Dir, FS: c.FS, CheckpointEvery: c.CheckpointEvery, Logger: c.Logger,
+		RaftLogBytes: c.RaftLogBytes, CatchUpBytes: c.CatchUpBytes, RaftLogFiles: c.RaftLogFiles,
+	}, n.shards, n.peers, forwarding, n.disk, unwritten, n.raftLog)
+	return n
+}
+
+// newServices returns services that send the writes of their callers through r. They send the follow-up commands of
+// such a write, which may go to other shards, through forwarding.
+func (n *Node) newServices(r, forwarding *router, shared *topicState) Services {
+	c := n.config
+	documents := &Documents{router: r, shards: n.shards}
+	storage := newStorage(StorageConfig{
+		Shards: n.shards, Peers: n.peers, Router: r, Forwarding: forwarding, Documents: documents, Pins: n.Moments,
+		Disk: n.disk, Memory: c.Memory, Logger: c.Logger,
+	})
+	topics := &Topics{
+		router: r, follow: forwarding, shards: n.shards, storage: storage, version: n.version, admitter: n.admitter,
+		obstacles: n.obstacles, config: c, shared: shared,
+	}
+	return Services{
+		Topics:    topics,
+		Consumers: &Consumers{topics: topics, router: r, shards: n.shards, config: c},
+		Documents: documents,
+		Storage:   storage,
+		Admin: &Admin{
+			router: r, shards: n.shards, peers: n.peers, version: n.version, admitter: n.admitter, obstacles: n.obstacles,
+			disk: n.disk, services: c.Services, leaders: n.Leaders, documents: documents, raftLog: n.raftLog,
+			filler: n.Filler, control: n.control, backups: &n.backups,
+		},
+	}
+}
