@@ -31,8 +31,8 @@ func (s *shards) retry(ctx context.Context, id uint64, try func(in *shard, leade
 		}
 		f := fault.As(err)
 		if f != nil && f.Code == raftfault.CodeShuttingDown && in.contents.IsLacking() {
-			err = raftfault.NoQuorum(errReplicaRemoved) // only the replica has stopped, not the node
-		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || isStale(err) {
+			err = raftfault.NoQuorum(raftfault.ErrReplicaRemoved) // only the replica has stopped, not the node
+		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || raftfault.IsStale(err) {
 			return err
 		}
 		arrival.NoteDelay(ctx)

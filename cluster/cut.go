@@ -68,7 +68,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 		}
 		_ = tick.Sleep(ctx, pause) // let the leaders propose what they have held back
 	}
-	return nil, raftfault.NoQuorum(errUnsteady)
+	return nil, raftfault.NoQuorum(raftfault.ErrUnsteady)
 }
 
 // tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
@@ -84,7 +84,7 @@ func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Durat
 	if err = errors.Join(err, markErr); err == nil {
 		for i := range first {
 			if second[i] != first[i]+1 || cut[i].Index() != first[i] {
-				err = raftfault.NoQuorum(errUnsteady)
+				err = raftfault.NoQuorum(raftfault.ErrUnsteady)
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (a *Admin) checkComplete(shards []*shard) error {
 	}
 	list, _, err := a.peers.stored()
 	if err == nil && 1+a.shards.named+len(list.Shards) > len(shards) {
-		err = raftfault.NoQuorum(errUnsteady)
+		err = raftfault.NoQuorum(raftfault.ErrUnsteady)
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (b
 	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
 		return nil, raftfault.NoQuorum(err)
 	}
-	if err := made.Refusal.err(); err != nil {
+	if err := made.Refusal.Err(); err != nil {
 		return nil, err
 	}
 	call := func(ctx context.Context, r backup.Request) (backup.Reply, error) {
@@ -145,7 +145,7 @@ func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (b
 		if err := network.CallLarge(ctx, node, "ReadCut", &r, &p); err != nil {
 			return backup.Reply{}, raftfault.NoQuorum(fmt.Errorf("%w: %w", backup.ErrUnanswered, err))
 		}
-		return backup.Reply{Piece: p.Piece, SizeBytes: p.SizeBytes}, p.Refusal.err()
+		return backup.Reply{Piece: p.Piece, SizeBytes: p.SizeBytes}, p.Refusal.Err()
 	}
 	return backup.NewRemote(b.life, backup.Holder{
 		Node: node, ID: made.ID, Index: made.Index, LogTimeMs: made.LogTimeMs, SizeBytes: made.SizeBytes,
@@ -172,12 +172,12 @@ func (a *Admin) markAll(ctx context.Context, shards []*shard, hold time.Duration
 
 func (a *Admin) markElsewhere(ctx context.Context, leader uint64, m Mark) (uint64, error) {
 	if leader == 0 {
-		return 0, raftfault.NoQuorum(errNoLeader)
+		return 0, raftfault.NoQuorum(raftfault.ErrNoLeader)
 	}
 	m.TimeoutMs = timeoutMs(ctx)
 	var done Marked
 	if err := a.peers.network.Call(ctx, a.peers.name(leader), "Mark", &m, &done); err != nil {
 		return 0, raftfault.NoQuorum(err)
 	}
-	return done.Index, done.Refusal.err()
+	return done.Index, done.Refusal.Err()
 }

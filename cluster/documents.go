@@ -180,11 +180,11 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 		return bus.TxnResult{}, fault.New(fault.Conflict, "fenced",
 			"document %q has version %d, not %d", t.Fence.Key, w.Uint(), t.Fence.Version)
 	case proposal.Keyless:
-		return bus.TxnResult{}, errKeyless()
+		return bus.TxnResult{}, raftfault.Keyless()
 	case proposal.NotOpen:
-		return bus.TxnResult{}, fault.New(fault.NotFound, codeUnknownTopic, "a topic of the transaction was deleted")
+		return bus.TxnResult{}, fault.New(fault.NotFound, raftfault.CodeUnknownTopic, "a topic of the transaction was deleted")
 	case proposal.Changed, proposal.Locked:
-		return bus.TxnResult{}, refusedExpectation(r.Code)
+		return bus.TxnResult{}, raftfault.RefusedExpectation(r.Code)
 	}
 	result := bus.TxnResult{Entry: r.Outcome.Index}
 	for i := range c.Appends {

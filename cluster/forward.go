@@ -28,7 +28,7 @@ type Answer struct {
 	Code    uint8
 	Body    []byte
 	Outcome batch.Outcome
-	Refusal Refusal
+	Refusal raftfault.Refusal
 }
 
 // forward sends a command to the leader, and waits until this node has applied it too.
@@ -52,9 +52,9 @@ func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c comm
 		return batch.Result{}, raftfault.UnknownOutcome(err)
 	}
 	if a.Refusal.Code == raftfault.CodeShuttingDown { // the leader has not executed it: retry with the next leader
-		return batch.Result{}, raftfault.NoQuorum(errNotLeading)
+		return batch.Result{}, raftfault.NoQuorum(raftfault.ErrNotLeading)
 	}
-	if err := a.Refusal.err(); err != nil {
+	if err := a.Refusal.Err(); err != nil {
 		return batch.Result{}, err
 	}
 	if !s.isBehind() {
@@ -87,7 +87,7 @@ func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (conte
 		if !r.peers.hangs(leader) {
 			_ = tick.Sleep(leading, 2*outcomeTimeout) // an error means that the call has returned
 		}
-		end(errNotLeading)
+		end(raftfault.ErrNotLeading)
 	})
 	return leading, func() {
 		end(nil)
@@ -98,7 +98,7 @@ func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (conte
 // execute executes a command that another node has forwarded, if this node leads its shard.
 func (r *router) execute(c *Command) Answer {
 	if !r.shards.leads(c.Shard) {
-		return Answer{Refusal: refusalOf(raftfault.NoQuorum(errNotLeading))}
+		return Answer{Refusal: raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
 	defer cancel()
@@ -108,7 +108,7 @@ func (r *router) execute(c *Command) Answer {
 		body: c.Body, ticket: c.Ticket,
 	})
 	if err != nil {
-		return Answer{Refusal: refusalOf(err)}
+		return Answer{Refusal: raftfault.RefusalOf(err)}
 	}
 	return Answer{Code: uint8(result.Code), Body: result.Body, Outcome: result.Outcome}
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
@@ -104,7 +105,7 @@ func (c *Consumers) trySetGroup(
 		return 0, err
 	}
 	if g.TopicID != 0 && g.TopicID != topic.ID {
-		return 0, errUnknownTopic(g.Topic)
+		return 0, raftfault.UnknownTopic(g.Topic)
 	}
 	id := groupID(topic, g)
 	if err := c.admitGroup(ctx, s, id); err != nil {
@@ -118,7 +119,7 @@ func (c *Consumers) trySetGroup(
 	case proposal.NotOpen:
 		return 0, c.shards.notOpen(ctx, topic, g.Partition, s)
 	case proposal.Fenced:
-		return 0, errCommitFenced()
+		return 0, raftfault.CommitFenced()
 	}
 	w := &wire.Reader{Rest: r.Body}
 	return log.Offset(w.Uint()), w.Err

@@ -107,9 +107,9 @@ func (l *Leaders) giveUp(ctx context.Context, s *shard) {
 // longer the leader.
 func (l *Leaders) forwardTransfer(ctx context.Context, leader, shard, replica uint64) error {
 	m := Move{Shard: shard, Replica: replica, TimeoutMs: timeoutMs(ctx)}
-	var refusal Refusal
+	var refusal raftfault.Refusal
 	if err := l.peers.network.Call(ctx, l.peers.name(leader), "Transfer", &m, &refusal); err != nil {
 		return raftfault.NoQuorum(err)
 	}
-	return refusal.err()
+	return refusal.Err()
 }

@@ -39,7 +39,7 @@ func (s *localShard) reclaim() error {
 // cut makes a snapshot of the replica of this node once it has applied an entry.
 func (s *localShard) cut(ctx context.Context, index uint64) (backup.Cut, error) {
 	if !s.store.AwaitApplied(ctx, index) {
-		return nil, raftfault.NoQuorum(errUnsteady)
+		return nil, raftfault.NoQuorum(raftfault.ErrUnsteady)
 	}
 	cut, err := s.machine.Cut()
 	if err != nil {

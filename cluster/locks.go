@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
@@ -237,7 +238,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 		}
 		return l.participants.notOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)
 	}
-	if err := cmp.Or(refusedExpectation(code), refusedTxnStep(code, c.Txn.Producer)); err != nil {
+	if err := cmp.Or(raftfault.RefusedExpectation(code), raftfault.RefusedTxnStep(code, c.Txn.Producer)); err != nil {
 		return err
 	}
 	r := &wire.Reader{Rest: body}

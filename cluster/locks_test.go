@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -177,7 +178,7 @@ func testLockOfADeletedTopic(t *testing.T) {
 	r, topic := startWithLocks(t)
 	must(t, r.DeleteTopic(t.Context(), "t"))
 	_, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
-	kind(t, err, fault.NotFound, codeUnknownTopic)
+	kind(t, err, fault.NotFound, raftfault.CodeUnknownTopic)
 }
 
 // TestLockMovesWithItsPartitions: it still excludes other statements in the new shards, and commits there.

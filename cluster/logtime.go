@@ -48,7 +48,7 @@ func (t *Topics) readLogTimes(
 ) (list []bus.PartitionTime, behind []*shard, err error) {
 	found := t.shards.topic(topic)
 	if found == nil {
-		return nil, nil, errUnknownTopic(topic)
+		return nil, nil, raftfault.UnknownTopic(topic)
 	}
 	read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id} }
 	for partition := range int32(len(found.Shards)) {

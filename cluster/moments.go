@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/cluster/fsm"
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
@@ -115,7 +116,7 @@ func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (
 	for _, name := range topics {
 		t := m.shards.topic(name)
 		if t == nil {
-			return nil, errUnknownTopic(name)
+			return nil, raftfault.UnknownTopic(name)
 		}
 		if ends.Offsets[name] != nil {
 			continue
@@ -145,10 +146,10 @@ func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (
 func (m *Moments) explainNotOpen(topics []string, part *shardEnds) error {
 	for _, id := range part.read.IDs {
 		if t := m.shards.meta().store.TopicByID(id.Topic); t != nil && !part.in.store.HasPartition(id) {
-			return errUnknownTopic(t.Name)
+			return raftfault.UnknownTopic(t.Name)
 		}
 	}
-	return errUnknownTopic(topics[0])
+	return raftfault.UnknownTopic(topics[0])
 }
 
 // copyTo adds what has been found in the shard to the result.

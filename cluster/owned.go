@@ -48,11 +48,11 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 func (t *Topics) DeleteOwned(ctx context.Context, name string) error {
 	err := t.delete(ctx, name, func(topic *state.Topic) error {
 		if topic.Source() == "" {
-			return errUnknownTopic(name)
+			return raftfault.UnknownTopic(name)
 		}
 		return nil
 	})
-	if fault.CodeOf(err) == codeUnknownTopic {
+	if fault.CodeOf(err) == raftfault.CodeUnknownTopic {
 		return nil
 	}
 	return err

@@ -213,7 +213,7 @@ func (p *participants) runIn(
 		case proposal.Code(codes[n]) == proposal.NotOpen:
 			errs[i] = p.notOpen(ctx, step.Action, step.Targets[i].ID.PartitionID, shard)
 		default:
-			errs[i] = refusedTxnStep(proposal.Code(codes[n]), step.Txn.Producer)
+			errs[i] = raftfault.RefusedTxnStep(proposal.Code(codes[n]), step.Txn.Producer)
 		}
 	}
 	return logMs
@@ -242,7 +242,7 @@ func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, i
 	case !action.Adds():
 		return nil
 	case topic == nil:
-		return fault.New(fault.NotFound, codeUnknownTopic, "A topic of the transaction has been deleted")
+		return fault.New(fault.NotFound, raftfault.CodeUnknownTopic, "A topic of the transaction has been deleted")
 	default:
 		return cmp.Or[error](p.host.FinishCreation(ctx, topic.Name), raftfault.Moving())
 	}

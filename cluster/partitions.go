@@ -25,7 +25,7 @@ func (s *shards) latestTopic(ctx context.Context, name string) (*state.Topic, er
 	if t := s.topic(name); t != nil {
 		return t, nil
 	}
-	return nil, errUnknownTopic(name)
+	return nil, raftfault.UnknownTopic(name)
 }
 
 // ofTopic returns the shards that have partitions of a topic.
@@ -53,10 +53,10 @@ func (s *shards) places() map[state.PartitionID]uint64 {
 func (s *shards) locate(topic string, partition int32) (*state.Topic, *shard, error) {
 	t := s.topic(topic)
 	if t == nil {
-		return nil, nil, errUnknownTopic(topic)
+		return nil, nil, raftfault.UnknownTopic(topic)
 	}
 	if partition < 0 || int(partition) >= len(t.Shards) {
-		return nil, nil, errUnknownPartition(topic, partition, int32(len(t.Shards)))
+		return nil, nil, raftfault.UnknownPartition(topic, partition, int32(len(t.Shards)))
 	}
 	return t, s.of(t.Shards[partition]), nil
 }
@@ -85,7 +85,7 @@ func (s *shards) notOpen(ctx context.Context, sent *state.Topic, partition int32
 	if t, now, err := s.locate(sent.Name, partition); err == nil && (t.ID != sent.ID || now.id != in.id) {
 		return raftfault.Moving()
 	}
-	return errUnknownTopic(sent.Name)
+	return raftfault.UnknownTopic(sent.Name)
 }
 
 // partition returns the log of a partition and its shard.
@@ -102,7 +102,7 @@ func (s *shards) partition(topic string, partition int32) (*log.Partition, *shar
 func (s *shard) partition(t *state.Topic, partition int32) (*log.Partition, error) {
 	p, err := s.store.Partition(state.PartitionID{Topic: t.ID, Partition: partition})
 	if err == nil && p == nil {
-		err = errUnknownTopic(t.Name)
+		err = raftfault.UnknownTopic(t.Name)
 	}
 	return p, err
 }
@@ -121,7 +121,7 @@ func readPartition[A any, R reads.Read[A]](
 	}
 	value, err = reads.Do(ctx, in.contents, read(id))
 	if fault.CodeOf(err) == reads.CodeNotOpen {
-		return value, in, errUnknownTopic(topic)
+		return value, in, raftfault.UnknownTopic(topic)
 	}
 	return value, in, s.explainClosed(topic, in, err)
 }
@@ -142,7 +142,7 @@ func (s *shards) status(topic string, partition int32) (bus.Partition, error) {
 // everything that was acknowledged before the call, because another node may just have created it.
 func (s *shards) awaitStatus(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	status, err := s.status(topic, partition)
-	if f := fault.As(err); f == nil || f.Code != codeUnknownTopic && f.Code != codeUnknownPartition {
+	if f := fault.As(err); f == nil || f.Code != raftfault.CodeUnknownTopic && f.Code != raftfault.CodeUnknownPartition {
 		return status, err
 	}
 	if err := s.confirm(ctx, bus.MetaShard); err != nil {
@@ -184,7 +184,7 @@ func (s *shards) explainClosed(topic string, shard *shard, err error) error {
 	}
 	switch {
 	case s.topic(topic) == nil:
-		return errUnknownTopic(topic)
+		return raftfault.UnknownTopic(topic)
 	case shard.store.Closed():
 		return raftfault.ShuttingDown()
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
@@ -33,7 +34,7 @@ func (t *Topics) Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error) {
 	topic := t.shards.topic(a.Topic)
 	if topic == nil {
-		return bus.Appended{}, errUnknownTopic(a.Topic)
+		return bus.Appended{}, raftfault.UnknownTopic(a.Topic)
 	}
 	if topic.Mirrored {
 		return bus.Appended{}, bus.OwnedError(a.Topic, bus.NoMirrorWriters)
@@ -43,7 +44,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}
 	partition := t.choosePartition(topic, &a)
 	if partition < 0 || int(partition) >= len(topic.Shards) {
-		return bus.Appended{}, errUnknownPartition(a.Topic, partition, int32(len(topic.Shards)))
+		return bus.Appended{}, raftfault.UnknownPartition(a.Topic, partition, int32(len(topic.Shards)))
 	}
 	c := proposal.Append{Partition: state.PartitionID{Topic: topic.ID, Partition: partition}, Block: a.Block}
 	c.Packed = a.Packed
@@ -109,7 +110,7 @@ func noting(queued func(), encode func([]byte) []byte) func([]byte) []byte {
 func refusedAppend(code proposal.Code, a *bus.Append) error {
 	switch code {
 	case proposal.Keyless:
-		return errKeyless()
+		return raftfault.Keyless()
 	case proposal.KeyConflict:
 		return fault.New(fault.Unprocessable, "idempotency_conflict",
 			"Idempotency key %q was used with another body", a.IdempotencyKey)
@@ -119,7 +120,7 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 	case proposal.UnknownProducer:
 		return fault.New(fault.Conflict, "unknown_producer", "Nothing is known of producer %d", a.Producer.ID)
 	case proposal.FencedProducer:
-		return errProducerFenced(a.Producer.ID)
+		return raftfault.ProducerFenced(a.Producer.ID)
 	case proposal.TxnState:
 		if !a.Producer.Transactional {
 			return fault.New(fault.Conflict, bus.CodeTransactionState,
@@ -169,7 +170,7 @@ func (t *Topics) finishCreation(ctx context.Context, name string) error {
 	defer t.shared.changes.slots.Release(allChanges)
 	topic := t.shards.topic(name)
 	if topic == nil {
-		return errUnknownTopic(name)
+		return raftfault.UnknownTopic(name)
 	}
 	return t.openPartitions(ctx, topic)
 }

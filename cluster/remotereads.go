@@ -18,7 +18,7 @@ import (
 func (all *shards) readRemote(ctx context.Context, id uint64, r *reads.Request) (reads.Result, error) {
 	s := all.find(id)
 	if s == nil {
-		return reads.Result{}, raftfault.NoQuorum(errNoLeader)
+		return reads.Result{}, raftfault.NoQuorum(raftfault.ErrNoLeader)
 	}
 	from := s.Leader().id
 	switch {
@@ -40,7 +40,7 @@ func (all *shards) readRemote(ctx context.Context, id uint64, r *reads.Request) 
 		return reads.Result{}, raftfault.NoQuorum(err)
 	}
 	all.remoteLogMs.raise(a.Result.LogMs)
-	return a.Result, a.Refusal.err()
+	return a.Result, a.Refusal.Err()
 }
 
 // answer executes a read for a node that cannot use a replica of its own.
@@ -49,7 +49,7 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 		err = s.reads.Wait(ctx)
 	}
 	if err == nil && !s.store.AwaitApplied(ctx, max(r.Index, r.Seen)) {
-		err = raftfault.NoQuorum(errNoConfirmation)
+		err = raftfault.NoQuorum(raftfault.ErrNoConfirmation)
 	}
 	a.Fenced = s.store.Moves().HasFenced()
 	if err == nil && r.Question != nil {
@@ -57,7 +57,7 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 	}
 	s.contents.Replica().Complete(r, &a)
 	if s.store.Closed() { // the answer may be that of an empty store
-		return reads.Result{}, raftfault.NoQuorum(errReplicaRemoved)
+		return reads.Result{}, raftfault.NoQuorum(raftfault.ErrReplicaRemoved)
 	}
 	return a, err
 }
@@ -65,7 +65,7 @@ func (s *shard) answer(ctx context.Context, r *reads.Request) (a reads.Result, e
 // Contents is the result of a read for another node, or the reason why that was refused.
 type Contents struct {
 	Result  reads.Result
-	Refusal Refusal
+	Refusal raftfault.Refusal
 
 	pool *memory.Pool
 	held int64 // bytes in pool
@@ -79,7 +79,7 @@ func (s *localShard) serveRead(ctx context.Context, r *reads.Request, pool *memo
 	a.pool, a.held = pool, r.Reserve(pool)
 	var err error
 	if a.Result, err = s.answer(ctx, r); err != nil {
-		a.Refusal = refusalOf(err)
+		a.Refusal = raftfault.RefusalOf(err)
 	}
 }
 

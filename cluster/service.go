@@ -23,7 +23,7 @@ var errNotServing = errors.New("the node is starting or shutting down")
 // Do executes a command in a shard whose leader is this node.
 func (s *service) Do(c *Command, a *Answer) error {
 	if !s.node.life.serving.Load() {
-		a.Refusal = refusalOf(raftfault.NoQuorum(errNotLeading))
+		a.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
 	}
 	*a = s.node.Topics.router.execute(c)
@@ -43,15 +43,15 @@ type Move struct {
 }
 
 // Transfer transfers the leadership of a shard from this node to another.
-func (s *service) Transfer(m *Move, refusal *Refusal) error {
+func (s *service) Transfer(m *Move, refusal *raftfault.Refusal) error {
 	if !s.node.life.serving.Load() {
-		*refusal = refusalOf(raftfault.NoQuorum(errNotLeading))
+		*refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(m.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	if err := s.node.Leaders.transfer(ctx, s.node.Topics.router, m.Shard, m.Replica); err != nil {
-		*refusal = refusalOf(err)
+		*refusal = raftfault.RefusalOf(err)
 	}
 	return nil
 }
@@ -114,7 +114,7 @@ type CutMade struct {
 	ID, Index            uint64
 	LogTimeMs, SizeBytes int64
 	Renews               bool // always true; without it, release 0.5 does not renew the lease of the cut
-	Refusal              Refusal
+	Refusal              raftfault.Refusal
 }
 
 // Cut makes a snapshot of a shard for the backup of another node.
@@ -127,7 +127,7 @@ func (s *service) Cut(p *Place, made *CutMade) error {
 	defer cancel()
 	cut, err := shard.cut(ctx, p.Index)
 	if err != nil {
-		made.Refusal = refusalOf(err)
+		made.Refusal = raftfault.RefusalOf(err)
 		return nil
 	}
 	*made = CutMade{Index: cut.Index(), LogTimeMs: cut.LogTimeMs(), SizeBytes: cut.SizeBytes(), Renews: true}
@@ -139,7 +139,7 @@ func (s *service) Cut(p *Place, made *CutMade) error {
 type CutPiece struct {
 	Piece     backup.Piece
 	SizeBytes int64
-	Refusal   Refusal
+	Refusal   raftfault.Refusal
 }
 
 // ReadCut serves a snapshot to the backup of another node.
@@ -147,7 +147,7 @@ func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
 	reply, err := s.node.backups.cuts.Serve(*r)
 	p.Piece, p.SizeBytes = reply.Piece, reply.SizeBytes
 	if err != nil {
-		p.Refusal = refusalOf(err)
+		p.Refusal = raftfault.RefusalOf(err)
 	}
 	return nil
 }
@@ -181,20 +181,20 @@ type Mark struct {
 // Marked is the raft index of a mark, or the reason why it was refused.
 type Marked struct {
 	Index   uint64
-	Refusal Refusal
+	Refusal raftfault.Refusal
 }
 
 // Mark proposes a mark in a shard whose leader is this node.
 func (s *service) Mark(m *Mark, done *Marked) (err error) {
 	if !s.node.life.serving.Load() || !s.node.shards.leads(m.Shard) {
-		done.Refusal = refusalOf(raftfault.NoQuorum(errNotLeading))
+		done.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(m.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	done.Index, err = s.node.shards.of(m.Shard).mark(ctx, time.Duration(m.HoldMs)*time.Millisecond)
 	if err != nil {
-		done.Refusal = refusalOf(err)
+		done.Refusal = raftfault.RefusalOf(err)
 	}
 	return nil
 }

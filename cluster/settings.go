@@ -7,6 +7,7 @@ import (
 	"maps"
 	"strconv"
 
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -46,7 +47,7 @@ func (s *Storage) settingsOwner(ctx context.Context, topic string, partition int
 	}
 	t, err := s.shards.latestTopic(ctx, topic)
 	if err == nil && partition != bus.AnyPartition && (partition < 0 || int(partition) >= len(t.Shards)) {
-		return nil, errUnknownPartition(topic, partition, int32(len(t.Shards)))
+		return nil, raftfault.UnknownPartition(topic, partition, int32(len(t.Shards)))
 	}
 	return t, err
 }
@@ -117,7 +118,7 @@ func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
 	t := s.shards.topic(topic)
 	if t == nil && topic != "*" {
-		return bus.TopicSettings{}, errUnknownTopic(topic)
+		return bus.TopicSettings{}, raftfault.UnknownTopic(topic)
 	}
 	settings, _, err := s.readSettings(retentionKey(t, bus.AnyPartition))
 	return settings, err
@@ -127,7 +128,7 @@ func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
 func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
 	t := s.shards.topic(topic)
 	if t == nil {
-		return nil, errUnknownTopic(topic)
+		return nil, raftfault.UnknownTopic(topic)
 	}
 	named, _, err := readSettingsDoc[bus.NamedSettings](s, retentionPrefix+strconv.FormatUint(t.ID, 10)+namedSuffix)
 	return named, err

@@ -192,7 +192,7 @@ func (s *shard) changeLeader(id, term uint64) bool {
 func (s *shard) Propose(ctx context.Context, term uint64, p []byte, ordered func()) (uint64, []byte, error) {
 	lead := s.Leader()
 	if lead.id != s.self || lead.term != term {
-		return 0, nil, raftfault.NoQuorum(errNotLeading)
+		return 0, nil, raftfault.NoQuorum(raftfault.ErrNotLeading)
 	}
 	session := s.sessions.next(s.id)
 	request, err := s.host.Propose(session, p, proposeTimeout)
@@ -214,9 +214,9 @@ func (s *shard) Propose(ctx context.Context, term uint64, p []byte, ordered func
 			changed, over = nil, time.After(outcomeTimeout)
 		case <-over:
 			if s.sessions.wasDropped(session.ClientID) {
-				return 0, nil, raftfault.NoQuorum(errNotLeading)
+				return 0, nil, raftfault.NoQuorum(raftfault.ErrNotLeading)
 			}
-			return 0, nil, raftfault.UnknownOutcome(errNotLeading)
+			return 0, nil, raftfault.UnknownOutcome(raftfault.ErrNotLeading)
 		case <-ctx.Done():
 			return 0, nil, raftfault.UnknownOutcome(context.Cause(ctx))
 		}
@@ -279,9 +279,9 @@ func (s *shard) readIndex(ctx context.Context) error {
 		if result.Completed() {
 			return nil
 		}
-		return raftfault.NoQuorum(errNoConfirmation)
+		return raftfault.NoQuorum(raftfault.ErrNoConfirmation)
 	case <-lead.changed:
-		return raftfault.NoQuorum(errNoConfirmation)
+		return raftfault.NoQuorum(raftfault.ErrNoConfirmation)
 	case <-ctx.Done():
 		return raftfault.NoQuorum(context.Cause(ctx))
 	}

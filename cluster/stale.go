@@ -57,7 +57,7 @@ func (r *router) checkFresh(ctx context.Context, s *shard, lead *leadership) err
 		return nil // the leader calls checkClient after admission, which may wait
 	}
 	if stamp.At.Before(r.freezes.Cutoff()) {
-		return fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "%w", errFrozen)
+		return fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "%w", raftfault.ErrFrozen)
 	}
 	return checkClient(ctx)
 }

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"leat/cluster/disk"
+	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/memory"
@@ -68,7 +69,7 @@ func (s *Storage) Retention(topic string) (bus.Retention, error) {
 func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retention, error) {
 	t := s.shards.topic(topic)
 	if t == nil {
-		return bus.Retention{}, errUnknownTopic(topic)
+		return bus.Retention{}, raftfault.UnknownTopic(topic)
 	}
 	return s.policy(t, partition)
 }

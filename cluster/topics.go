@@ -213,7 +213,7 @@ func (t *Topics) grow(
 	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
 	topic = t.shards.topic(name)
 	if answer.Code == proposal.NoTopic || topic == nil {
-		return bus.Topic{}, errUnknownTopic(name)
+		return bus.Topic{}, raftfault.UnknownTopic(name)
 	}
 	if len(topic.Shards) > int(partitions) {
 		return bus.Topic{}, fault.New(fault.Conflict, "topic_exists",
@@ -296,7 +296,7 @@ func (t *Topics) proposeTopic(
 	case topic == nil && ctx.Err() != nil: // created through another node, but not applied here yet
 		return fail(raftfault.UnknownOutcome(context.Cause(ctx)))
 	case topic == nil || topic.ID != id: // the topic was deleted meanwhile
-		return bus.Topic{}, false, errUnknownTopic(name)
+		return bus.Topic{}, false, raftfault.UnknownTopic(name)
 	}
 	if err := t.openPartitions(ctx, topic); err != nil {
 		return fail(err)
@@ -388,7 +388,7 @@ func (t *Topics) deleteWith(
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
 	if answer.Code == proposal.NoTopic {
-		return errUnknownTopic(name)
+		return raftfault.UnknownTopic(name)
 	}
 	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
 	r := &wire.Reader{Rest: answer.Body}

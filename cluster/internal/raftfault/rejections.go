@@ -1,7 +1,6 @@
-package cluster
+package raftfault
 
 import (
-	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -9,33 +8,33 @@ import (
 )
 
 const (
-	codeUnknownTopic     = "unknown_topic"
-	codeUnknownPartition = "invalid_partition"
+	CodeUnknownTopic     = "unknown_topic"
+	CodeUnknownPartition = "invalid_partition"
 )
 
-func errUnknownTopic(name string) error {
-	return fault.New(fault.NotFound, codeUnknownTopic, "There is no topic %q", name)
+func UnknownTopic(name string) error {
+	return fault.New(fault.NotFound, CodeUnknownTopic, "There is no topic %q", name)
 }
 
-func errUnknownPartition(name string, partition, partitions int32) error {
-	return fault.New(fault.Invalid, codeUnknownPartition,
+func UnknownPartition(name string, partition, partitions int32) error {
+	return fault.New(fault.Invalid, CodeUnknownPartition,
 		"Topic %q has partitions 0 to %d, not %d", name, partitions-1, partition)
 }
 
-func errKeyless() error {
+func Keyless() error {
 	return fault.New(fault.Invalid, "missing_key", "The topic is compacted: each of its records needs a key")
 }
 
-func errProducerFenced(producer int64) error {
+func ProducerFenced(producer int64) error {
 	return fault.New(fault.Conflict, bus.CodeProducerFenced, "Producer %d has a newer epoch", producer)
 }
 
-func errCommitFenced() error {
+func CommitFenced() error {
 	return fault.New(fault.Conflict, "fenced", "a document that the commit depends on has changed")
 }
 
-// refusedExpectation returns the error for the outcome of a command that another write has preceded, or else nil.
-func refusedExpectation(code proposal.Code) error {
+// RefusedExpectation returns the error for the outcome of a command that another write has preceded, or else nil.
+func RefusedExpectation(code proposal.Code) error {
 	switch code {
 	case proposal.Changed:
 		return fault.New(fault.Conflict, bus.CodePartitionChanged, "A partition has changed since it was read")
@@ -45,15 +44,15 @@ func refusedExpectation(code proposal.Code) error {
 	return nil
 }
 
-// refusedTxnStep returns the error for the outcome of a step in one partition, nil if it has succeeded.
-func refusedTxnStep(code proposal.Code, producer int64) error {
+// RefusedTxnStep returns the error for the outcome of a step in one partition, nil if it has succeeded.
+func RefusedTxnStep(code proposal.Code, producer int64) error {
 	switch code {
 	case proposal.Moving:
-		return raftfault.Moving()
+		return Moving()
 	case proposal.Fenced:
-		return errCommitFenced()
+		return CommitFenced()
 	case proposal.FencedProducer:
-		return errProducerFenced(producer)
+		return ProducerFenced(producer)
 	case proposal.TxnState:
 		return fault.New(fault.Conflict, bus.CodeTransactionState, "The transaction of producer %d has ended", producer)
 	case proposal.TxnLimit:

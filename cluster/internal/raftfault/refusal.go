@@ -1,4 +1,4 @@
-package cluster
+package raftfault
 
 import "leat/internal/fault"
 
@@ -9,14 +9,14 @@ type Refusal struct {
 	Message string
 }
 
-func (r *Refusal) err() error {
+func (r *Refusal) Err() error {
 	if r.Code == "" {
 		return nil
 	}
 	return fault.New(fault.Kind(r.Kind), r.Code, "%s", r.Message)
 }
 
-func refusalOf(err error) Refusal {
+func RefusalOf(err error) Refusal {
 	f := fault.As(err)
 	if f == nil {
 		f = fault.New(fault.Internal, "internal", "%w", err)

@@ -1,0 +1,25 @@
+package raftfault
+
+import (
+	"errors"
+
+	"leat/internal/arrival"
+)
+
+// The causes of NoQuorum and UnknownOutcome errors.
+var (
+	ErrNoLeader       = errors.New("the shard has no leader")
+	ErrNotLeading     = errors.New("this node no longer leads the shard")
+	ErrReplicaRemoved = errors.New("the node has given up its replica of the shard")
+	ErrNoConfirmation = errors.New("the leader did not confirm the read")
+)
+
+// ErrFrozen is wrapped in the error for a command whose request has waited in a freeze. Retrying it is of no use.
+var ErrFrozen = errors.New("the node was frozen after the request had arrived, so it was not carried out: send it again")
+
+// IsStale reports whether a command was refused for a reason that holds for all later attempts of its request.
+func IsStale(err error) bool {
+	return errors.Is(err, ErrFrozen) || errors.Is(err, arrival.ErrAbandoned)
+}
+
+var ErrUnsteady = errors.New("the shards change their leaders, or a node does not answer")
