@@ -26,11 +26,11 @@ func (m *maintenance) neededByAbsent(s *localShard, first uint64) uint64 {
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
 		return needed
 	}
-	for _, other := range m.peers.members().othersIn(s.id) {
-		if status := other.Status(); status != nil && !status.staysBehind() {
+	for _, other := range m.peers.Members().OthersIn(s.id) {
+		if status := other.Status(); status != nil && !status.StaysBehind() {
 			continue
 		}
-		has := m.peers.admission.Applied(other.ReplicaID, s.id)
+		has := m.peers.Admission.Applied(other.ReplicaID, s.id)
 		if has == 0 { // it has not answered since this node started, so it may need any entry that is left
 			has = max(first, 1) - 1
 		}
@@ -48,7 +48,7 @@ func (m *maintenance) releaseSurplus(ctx context.Context, s *localShard) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.id, s.replica, end, m.config.RaftLogBytes)
 	}
-	if m.peers.isLone() || !isLarge(s.store.Applied()) {
+	if m.peers.IsLone() || !isLarge(s.store.Applied()) {
 		return
 	}
 	if end := m.removable(s); isLarge(end) {

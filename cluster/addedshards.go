@@ -19,7 +19,7 @@ func (all *shards) usableShards() []*shard {
 
 // isFilling reports whether an added shard still has to get its share of what exists.
 func (all *shards) isFilling(s *shard) bool {
-	i, added := all.added(s), all.peers.members().Shards
+	i, added := all.added(s), all.peers.Members().Shards
 	return i >= 0 && i < len(added) && added[i].Filling
 }
 
@@ -29,7 +29,7 @@ func (all *shards) isOpen(s *shard) bool {
 	if all.added(s) < 0 {
 		return true
 	}
-	for _, other := range all.peers.members().othersIn(s.id) {
+	for _, other := range all.peers.Members().OthersIn(s.id) {
 		if status := other.Status(); status != nil {
 			if _, open := status.Applied[s.id]; !open {
 				return false

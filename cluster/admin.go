@@ -8,6 +8,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -20,7 +21,7 @@ import (
 type Admin struct {
 	router    *router
 	shards    *shards
-	peers     *peers
+	peers     *members.Peers
 	version   *clusterVersion
 	admitter  *admitter
 	obstacles *control.Obstacles
@@ -36,7 +37,7 @@ type Admin struct {
 }
 
 // ID returns the node's replica ID, which is the same in every shard.
-func (a *Admin) ID() uint64 { return a.peers.identity.ReplicaID }
+func (a *Admin) ID() uint64 { return a.peers.Identity.ReplicaID }
 
 // Shards returns the status of the node's shards, sorted by number. While the disk hangs, it omits the figures for
 // which it would have to wait.
@@ -49,13 +50,13 @@ func (a *Admin) Shards() []bus.Shard {
 			status = s.store.Status()
 		}
 		status.ID, status.LeaderID, status.Term, status.Serving = s.id, lead.id, lead.term, serving
-		status.Members, status.Arriving = a.peers.members().Keepers(s.id), a.arriving(s)
-		status.Voters, status.Filling = a.peers.members().Voters(s.id), a.shards.isFilling(s)
-		status.CopyingTo = a.peers.list().CopyingTo(s.id)
+		status.Members, status.Arriving = a.peers.Members().Keepers(s.id), a.arriving(s)
+		status.Voters, status.Filling = a.peers.Members().Voters(s.id), a.shards.isFilling(s)
+		status.CopyingTo = a.peers.List().CopyingTo(s.id)
 		local := s.local()
 		if local == nil {
 			status.LogTimeMs = s.clock.NowMs()
-			if leader := a.peers.status(s.Leader().id); leader != nil {
+			if leader := a.peers.Status(s.Leader().id); leader != nil {
 				led := leader.Led[s.id]
 				status.AtLeader = &bus.Replica{
 					Applied: leader.Applied[s.id], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
@@ -138,16 +139,16 @@ func (a *Admin) Disk() bus.Disk { return a.disk.State() }
 
 // Membership returns the members of the cluster. It reflects every change that was acknowledged before the call.
 func (a *Admin) Membership(ctx context.Context) (bus.Membership, error) {
-	id := a.peers.identity
-	if !a.peers.isLone() {
+	id := a.peers.Identity
+	if !a.peers.IsLone() {
 		if err := a.shards.confirm(ctx, bus.MetaShard); err != nil {
 			return bus.Membership{}, err
 		}
-		a.peers.refresh()
+		a.peers.Refresh()
 	}
 	return bus.Membership{
-		Cluster: id.Cluster, DataShards: id.DataShards, AddedShards: len(a.peers.members().Shards), Members: a.Members(),
-		Placed: a.peers.members().Placements != nil,
+		Cluster: id.Cluster, DataShards: id.DataShards, AddedShards: len(a.peers.Members().Shards), Members: a.Members(),
+		Placed: a.peers.Members().Placements != nil,
 	}, nil
 }
 
@@ -181,4 +182,4 @@ func (a *Admin) AddShards(ctx context.Context) (dataShards int, err error) {
 }
 
 // BrokenLinks returns the links between live members that fail or have failed recently, as far as this node knows.
-func (a *Admin) BrokenLinks() []links.Broken { return a.peers.links.Broken() }
+func (a *Admin) BrokenLinks() []links.Broken { return a.peers.Links.Broken() }

@@ -100,7 +100,7 @@ func (g *group) voters(shard uint64) []string {
 	var all []string
 	for replica, votes := range has {
 		if votes {
-			all = append(all, g.up().peers.name(peer.MemberOf(replica)))
+			all = append(all, g.up().peers.Name(peer.MemberOf(replica)))
 		}
 	}
 	slices.Sort(all)
@@ -318,7 +318,7 @@ func testRefusedChanges(t *testing.T) {
 	up := g.configs[(down+1)%3].NodeID
 	testenv.Eventually(t, "it is noticed", func() bool {
 		r := g.nodes[g.leader(bus.MetaShard)]
-		return r.peers.status(uint64(down+1)) == nil
+		return r.peers.Status(uint64(down+1)) == nil
 	})
 	refused("quorum_at_risk", remove(up))
 	g.change(remove(g.configs[down].NodeID))

@@ -6,6 +6,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log/bus"
@@ -30,14 +31,14 @@ type ShardMemory interface {
 
 // admitter checks writes against the disk space and the memory of all replicas. It is safe for concurrent use.
 type admitter struct {
-	peers  *peers
+	peers  *members.Peers
 	shards ShardMemory
 	disk   *disk.Space
 	memory *memory.Budget
 }
 
 // newAdmitter returns the admitter of a node that has the given disk and memory budget.
-func newAdmitter(peers *peers, shards ShardMemory, space *disk.Space, budget *memory.Budget) *admitter {
+func newAdmitter(peers *members.Peers, shards ShardMemory, space *disk.Space, budget *memory.Budget) *admitter {
 	return &admitter{peers: peers, shards: shards, disk: space, memory: budget}
 }
 
@@ -47,7 +48,7 @@ func (a *admitter) checkDisk(ctx context.Context, shard uint64, size int) error 
 	if err := a.disk.Admit(size); err != nil {
 		return err
 	}
-	others, stuck := a.peers.members().othersIn(shard), 0
+	others, stuck := a.peers.Members().OthersIn(shard), 0
 	for _, other := range others {
 		if status := other.Status(); status != nil && status.Refusing {
 			if stuck++; stuck <= len(others)/2 { // the rest can be a majority
@@ -66,21 +67,21 @@ func (a *admitter) checkDisk(ctx context.Context, shard uint64, size int) error 
 //
 // The free space comes from the node's last status. The leaders of all its shards write to the same disk, so each may
 // use only its share of that space. A leader that has used up its share asks for a new status.
-func (a *admitter) admitAt(ctx context.Context, other *remote, shard uint64, cost int64) error {
+func (a *admitter) admitAt(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
 	status := other.Status()
 	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
 		return nil
 	}
 	if room := roomFor(status, shard); room > 0 {
-		if status.addAdmitted(cost) <= room/int64(max(1, len(status.Applied))) {
+		if status.AddAdmitted(cost) <= room/int64(max(1, len(status.Applied))) {
 			return nil
 		}
-		a.peers.askAgain(ctx, other)
+		a.peers.AskAgain(ctx, other)
 		if status = other.Status(); status == nil {
 			return nil
 		}
 		// The last write may reach a little into the reserve. Otherwise the node would never notice that it is full.
-		if room = roomFor(status, shard); room > 0 && status.addAdmitted(cost) <= room+status.Disk.Reserve/4 {
+		if room = roomFor(status, shard); room > 0 && status.AddAdmitted(cost) <= room+status.Disk.Reserve/4 {
 			return nil
 		}
 	}
@@ -94,7 +95,7 @@ func errNodeFull(node string, shard uint64, freeBytes int64) error {
 
 // roomFor returns how many bytes of a shard the node can store. Every node keeps the metadata, which is small. It may
 // use half of the reserve, so that one full node does not stop the whole cluster from creating topics.
-func roomFor(s *Status, shard uint64) int64 {
+func roomFor(s *members.Status, shard uint64) int64 {
 	switch {
 	case shard == bus.MetaShard:
 		return s.Disk.Free - s.Disk.Reserve/2
@@ -105,8 +106,8 @@ func roomFor(s *Status, shard uint64) int64 {
 }
 
 // diskOf returns the last known state of a member's disk. known is false if the member is not reachable.
-func (a *admitter) diskOf(m *members, member uint64) (state bus.Disk, full, known bool) {
-	other := m.others[member]
+func (a *admitter) diskOf(m *members.View, member uint64) (state bus.Disk, full, known bool) {
+	other := m.Others[member]
 	if other == nil {
 		return a.disk.State(), a.disk.Short(), true
 	}
@@ -119,11 +120,11 @@ func (a *admitter) diskOf(m *members, member uint64) (state bus.Disk, full, know
 // spare returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
 // is DiskFull if one of them is full already.
 func (a *admitter) spare(shard uint64) (int64, error) {
-	m, least := a.peers.members(), int64(math.MaxInt64)
+	m, least := a.peers.Members(), int64(math.MaxInt64)
 	for _, member := range m.Keepers(shard) {
 		state, full, known := a.diskOf(m, member)
 		if full {
-			return 0, errNodeFull(a.peers.name(member), shard, state.Free)
+			return 0, errNodeFull(a.peers.Name(member), shard, state.Free)
 		}
 		if known {
 			least = min(least, disk.Spare(state))

@@ -173,7 +173,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			g.createTopic("orders", 1)
 			g.stop(2)
 			testenv.Eventually(t, "the node is missed", func() bool {
-				return g.nodes[0].peers.unreachable() != "" && g.nodes[1].peers.unreachable() != ""
+				return g.nodes[0].peers.Unreachable() != "" && g.nodes[1].peers.Unreachable() != ""
 			})
 			const writes = 140
 			for range writes {

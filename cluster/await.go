@@ -31,7 +31,7 @@ const awaitEvery = 100 * time.Millisecond
 func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	now := r.peers.members()
+	now := r.peers.Members()
 	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
 		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id)
 	})
@@ -48,9 +48,9 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 // awaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
 // names of those that have not when ctx ends.
 func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string) {
-	now := r.peers.members()
+	now := r.peers.Members()
 	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id) || r.peers.status(m.ReplicaID) == nil
+		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id) || r.peers.Status(m.ReplicaID) == nil
 	})
 	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
 }
@@ -69,17 +69,17 @@ func (r *router) awaitMetadata(ctx context.Context) {
 	meta := r.shards.meta()
 	place := Place{Shard: meta.id, Index: meta.store.Applied()}
 	var waits sync.WaitGroup
-	for _, other := range r.peers.members().others {
+	for _, other := range r.peers.Members().Others {
 		status := other.Status()
-		if status == nil && r.peers.links.Detour(other.ID) == "" {
+		if status == nil && r.peers.Links.Detour(other.ID) == "" {
 			continue
 		}
-		if status != nil && status.Applied[meta.id] < other.missed.Load() {
+		if status != nil && status.Applied[meta.id] < other.Missed.Load() {
 			continue
 		}
 		waits.Go(func() {
 			if !r.awaitAt(ctx, other.ID, place) {
-				other.missed.Store(place.Index)
+				other.Missed.Store(place.Index)
 			}
 		})
 	}
@@ -124,8 +124,8 @@ func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
 // because they go to a leader or try each replica.
 func (r *router) callAwait(ctx context.Context, node string, place Place) (applied bool) {
 	reply := new(bool) // a late answer may still write it
-	if via := r.peers.links.Detour(node); via != "" {
-		return r.peers.network.Call(ctx, via, "AwaitAt", &PlaceAt{node, place}, reply) == nil && *reply
+	if via := r.peers.Links.Detour(node); via != "" {
+		return r.peers.Network.Call(ctx, via, "AwaitAt", &PlaceAt{node, place}, reply) == nil && *reply
 	}
-	return r.peers.network.Call(ctx, node, "Await", &place, reply) == nil && *reply
+	return r.peers.Network.Call(ctx, node, "Await", &place, reply) == nil && *reply
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/testenv"
@@ -23,7 +24,7 @@ import (
 type mute struct{}
 
 // Stand fails.
-func (mute) Stand(int, *Status) error { return errors.New("it is broken") }
+func (mute) Stand(int, *members.Status) error { return errors.New("it is broken") }
 
 // admissionOf is that of a node with an empty directory.
 func admissionOf(t *testing.T, c *Config) *membership.Admission {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/internal/fault"
@@ -22,7 +23,7 @@ import (
 type comparison struct {
 	settings *membership.Settings
 	shards   *shards
-	peers    *peers
+	peers    *members.Peers
 	life     Lifecycle
 	logger   *slog.Logger
 
@@ -39,7 +40,7 @@ type Lifecycle interface {
 
 // newComparison returns the comparison of a node. settings name the data directory that it marks after a divergence.
 func newComparison(
-	settings *membership.Settings, all *shards, peers *peers, life Lifecycle, logger *slog.Logger,
+	settings *membership.Settings, all *shards, peers *members.Peers, life Lifecycle, logger *slog.Logger,
 ) *comparison {
 	return &comparison{settings: settings, shards: all, peers: peers, life: life, logger: logger}
 }
@@ -78,10 +79,10 @@ func (c *comparison) check(ctx context.Context) {
 
 // checkAt compares the digests at one raft index. It returns false if no majority has the same digest.
 func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool {
-	m := c.peers.members()
+	m := c.peers.Members()
 	votes := map[uint64]int{own.Sum: 1}
-	others := make(map[*remote]uint64)
-	for _, other := range m.others {
+	others := make(map[*members.Remote]uint64)
+	for _, other := range m.Others {
 		status := other.Status()
 		if status == nil {
 			continue
@@ -107,7 +108,7 @@ func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool
 		s.compared.Store(own.Index)
 		for other, theirs := range others {
 			if theirs == sum {
-				other.diverged.Delete(s.id)
+				other.Diverged.Delete(s.id)
 			} else {
 				c.noteDiverged(other, s.id, own.Index)
 			}
@@ -125,12 +126,12 @@ func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 	c.life.SetUnready()
 	err := membership.MarkDiverged(c.settings, reason.Message)
 	var telling sync.WaitGroup
-	for _, other := range c.peers.members().others {
+	for _, other := range c.peers.Members().Others {
 		telling.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, pollEvery)
+			ctx, cancel := context.WithTimeout(ctx, members.PollEvery)
 			defer cancel()
-			d := &Divergence{c.peers.identity.ReplicaID, shard, index}
-			if err := c.peers.network.Call(ctx, other.ID, "Diverged", d, new(int)); err != nil {
+			d := &Divergence{c.peers.Identity.ReplicaID, shard, index}
+			if err := c.peers.Network.Call(ctx, other.ID, "Diverged", d, new(int)); err != nil {
 				c.logger.Warn("a node was not told why this one stops", "node", other.ID, "error", err)
 			}
 		})
@@ -143,8 +144,8 @@ func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 }
 
 // noteDiverged logs, once, that the state of another node differs from that of the majority.
-func (c *comparison) noteDiverged(other *remote, shard, index uint64) {
-	if _, known := other.diverged.LoadOrStore(shard, index); !known {
+func (c *comparison) noteDiverged(other *members.Remote, shard, index uint64) {
+	if _, known := other.Diverged.LoadOrStore(shard, index); !known {
 		c.logger.Error("a node has another state than the majority and stops",
 			"node", other.ID, "shard", shard, "index", index)
 	}

@@ -23,12 +23,12 @@ import (
 // view implements control.View.
 type view struct{ node *Node }
 
-func (v view) List() control.List   { return v.node.peers.list() }
+func (v view) List() control.List   { return v.node.peers.List() }
 func (v view) Ready() bool          { return v.node.life.isReady() }
-func (v view) Unreachable() string  { return v.node.peers.unreachable() }
+func (v view) Unreachable() string  { return v.node.peers.Unreachable() }
 func (v view) DataShards() []uint64 { return v.node.Documents.DataShards() }
 
-func (v view) BrokenLinks() []links.Broken { return v.node.peers.links.Broken() }
+func (v view) BrokenLinks() []links.Broken { return v.node.peers.Links.Broken() }
 
 func (v view) Shard(id uint64) control.Shard {
 	s := v.node.shards.find(id)
@@ -47,7 +47,7 @@ func (v view) SizeBytes(shard uint64) int64 {
 	if s.isHere() {
 		return s.store.Moves().SizeBytes()
 	}
-	if status := v.node.peers.status(s.Leader().id); status != nil {
+	if status := v.node.peers.Status(s.Leader().id); status != nil {
 		return status.Sizes[shard]
 	}
 	return 0
@@ -58,14 +58,14 @@ func (v view) Member(id uint64) control.Member {
 	if id == n.identity.ReplicaID {
 		return reachableMember(n.disk.State(), n.disk.Short(), n.backups.inProgress())
 	}
-	other := n.peers.members().others[id]
+	other := n.peers.Members().Others[id]
 	if other == nil {
 		return control.Member{}
 	}
 	if status := other.Status(); status != nil {
 		return reachableMember(status.Disk, status.Short, status.Backups)
 	}
-	since, after := other.silentSince(), n.config.ReplaceAfter
+	since, after := other.SilentSince(), n.config.ReplaceAfter
 	return control.Member{Lost: after > 0 && since != nil && time.Since(*since) > after}
 }
 
@@ -79,23 +79,23 @@ func reachableMember(d bus.Disk, full bool, backups int) control.Member {
 
 func (v view) Replica(member, shard uint64) (r control.Replica) {
 	p, s := v.node.peers, v.node.shards.find(shard)
-	if member == p.identity.ReplicaID && s != nil {
+	if member == p.Identity.ReplicaID && s != nil {
 		if !s.isHere() {
 			return control.Replica{Damaged: true} // this node has not opened the shard yet
 		}
 		return control.Replica{Open: true, Applied: s.store.Applied(), Damaged: s.local().repairs.IsDamaged()}
 	}
-	if status := p.status(member); status != nil {
+	if status := p.Status(member); status != nil {
 		r.Applied, r.Open = status.Applied[shard]
-		r.CaughtUp = s != nil && p.members().hasCaughtUp(member, shard, status)
+		r.CaughtUp = s != nil && p.Members().HasCaughtUp(member, shard, status)
 		r.Damaged, r.Settled = slices.Contains(status.Damaged, shard), status.Settled[shard]
 	}
 	return r
 }
 
 func (v view) Poll(ctx context.Context, member uint64) bool {
-	other := v.node.peers.members().others[member]
-	return other != nil && v.node.peers.ask(ctx, other) == nil
+	other := v.node.peers.Members().Others[member]
+	return other != nil && v.node.peers.Ask(ctx, other) == nil
 }
 
 // raftGroups implements control.Raft.
@@ -151,7 +151,7 @@ func (g raftGroups) Remove(ctx context.Context, shard, replica uint64) error {
 func (g raftGroups) Resume(shard, replica uint64) {
 	s := g.node.shards.of(shard)
 	if lead := s.Leader(); lead.id == s.self {
-		g.node.peers.network.Resume(shard, lead.term, s.replica, replica)
+		g.node.peers.Network.Resume(shard, lead.term, s.replica, replica)
 	}
 }
 
@@ -164,15 +164,15 @@ func (g raftGroups) Transfer(shard, replica uint64) error {
 type memberStore struct{ *Admin }
 
 func (s memberStore) Read(ctx context.Context) (list membership.List, version uint64, err error) {
-	if s.peers.isLone() {
+	if s.peers.IsLone() {
 		return list, 0, fault.New(fault.Conflict, "not_clustered",
 			"This node runs alone: a cluster is started with a list of nodes")
 	}
 	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
 		return list, 0, err
 	}
-	defer s.peers.refresh()
-	return s.peers.stored()
+	defer s.peers.Refresh()
+	return s.peers.Stored()
 }
 
 // Write also writes when the disk is full, because the change may add a node with free space.
@@ -181,7 +181,7 @@ func (s memberStore) Write(ctx context.Context, l *membership.List, version uint
 	if err != nil {
 		return fmt.Errorf("encode the list of members: %w", err)
 	}
-	defer s.peers.refresh()
+	defer s.peers.Refresh()
 	_, err = s.documents.transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: membership.DocumentKey, Version: version},
 		Puts: []bus.Doc{{Key: membership.DocumentKey, Value: value}},

@@ -101,10 +101,10 @@ func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Durat
 // checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
 // cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
 func (a *Admin) checkComplete(shards []*shard) error {
-	if a.peers.isLone() { // a single node adds no shards
+	if a.peers.IsLone() { // a single node adds no shards
 		return nil
 	}
-	list, _, err := a.peers.stored()
+	list, _, err := a.peers.Stored()
 	if err == nil && 1+a.shards.named+len(list.Shards) > len(shards) {
 		err = raftfault.NoQuorum(raftfault.ErrUnsteady)
 	}
@@ -131,7 +131,7 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint
 
 // cutElsewhere asks the leader of a shard to make a snapshot and keep it for this backup.
 func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
-	node, network := b.peers.name(s.Leader().id), b.peers.network
+	node, network := b.peers.Name(s.Leader().id), b.peers.Network
 	var made CutMade
 	place := Place{Shard: s.id, Index: index, TimeoutMs: timeoutMs(ctx)}
 	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
@@ -176,7 +176,7 @@ func (a *Admin) markElsewhere(ctx context.Context, leader uint64, m Mark) (uint6
 	}
 	m.TimeoutMs = timeoutMs(ctx)
 	var done Marked
-	if err := a.peers.network.Call(ctx, a.peers.name(leader), "Mark", &m, &done); err != nil {
+	if err := a.peers.Network.Call(ctx, a.peers.Name(leader), "Mark", &m, &done); err != nil {
 		return 0, raftfault.NoQuorum(err)
 	}
 	return done.Index, done.Refusal.Err()

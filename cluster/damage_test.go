@@ -324,7 +324,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	had = g.level(had + g.write(1000))
 	testenv.Eventually(t, "the others have seen it with all", func() bool {
 		for _, i := range []int{0, 2} {
-			seen := g.nodes[i].peers.admission.Applied(d.replica, firstDataShard)
+			seen := g.nodes[i].peers.Admission.Applied(d.replica, firstDataShard)
 			if seen < g.nodes[victim].shards.of(firstDataShard).store.Applied() {
 				return false
 			}
@@ -351,7 +351,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 // rejoin replaces the victim by a new member.
 func (g *damageTrial) rejoin(t *testing.T) {
 	c := &g.configs[victim]
-	old := g.nodes[0].peers.members().Node(c.NodeID)
+	old := g.nodes[0].peers.Members().Node(c.NodeID)
 	testenv.Eventually(t, "the others have dropped what it lacks, so that it needs a snapshot", func() bool {
 		reader, err := g.nodes[g.leader(firstDataShard)].host.GetLogReader(firstDataShard)
 		if err != nil {

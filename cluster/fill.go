@@ -42,7 +42,7 @@ func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Conte
 			return err
 		}
 	}
-	a.peers.refresh()
+	a.peers.Refresh()
 	if !a.shards.isFilling(to) {
 		return nil // the last leader has completed it
 	}
@@ -97,7 +97,7 @@ func (s splitShards) Call(
 	}
 	to := s.admin.shards.of(shard)
 	if to.isDown() {
-		return 0, s.admin.peers.errNoLeader(shard)
+		return 0, s.admin.peers.ErrNoLeader(shard)
 	}
 	r, err := router.do(ctx, to, command{size: size, encode: encode, grows: grows})
 	if err == nil && grows {
@@ -125,7 +125,7 @@ func (a *Admin) arriving(s *shard) bus.Arriving {
 	if a.control.Filling() != s.id {
 		return bus.Arriving{}
 	}
-	if status := a.peers.status(s.Leader().id); status != nil {
+	if status := a.peers.Status(s.Leader().id); status != nil {
 		return status.Arriving
 	}
 	return a.filler.progress.Left()

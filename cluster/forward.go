@@ -43,7 +43,7 @@ func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c comm
 		Keyed: c.keyed, Ticket: ticket}
 	var a Answer
 	leading, stop := r.whileLeads(ctx, s, lead.id)
-	err := r.peers.network.CallLarge(leading, r.peers.name(lead.id), "Do", &request, &a)
+	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.id), "Do", &request, &a)
 	stop()
 	switch {
 	case errors.Is(err, peer.ErrNotSent):
@@ -84,7 +84,7 @@ func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (conte
 				return
 			}
 		}
-		if !r.peers.hangs(leader) {
+		if !r.peers.Hangs(leader) {
 			_ = tick.Sleep(leading, 2*outcomeTimeout) // an error means that the call has returned
 		}
 		end(raftfault.ErrNotLeading)

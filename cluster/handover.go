@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
 	"leat/internal/fault"
 )
 
@@ -21,8 +22,8 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 	if s == nil {
 		return fault.New(fault.NotFound, "not_found", "There is no shard %d", shard)
 	}
-	if other := l.peers.members().others[replica]; other != nil && s.leads() {
-		_ = l.peers.ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
+	if other := l.peers.Members().Others[replica]; other != nil && s.leads() {
+		_ = l.peers.Ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
 	}
 	for begun := false; ; s = l.shards.of(shard) {
 		lead := s.Leader()
@@ -36,8 +37,8 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 			if err := l.control.CheckLeader(shard, replica); err != nil {
 				return err
 			}
-			if err := l.peers.network.Call(ctx, l.peers.name(replica), "Keep", shard, new(int)); err != nil {
-				return fault.New(fault.Unavailable, "not_ready", "node %q does not answer: %w", l.peers.name(replica), err)
+			if err := l.peers.Network.Call(ctx, l.peers.Name(replica), "Keep", shard, new(int)); err != nil {
+				return fault.New(fault.Unavailable, "not_ready", "node %q does not answer: %w", l.peers.Name(replica), err)
 			}
 			l.control.Transfer(shard, replica)
 			begun = true
@@ -50,10 +51,10 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 		}
 		select {
 		case <-lead.changed:
-		case <-time.After(pollEvery):
+		case <-time.After(members.PollEvery):
 		case <-ctx.Done():
 			return fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
-				"shard %d has not moved to %q in time", shard, l.peers.name(replica))
+				"shard %d has not moved to %q in time", shard, l.peers.Name(replica))
 		}
 	}
 }
@@ -61,21 +62,21 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 // handOver transfers the leadership of all shards from this node to others. It returns when this is done, when no other
 // node can be the leader, or when ctx ends.
 func (l *Leaders) handOver(ctx context.Context) {
-	if l.peers.isLone() || !slices.ContainsFunc(l.shards.all(), (*shard).leads) {
+	if l.peers.IsLone() || !slices.ContainsFunc(l.shards.all(), (*shard).leads) {
 		return
 	}
 	asked := make(chan struct{})
 	go func() { // waited for at the end
 		defer close(asked)
 		var asking sync.WaitGroup
-		for _, other := range l.peers.members().others {
-			asking.Go(func() { _ = l.peers.ask(ctx, other) }) // ask logs the error
+		for _, other := range l.peers.Members().Others {
+			asking.Go(func() { _ = l.peers.Ask(ctx, other) }) // ask logs the error
 		}
 		asking.Wait()
 	}()
 	select {
 	case <-asked:
-	case <-time.After(pollEvery): // do not wait longer: the status from the last poll is recent enough
+	case <-time.After(members.PollEvery): // do not wait longer: the status from the last poll is recent enough
 	}
 	var leaving sync.WaitGroup
 	for _, s := range l.shards.here() {
@@ -97,7 +98,7 @@ func (l *Leaders) giveUp(ctx context.Context, s *shard) {
 		}
 		select {
 		case <-lead.changed:
-		case <-time.After(pollEvery):
+		case <-time.After(members.PollEvery):
 		case <-ctx.Done():
 		}
 	}
@@ -108,7 +109,7 @@ func (l *Leaders) giveUp(ctx context.Context, s *shard) {
 func (l *Leaders) forwardTransfer(ctx context.Context, leader, shard, replica uint64) error {
 	m := Move{Shard: shard, Replica: replica, TimeoutMs: timeoutMs(ctx)}
 	var refusal raftfault.Refusal
-	if err := l.peers.network.Call(ctx, l.peers.name(leader), "Transfer", &m, &refusal); err != nil {
+	if err := l.peers.Network.Call(ctx, l.peers.Name(leader), "Transfer", &m, &refusal); err != nil {
 		return raftfault.NoQuorum(err)
 	}
 	return refusal.Err()

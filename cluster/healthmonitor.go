@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/cluster/members"
 	"leat/internal/tick"
 	"leat/log/bus"
 )
@@ -18,7 +19,7 @@ const (
 	// behindAfter is how long a replica may lack an entry that its leader has applied.
 	behindAfter = 15 * time.Second
 	// pollAge is how old the last status of a node is, at most, when a poll of it fails.
-	pollAge = 3 * pollEvery
+	pollAge = 3 * members.PollEvery
 )
 
 // healthMonitor maintains the shardHealth of all shards, and announces and logs the changes of health.serving.
@@ -28,7 +29,7 @@ const (
 // while there is no doubt.
 type healthMonitor struct {
 	health *health
-	peers  *peers
+	peers  *members.Peers
 	logger *slog.Logger
 	probes sync.WaitGroup
 }
@@ -66,7 +67,7 @@ func (m *healthMonitor) run(ctx context.Context) {
 	defer m.probes.Wait()
 	all := make(map[uint64]*observation)
 	for range tick.Every(ctx, observeEvery) {
-		clustered := !m.peers.isLone()
+		clustered := !m.peers.IsLone()
 		if clustered {
 			m.health.shards.overrule(m.health.diskHangs())
 		}
@@ -88,9 +89,9 @@ func (m *healthMonitor) run(ctx context.Context) {
 
 // observeOthers determines whose fault it is if no leader of the shard answers.
 func (m *healthMonitor) observeOthers(o *observation) {
-	s, members := o.shard, m.peers.members()
+	s, members := o.shard, m.peers.Members()
 	served := false
-	for _, other := range members.othersIn(s.id) {
+	for _, other := range members.OthersIn(s.id) {
 		if status := other.Status(); status != nil && status.Unserved[s.id] == "" {
 			served = served || status.Leads[s.id] != 0 || status.Follows[s.id].Member != 0
 		}
@@ -98,7 +99,7 @@ func (m *healthMonitor) observeOthers(o *observation) {
 	o.ledElsewhere = lasting(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
 	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that may be running out of reach
 	for _, member := range voters {
-		if other := members.others[member]; other != nil && other.Status() == nil && !other.hasEnded() {
+		if other := members.Others[member]; other != nil && other.Status() == nil && !other.HasEnded() {
 			unknown++
 		}
 	}
@@ -114,7 +115,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 		return
 	}
 	leader, confirmed := s.Leader().id, o.confirmed.Swap(false)
-	status := m.peers.status(leader)
+	status := m.peers.Status(leader)
 	silent := leader != 0 && leader != s.self && status == nil
 	o.unanswered = lasting(o.unanswered, silent && !confirmed)
 	o.lacking = lasting(o.lacking, s.store.Applied() < o.target && leader != 0)
@@ -164,6 +165,6 @@ func (m *healthMonitor) announce(o *observation) {
 		m.logger.Info("this node serves a shard again", "shard", id, "after", time.Since(was.Since).Round(time.Second))
 	case !now.OK() && now.Reason != bus.DiskHangs:
 		o.warned = true
-		m.logger.Warn("this node cannot serve a shard"+m.peers.unreachable(), "shard", id, "reason", string(now.Reason))
+		m.logger.Warn("this node cannot serve a shard"+m.peers.Unreachable(), "shard", id, "reason", string(now.Reason))
 	}
 }

@@ -47,7 +47,7 @@ func testIdentityHasOneWriter(t *testing.T) {
 	})
 	for range 10 {
 		g.do(bus.MetaShard, func(n *running) error {
-			m, version, err := n.peers.stored()
+			m, version, err := n.peers.Stored()
 			if err != nil {
 				return err
 			}

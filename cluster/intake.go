@@ -9,6 +9,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/cluster/peer"
 	"leat/cluster/state"
 	"leat/internal/memory"
@@ -19,7 +20,7 @@ import (
 
 // intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
 type intake struct {
-	peers     *peers
+	peers     *members.Peers
 	shards    *shards
 	disk      *disk.Space
 	memory    *memory.Budget
@@ -33,7 +34,7 @@ type intake struct {
 
 // newIntake returns the intake of a node.
 func newIntake(
-	peers *peers, backlog *backlog, buffers *buffers, budget *memory.Budget, obstacles *control.Obstacles,
+	peers *members.Peers, backlog *backlog, buffers *buffers, budget *memory.Budget, obstacles *control.Obstacles,
 ) *intake {
 	return &intake{
 		peers: peers, shards: backlog.shards, disk: backlog.disk, memory: budget, obstacles: obstacles,
@@ -125,7 +126,7 @@ func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 		return nil // the network refuses it
 	}
 	size := chunk.Offset + chunk.Bytes
-	if status := i.peers.status(s.Leader().id); status != nil && chunk.Offset == 0 && !chunk.Last {
+	if status := i.peers.Status(s.Leader().id); status != nil && chunk.Offset == 0 && !chunk.Last {
 		size = max(size, status.Sizes[shard])
 	}
 	err := i.checkMemory(s.shard)
@@ -148,7 +149,7 @@ const maxStatePercent = 80
 // the first report, it checks the present state.
 func (i *intake) checkReplicaFits(s *shard) error {
 	total, needed := i.memory.Total(), int64(0)
-	if status := i.peers.status(s.Leader().id); status != nil {
+	if status := i.peers.Status(s.Leader().id); status != nil {
 		if status.Memory == nil {
 			return nil
 		}

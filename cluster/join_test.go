@@ -44,7 +44,7 @@ func testCrashBeforeTheIdentity(t *testing.T) {
 	crashing.FS = forgetful{log.OS(), func() {
 		testenv.Eventually(t, "the others have called", func() bool {
 			for _, r := range g.nodes {
-				if r.peers.admission.Knows(membership.Replica{ID: "d", ReplicaID: 4}) {
+				if r.peers.Admission.Knows(membership.Replica{ID: "d", ReplicaID: 4}) {
 					return true
 				}
 			}

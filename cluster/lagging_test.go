@@ -135,10 +135,10 @@ func testChangesReachProducers(t *testing.T) {
 		},
 	} {
 		g.createTopic(name, 1)
-		other := leader.peers.members().others[follower.ID()]
+		other := leader.peers.Members().Others[follower.ID()]
 		testenv.Eventually(t, "the leader sees that the follower has caught up", func() bool {
 			status := other.Status()
-			return status != nil && status.Applied[bus.MetaShard] >= other.missed.Load()
+			return status != nil && status.Applied[bus.MetaShard] >= other.Missed.Load()
 		})
 		time.AfterFunc(200*time.Millisecond, follower.hold(t, bus.MetaShard))
 		must(t, change(name))

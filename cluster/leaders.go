@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/cluster/control"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/internal/tick"
 )
@@ -18,7 +19,7 @@ const successionPause = 200 * time.Millisecond
 type Leaders struct {
 	config  *Config
 	shards  *shards
-	peers   *peers
+	peers   *members.Peers
 	life    *lifecycle
 	control *control.Controller
 	wake    func(id string, watch time.Duration) bool // see OnWake; may be nil
@@ -37,7 +38,7 @@ func (l *Leaders) HasLeader(shard uint64) bool {
 // LeaderName returns the name of the node that leads a shard. It is "" if no leader is known, and on a lone node.
 func (l *Leaders) LeaderName(shard uint64) string {
 	if s := l.shards.find(shard); s != nil {
-		return l.peers.name(s.Leader().id)
+		return l.peers.Name(s.Leader().id)
 	}
 	return ""
 }
@@ -50,13 +51,13 @@ func (l *Leaders) LeadersChanged() <-chan struct{} { return l.shards.leadersChan
 
 // watch logs changes of leaders until ctx ends.
 func (l *Leaders) watch(ctx context.Context) {
-	ticker := time.NewTicker(pollEvery)
+	ticker := time.NewTicker(members.PollEvery)
 	defer ticker.Stop()
 	logged := make(map[uint64]uint64) // term by shard
 	for {
 		for _, s := range l.shards.here() {
 			if lead := s.Leader(); lead.id != 0 && lead.term != logged[s.id] {
-				l.config.Logger.Info("a shard has a leader", "shard", s.id, "node", l.peers.name(lead.id), "term", lead.term)
+				l.config.Logger.Info("a shard has a leader", "shard", s.id, "node", l.peers.Name(lead.id), "term", lead.term)
 				logged[s.id] = lead.term
 			}
 		}
@@ -78,10 +79,10 @@ func (l *Leaders) succeed(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case node := <-l.peers.network.Ended:
-			l.peers.noteEnded(node)
+		case node := <-l.peers.Network.Ended:
+			l.peers.NoteEnded(node)
 			for _, s := range l.shards.here() {
-				if lead := s.Leader(); l.peers.name(lead.id) == node {
+				if lead := s.Leader(); l.peers.Name(lead.id) == node {
 					campaigns.Go(func() { l.campaign(ctx, s.shard, lead.id) })
 				}
 			}
@@ -92,7 +93,7 @@ func (l *Leaders) succeed(ctx context.Context) {
 // campaign makes this node campaign for a shard whose leader has ended. The voters take turns in the order of their
 // priority, starting after the old leader. If an earlier one has become the leader, campaign does nothing.
 func (l *Leaders) campaign(ctx context.Context, s *shard, ended uint64) {
-	all := l.peers.members().VotersByPriority(s.id)
+	all := l.peers.Members().VotersByPriority(s.id)
 	at := func(replica uint64) int {
 		return slices.IndexFunc(all, func(m membership.Member) bool { return m.ReplicaID == replica })
 	}
@@ -104,8 +105,8 @@ func (l *Leaders) campaign(ctx context.Context, s *shard, ended uint64) {
 		return
 	}
 	if now := s.Leader(); (now.id == 0 || now.id == ended) && !l.life.ending.Load() {
-		if leader, keeps := l.peers.members().ReplicaIn(ended, s.id); keeps {
-			l.peers.network.Campaign(s.id, now.term, leader, s.replica)
+		if leader, keeps := l.peers.Members().ReplicaIn(ended, s.id); keeps {
+			l.peers.Network.Campaign(s.id, now.term, leader, s.replica)
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/internal/tick"
 	"leat/log"
@@ -36,7 +37,7 @@ const (
 type maintenance struct {
 	config  MaintenanceConfig
 	shards  *shards
-	peers   *peers
+	peers   *members.Peers
 	router  *router // forwards to the leader
 	disk    *disk.Space
 	backlog *backlog
@@ -57,7 +58,7 @@ type MaintenanceConfig struct {
 
 // newMaintenance returns the maintenance of a node. forwarding has to forward commands to other leaders.
 func newMaintenance(
-	config MaintenanceConfig, all *shards, peers *peers, forwarding *router,
+	config MaintenanceConfig, all *shards, peers *members.Peers, forwarding *router,
 	space *disk.Space, backlog *backlog, raftLog *host.RaftLog,
 ) *maintenance {
 	return &maintenance{
@@ -179,8 +180,8 @@ func (m *maintenance) removeEntries(ctx context.Context, s *localShard, end uint
 
 // allAnswer reports whether the status of all other replicas of a shard is known.
 func (m *maintenance) allAnswer(s *localShard) bool {
-	isSilent := func(other *remote) bool { return other.Status() == nil }
-	return !slices.ContainsFunc(m.peers.members().othersIn(s.id), isSilent)
+	isSilent := func(other *members.Remote) bool { return other.Status() == nil }
+	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.id), isSilent)
 }
 
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
@@ -191,7 +192,7 @@ func (m *maintenance) allAnswer(s *localShard) bool {
 func (m *maintenance) removable(s *localShard) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
-	if reader, err := m.host.GetLogReader(s.id); err == nil && !m.peers.isLone() {
+	if reader, err := m.host.GetLogReader(s.id); err == nil && !m.peers.IsLone() {
 		var last uint64
 		first, last = reader.GetRange()
 		kept = max(least, (max(first, last)-first)/share)
@@ -214,9 +215,9 @@ func (m *maintenance) removable(s *localShard) uint64 {
 // catch up with a busy cluster.
 func (m *maintenance) needed(s *localShard, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.machine.Streamed(), false
-	for _, other := range m.peers.members().others {
+	for _, other := range m.peers.Members().Others {
 		status := other.Status()
-		if status == nil || status.staysBehind() {
+		if status == nil || status.StaysBehind() {
 			continue
 		}
 		if applied, keeps := status.Applied[s.id]; keeps {

@@ -162,7 +162,7 @@ func testShardWithoutMajority(t *testing.T) {
 	testenv.Eventually(t, "all know which shards are down", func() bool {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
 			return r != nil && slices.ContainsFunc(r.shards.data(), func(s *shard) bool {
-				m := r.peers.members()
+				m := r.peers.Members()
 				return m.Keeps(m.Node(keepers[0]).ReplicaID, s.id) && m.Keeps(m.Node(keepers[1]).ReplicaID, s.id) &&
 					!s.isDown()
 			})
@@ -184,12 +184,12 @@ func testShardWithoutMajority(t *testing.T) {
 	// The shard can do without the first node, if the second one returns. So that one has to stay a member.
 	for _, name := range keepers[:2] {
 		g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, name) })
-		testenv.Eventually(t, "the first node is removed", func() bool { return other.peers.members().Node(keepers[0]) == nil })
+		testenv.Eventually(t, "the first node is removed", func() bool { return other.peers.Members().Node(keepers[0]) == nil })
 	}
 	g.awaitObstacle(fmt.Sprintf("node %q cannot leave", keepers[1]))
 	g.add("f")
 	testenv.Eventually(t, "a new node votes and gets shards", func() bool {
-		added := other.peers.members().Node("f")
+		added := other.peers.Members().Node("f")
 		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.here()) > 1
 	})
 
@@ -241,14 +241,14 @@ func testRejoinOfALostMajority(t *testing.T) {
 		g.stop(g.index(name))
 	}
 	for _, name := range lost {
-		i, old := g.index(name), g.up().peers.members().Node(name).ReplicaID
+		i, old := g.index(name), g.up().peers.Members().Node(name).ReplicaID
 		g.change(func(ctx context.Context, n *running) (bus.Member, error) {
 			return n.AddMember(ctx, bus.Member{ID: name}, old)
 		})
 		_, err := membership.Rejoin(log.OS(), g.configs[i].Dir, name, g.invitation())
 		must(t, err)
 		g.restart(i)
-		testenv.Eventually(t, "the node votes", func() bool { return g.up().peers.members().Changing(nil) == nil })
+		testenv.Eventually(t, "the node votes", func() bool { return g.up().peers.Members().Changing(nil) == nil })
 	}
 	g.settled("a", "b", "c", "d", "e")
 }

@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/tick"
@@ -125,9 +126,9 @@ func (a *admitter) tryReserve(ctx context.Context, f *growthInFlight, g fsm.Grow
 	if !errors.Is(err, errOldReport) {
 		return err
 	}
-	for _, other := range a.peers.members().othersIn(f.shard) {
+	for _, other := range a.peers.Members().OthersIn(f.shard) {
 		if room, known := a.roomAt(other, g.Cause); known && room.needsNewReport(g) {
-			a.peers.askAgain(ctx, other)
+			a.peers.AskAgain(ctx, other)
 		}
 	}
 	return a.reserveByReports(f, g, false)
@@ -143,7 +144,7 @@ func (a *admitter) reserveByReports(f *growthInFlight, g fsm.Growth, wantsFresh 
 	if err := own.check(g, *inFlight); err != nil {
 		return err
 	}
-	for _, other := range a.peers.members().othersIn(f.shard) {
+	for _, other := range a.peers.Members().OthersIn(f.shard) {
 		room, known := a.roomAt(other, g.Cause)
 		if !known {
 			continue
@@ -154,7 +155,7 @@ func (a *admitter) reserveByReports(f *growthInFlight, g fsm.Growth, wantsFresh 
 		if err := room.check(g, *inFlight); err != nil {
 			return peerShortage{err}
 		}
-		room.report.addAdmitted(g.Added)
+		room.report.AddAdmitted(g.Added)
 	}
 	*inFlight += g.Added
 	return nil
@@ -167,7 +168,7 @@ type memoryRoom struct {
 	retained           int64 // see state.State.Retained
 	shards             int64 // the number of its replicas
 	down               bool
-	report             *MemoryReport // nil for this node
+	report             *members.MemoryReport // nil for this node
 }
 
 // reserveFor returns how far growth may exceed the limit of its pool on a node with total bytes. So keys, values and
@@ -206,7 +207,7 @@ func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.s
 
 // needsNewReport reports whether this node has used up its share since the last report of another one.
 func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
-	return !r.down && r.report.admittedBytes()+g.Added > r.share(g) && r.report.age() > reportLife
+	return !r.down && r.report.AdmittedBytes()+g.Added > r.share(g) && r.report.Age() > reportLife
 }
 
 // check returns an error unless the node has memory for g besides the bytes that its shard has in flight.

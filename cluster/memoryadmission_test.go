@@ -200,7 +200,7 @@ func TestSmallestReplicaDecides(t *testing.T) {
 			})
 			small := g.nodes[2].identity.ReplicaID
 			testenv.Eventually(t, "the small node has reported", func() bool {
-				return g.nodes[0].peers.status(small) != nil && g.nodes[1].peers.status(small) != nil
+				return g.nodes[0].peers.Status(small) != nil && g.nodes[1].peers.Status(small) != nil
 			})
 			if isDown {
 				g.stop(2)

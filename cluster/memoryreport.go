@@ -2,13 +2,14 @@ package cluster
 
 import (
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/cluster/state"
 	"leat/log/bus"
 )
 
 // reportMemory returns the report of this node.
-func (a *admitter) reportMemory() *MemoryReport {
-	r := &MemoryReport{Total: a.memory.Total(), Shards: make(map[uint64]fsm.Memory)}
+func (a *admitter) reportMemory() *members.MemoryReport {
+	r := &members.MemoryReport{Total: a.memory.Total(), Shards: make(map[uint64]fsm.Memory)}
 	for part := range state.Parts {
 		pool := fsm.PoolOf(a.memory, part)
 		r.Limits[part], r.Maxima[part] = pool.Limit(), pool.Max()
@@ -24,8 +25,8 @@ func (a *admitter) reportMemory() *MemoryReport {
 // roomHere returns the memory of this node.
 func (a *admitter) roomHere(cause fsm.Cause) memoryRoom {
 	room := memoryRoom{total: a.memory.Total()}
-	if !a.peers.isLone() {
-		room.node = a.peers.nodeName()
+	if !a.peers.IsLone() {
+		room.node = a.peers.NodeName()
 	}
 	room.limit = fsm.PoolOf(a.memory, cause.Part()).Limit() + reserveFor(cause, room.total)
 	for id := bus.MetaShard; id <= a.shards.LastID(); id++ {
@@ -40,8 +41,8 @@ func (a *admitter) roomHere(cause fsm.Cause) memoryRoom {
 
 // roomAt returns the memory that another node has once it has applied what this one has. known is false if it has not
 // reported its memory since this node started.
-func (a *admitter) roomAt(other *remote, cause fsm.Cause) (room memoryRoom, known bool) {
-	r, part, m := other.Memory(), cause.Part(), a.peers.members()
+func (a *admitter) roomAt(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
+	r, part, m := other.Memory(), cause.Part(), a.peers.Members()
 	if r == nil {
 		return room, false
 	}

@@ -8,6 +8,7 @@ import (
 
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/state"
@@ -28,14 +29,14 @@ const (
 // Moments finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
 type Moments struct {
 	shards  *shards
-	peers   *peers
+	peers   *members.Peers
 	follow  *router // forwards to the leader
 	version *clusterVersion
 	pins    pinTable
 }
 
 // newMoments returns the Moments of a node. forwarding has to forward commands to other leaders.
-func newMoments(all *shards, peers *peers, forwarding *router, version *clusterVersion) *Moments {
+func newMoments(all *shards, peers *members.Peers, forwarding *router, version *clusterVersion) *Moments {
 	return &Moments{shards: all, peers: peers, follow: forwarding, version: version}
 }
 

@@ -16,6 +16,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/transactions"
 	"leat/internal/arrival"
@@ -46,7 +47,7 @@ type Node struct {
 	alone    host.NoTransport // unused in a cluster
 	raftLog  *host.RaftLog
 	shards   *shards
-	peers    *peers
+	peers    *members.Peers
 	disk     *disk.Space
 	buffers  *buffers
 	backups  backups
@@ -206,7 +207,7 @@ func (n *Node) start(ctx context.Context) error {
 		}
 	}
 	awaited := func(s *localShard) bool {
-		return !s.caughtUp.Load() && !s.store.Closed() && !n.control.LacksMajority(n.peers.list(), s.id)
+		return !s.caughtUp.Load() && !s.store.Closed() && !n.control.LacksMajority(n.peers.List(), s.id)
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if !slices.ContainsFunc(own, awaited) && failed.Err() == nil {

@@ -3,6 +3,7 @@ package cluster
 import (
 	"github.com/lni/dragonboat/v4/raftio"
 
+	"leat/cluster/members"
 	"leat/cluster/peer"
 )
 
@@ -10,16 +11,16 @@ import (
 // node stops leading a shard once another member claims a later term. While abstains is true it leads none, and takes
 // the leaders from the polls.
 func (all *shards) overrule(abstains bool) {
-	all.peers.network.Abstain(abstains)
+	all.peers.Network.Abstain(abstains)
 	for _, s := range all.here() {
-		if s.overrule(abstains, all.peers.claimedLeader(s.id)) {
+		if s.overrule(abstains, all.peers.ClaimedLeader(s.id)) {
 			all.announceMove()
 		}
 	}
 }
 
 // overrule is shards.overrule for one shard. It reports whether the leader has changed.
-func (s *shard) overrule(abstains bool, claim Leader) bool {
+func (s *shard) overrule(abstains bool, claim members.Leader) bool {
 	if !s.leading.TryLock() { // its holder may be waiting for the store; the next round tries again
 		return false
 	}
@@ -56,13 +57,13 @@ func (all *shards) announceMove() { close(*all.moved.Swap(new(make(chan struct{}
 func (all *shards) leadersChanged() <-chan struct{} { return *all.moved.Load() }
 
 // HearOfLeaders implements LocalShards.
-func (all *shards) HearOfLeaders(member uint64, status *Status) {
+func (all *shards) HearOfLeaders(member uint64, status *members.Status) {
 	for _, s := range all.all() {
-		var leader Leader
+		var leader members.Leader
 		if status != nil {
 			leader = status.Follows[s.id]
 			if term, leads := status.Leads[s.id]; leads {
-				leader = Leader{Member: member, Term: term}
+				leader = members.Leader{Member: member, Term: term}
 			}
 		}
 		s.hearOfLeader(member, leader.Member, leader.Term)

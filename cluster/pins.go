@@ -101,15 +101,15 @@ func (m *Moments) PinEverywhere(ctx context.Context, ms int64) (release func(), 
 		reached.raise(m.shards.seenLogMs())
 		m.callEach(ctx, members, func(ctx context.Context, node string) {
 			var seenMs int64
-			err := m.peers.network.Call(ctx, node, "PinAndReport", &call, &seenMs)
+			err := m.peers.Network.Call(ctx, node, "PinAndReport", &call, &seenMs)
 			if err == nil {
 				reached.raise(seenMs)
-			} else if ctx.Err() != nil || m.peers.network.Call(ctx, node, "Pin", &call, new(bool)) == nil {
+			} else if ctx.Err() != nil || m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) == nil {
 				unreported.Store(true)
 			}
 		})
 	})
-	if m.peers.isLone() {
+	if m.peers.IsLone() {
 		reached.raise(m.shards.seenLogMs())
 	}
 	return release, reached.Load(), !unreported.Load()
@@ -121,7 +121,7 @@ func (m *Moments) hold(
 ) (release func()) {
 	call := PinCall{ID: rand.Uint64(), Pin: pin, LeaseMs: pinLease.Milliseconds()}
 	m.pins.set(call.ID, pin, bus.MaxPinTime)
-	if m.peers.isLone() {
+	if m.peers.IsLone() {
 		return func() { m.pins.set(call.ID, pin, 0) }
 	}
 	told := m.concerned(pin)
@@ -142,12 +142,12 @@ func (m *Moments) hold(
 
 // concerned returns the other members that have to know a pin.
 func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
-	for _, other := range m.peers.members().others {
+	for _, other := range m.peers.Members().Others {
 		runs := pin.Queries == nil
 		for _, shard := range pin.Queries {
 			runs = runs || m.shards.of(shard).Leader().id == other.ReplicaID
 		}
-		if runs && !m.peers.hangs(other.ReplicaID) {
+		if runs && !m.peers.Hangs(other.ReplicaID) {
 			members = append(members, other.ReplicaID)
 		}
 	}
@@ -157,7 +157,7 @@ func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
 // send sets or ends a pin on some members.
 func (m *Moments) send(ctx context.Context, call PinCall, members []uint64) {
 	m.callEach(ctx, members, func(ctx context.Context, node string) {
-		_ = m.peers.network.Call(ctx, node, "Pin", &call, new(bool)) // it is repeated
+		_ = m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) // it is repeated
 	})
 }
 
@@ -167,7 +167,7 @@ func (m *Moments) callEach(ctx context.Context, members []uint64, call func(ctx 
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, member := range members {
-		calls.Go(func() { call(ctx, m.peers.name(member)) })
+		calls.Go(func() { call(ctx, m.peers.Name(member)) })
 	}
 	calls.Wait()
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -26,7 +27,7 @@ func (g *group) placed(shards int, members ...string) {
 		}
 		for _, s := range r.shards.data() {
 			voters := g.voters(s.id)
-			if len(voters) != r.peers.replicas() {
+			if len(voters) != r.peers.Replicas() {
 				return false
 			}
 			for _, name := range voters {
@@ -54,7 +55,7 @@ func testFiveReplicas(t *testing.T) {
 		}
 	})
 	testenv.Eventually(t, "the nodes know the setting", func() bool {
-		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r.peers.replicas() != 5 })
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r.peers.Replicas() != 5 })
 	})
 	g.add("f")
 	g.settled("a", "b", "c", "d", "e", "f")
@@ -230,7 +231,7 @@ func TestDeathDuringCopy(t *testing.T) {
 			}
 			g.placed(4, "a", "b", "c")
 			testenv.Eventually(t, "no shard waits for the member", func() bool {
-				return !slices.ContainsFunc(g.up().peers.members().Placements, func(kept membership.Placement) bool {
+				return !slices.ContainsFunc(g.up().peers.Members().Placements, func(kept membership.Placement) bool {
 					return len(kept) != 3
 				})
 			})
@@ -251,7 +252,7 @@ func testNewReplicaAfterAbsence(t *testing.T) {
 	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.data()[shard].replica
 	g.stop(absent)
 	testenv.Eventually(t, "the planner cannot choose the member", func() bool {
-		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.unreachable() == "" })
+		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.Unreachable() == "" })
 	})
 	g.editList(func(l *membership.List) { l.GiveUp(l.Node("d").ReplicaID, shard) })
 	testenv.Eventually(t, "the others keep the shard", func() bool {
@@ -264,9 +265,9 @@ func testNewReplicaAfterAbsence(t *testing.T) {
 	})
 	testenv.Eventually(t, "the old replica does not pass for a new one that has caught up", func() bool {
 		r := g.nodes[g.leader(id)]
-		d := r.peers.members().others[r.peers.members().Node("d").ReplicaID]
-		status := &Status{Applied: map[uint64]uint64{id: 1}, Numbers: map[uint64]uint64{id: old}}
-		return !r.peers.members().hasCaughtUp(d.ReplicaID, id, status)
+		d := r.peers.Members().Others[r.peers.Members().Node("d").ReplicaID]
+		status := &members.Status{Applied: map[uint64]uint64{id: 1}, Numbers: map[uint64]uint64{id: old}}
+		return !r.peers.Members().HasCaughtUp(d.ReplicaID, id, status)
 	})
 	g.restart(absent)
 	g.placed(4, "a", "b", "c", "d")

@@ -14,13 +14,13 @@ const sharedID = "leat"
 
 // publicIDKey returns the key of the document with the ID of the cluster, in the metadata shard. A cluster that is
 // restored from a backup has another key than the original, so it gets an ID of its own.
-func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.identity.Cluster }
+func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.Identity.Cluster }
 
 // PublicID returns the ID by which clients tell this cluster from others. It is the same on all nodes and never
 // changes. ok is false while a starting node does not know it yet.
 func (a *Admin) PublicID() (id string, ok bool) {
-	own, meta := a.peers.identity, a.shards.meta()
-	if a.peers.isLone() {
+	own, meta := a.peers.Identity, a.shards.meta()
+	if a.peers.IsLone() {
 		return cmp.Or(own.PublicID, sharedID), true
 	}
 	caughtUp := meta.caughtUp.Load() // read before the document, which may arrive in between
@@ -47,12 +47,12 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
 	defer cancel()
-	id, key := a.peers.identity.PublicID, a.publicIDKey()
+	id, key := a.peers.Identity.PublicID, a.publicIDKey()
 	var puts []bus.Doc
 	switch proposing, others := a.countProposers(ctx); {
 	case others > 0:
 		id = sharedID
-	case 2*proposing <= len(a.peers.identity.Founders):
+	case 2*proposing <= len(a.peers.Identity.Founders):
 		return false
 	default:
 		puts = append(puts, a.version.firstDoc())
@@ -68,9 +68,9 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 // countProposers asks the other nodes for their status. It returns how many nodes propose an ID, including this one,
 // and how many others have answered.
 func (a *Admin) countProposers(ctx context.Context) (proposing, others int) {
-	a.peers.askAll(ctx)
+	a.peers.AskAll(ctx)
 	proposing = 1
-	for _, other := range a.peers.members().others {
+	for _, other := range a.peers.Members().Others {
 		if status := other.Status(); status != nil && status.ProposesID {
 			proposing++
 		} else if status != nil {
@@ -93,7 +93,7 @@ func (a *Admin) VersionStatus() feature.Status {
 	if _, founded := a.PublicID(); !founded {
 		return feature.Status{}
 	}
-	for _, other := range a.peers.members().everyOther {
+	for _, other := range a.peers.Members().EveryOther {
 		m := feature.Member{ID: other.ID}
 		if status := other.Status(); status != nil {
 			m.Reachable, m.Supported = true, status.Commands

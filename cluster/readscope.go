@@ -10,7 +10,7 @@ import (
 )
 
 // isLone reports whether the node has no cluster, so that confirmations cost nothing.
-func (s *shards) isLone() bool { return s.peers == nil || s.peers.isLone() }
+func (s *shards) isLone() bool { return s.peers == nil || s.peers.IsLone() }
 
 // together returns a context in which some shards are confirmed in parallel, and only once.
 func (s *shards) together(ctx context.Context, expected readscope.Shards) context.Context {

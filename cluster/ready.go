@@ -14,7 +14,7 @@ func (n *Node) Ready() error {
 	if hang := n.Admin.Serving(bus.MetaShard); hang.Reason == bus.DiskHangs {
 		return hang.Err(bus.MetaShard)
 	}
-	missing := n.peers.unreachable()
+	missing := n.peers.Unreachable()
 	if !n.life.isReady() {
 		behind, known := n.entriesBehind()
 		if !known || n.life.ending.Load() {
@@ -44,7 +44,7 @@ func (n *Node) Ready() error {
 // isReadyWithout reports whether the node is ready although a shard has no leader. A replica that has not caught up
 // since the start is waited for as long as a leader can be elected.
 func (n *Node) isReadyWithout(s *shard) bool {
-	return s.id != bus.MetaShard && (!s.isStarting() || n.control.LacksMajority(n.peers.list(), s.id))
+	return s.id != bus.MetaShard && (!s.isStarting() || n.control.LacksMajority(n.peers.List(), s.id))
 }
 
 // entriesBehind returns how many raft entries this node is behind in all shards together. known is false while no other

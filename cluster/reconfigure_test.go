@@ -18,9 +18,9 @@ func testDelayIsLoggedOnce(t *testing.T) {
 	g := startLed(t, log.of("a"))
 	g.stop(1)
 	leader := g.nodes[0]
-	testenv.Eventually(t, "it is noticed", func() bool { return leader.peers.status(2) == nil })
+	testenv.Eventually(t, "it is noticed", func() bool { return leader.peers.Status(2) == nil })
 	g.do(bus.MetaShard, func(n *running) error {
-		m, version, err := n.peers.stored()
+		m, version, err := n.peers.Stored()
 		if err != nil {
 			return err
 		}

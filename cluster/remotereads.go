@@ -25,10 +25,10 @@ func (all *shards) readRemote(ctx context.Context, id uint64, r *reads.Request) 
 	case from == s.self: // this node has got a replica since the caller looked up the shard
 		return s.answer(ctx, r)
 	case from == 0 && (r.Confirm || !s.isDown()):
-		return reads.Result{}, all.peers.errNoLeader(id)
+		return reads.Result{}, all.peers.ErrNoLeader(id)
 	case from == 0:
-		if from = all.peers.survivor(id, max(r.Index, r.Seen)); from == 0 {
-			return reads.Result{}, raftfault.NoQuorum(fmt.Errorf("shard %d: %w%s", id, reads.ErrDown, all.peers.unreachable()))
+		if from = all.peers.Survivor(id, max(r.Index, r.Seen)); from == 0 {
+			return reads.Result{}, raftfault.NoQuorum(fmt.Errorf("shard %d: %w%s", id, reads.ErrDown, all.peers.Unreachable()))
 		}
 	}
 	r.TimeoutMs = timeoutMs(ctx)
@@ -36,7 +36,7 @@ func (all *shards) readRemote(ctx context.Context, id uint64, r *reads.Request) 
 		r.Prefetch = nil
 	}
 	var a Contents
-	if err := all.peers.network.CallLarge(ctx, all.peers.name(from), "Read", r, &a); err != nil {
+	if err := all.peers.Network.CallLarge(ctx, all.peers.Name(from), "Read", r, &a); err != nil {
 		return reads.Result{}, raftfault.NoQuorum(err)
 	}
 	all.remoteLogMs.raise(a.Result.LogMs)

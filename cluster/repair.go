@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"leat/cluster/members"
 	"leat/cluster/repair"
 )
 
@@ -19,7 +20,7 @@ func (n *Node) checkRecords(ctx context.Context) {
 
 // copies returns the other nodes as the source of records that are damaged on this one, nil if there are none.
 func (n *Node) copies() otherCopies {
-	if n.peers.isLone() {
+	if n.peers.IsLone() {
 		return nil
 	}
 	return copies{n.peers}
@@ -32,11 +33,11 @@ type otherCopies interface {
 }
 
 // copies implements otherCopies.
-type copies struct{ peers *peers }
+type copies struct{ peers *members.Peers }
 
 // Names implements repair.Others.
 func (c copies) Names() (names []string) {
-	for _, other := range c.peers.members().others {
+	for _, other := range c.peers.Members().Others {
 		if other.Status() != nil {
 			names = slices.Insert(names, 0, other.ID)
 		} else {
@@ -48,10 +49,10 @@ func (c copies) Names() (names []string) {
 
 // Records implements repair.Others.
 func (c copies) Records(ctx context.Context, node string, r *repair.Range, a *repair.Run) error {
-	return c.peers.network.CallLarge(ctx, node, "Records", r, a)
+	return c.peers.Network.CallLarge(ctx, node, "Records", r, a)
 }
 
 // Blocks implements Others.
 func (c copies) Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error {
-	return c.peers.network.CallLarge(ctx, node, "Blocks", r, blocks)
+	return c.peers.Network.CallLarge(ctx, node, "Blocks", r, blocks)
 }

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/fsm"
 	"leat/cluster/host"
+	"leat/cluster/members"
 	"leat/log/bus"
 )
 
@@ -20,7 +21,7 @@ func (n *Node) followMembers(ctx context.Context) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	var cleaned bool
-	open := func(m *members) {
+	open := func(m *members.View) {
 		err := n.keepShards(ctx, m, &running)
 		if err == nil && !cleaned {
 			err, cleaned = n.removeLeftovers(), true
@@ -36,12 +37,12 @@ func (n *Node) followMembers(ctx context.Context) {
 		n.shards.updateRoundTrips()
 		n.comparison.check(ctx)
 	}
-	n.peers.follow(ctx, open, polled, n.life.Fail)
+	n.peers.Follow(ctx, open, polled, n.life.Fail)
 }
 
 // keepShards opens the replicas that this node is to keep according to the list, and removes the data of those that
 // were removed from their shards. It starts tasks in running, which end with ctx.
-func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGroup) error {
+func (n *Node) keepShards(ctx context.Context, m *members.View, running *sync.WaitGroup) error {
 	for len(n.shards.data()) < n.shards.named+len(m.Shards) {
 		n.shards.add(n.absentShard(bus.MetaShard + uint64(len(n.shards.all()))))
 	}
@@ -55,7 +56,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 			s.contents.SetLacking(true)
 			// Wait until raft has removed the replica. That is certain if raft has closed its state machine, if the
 			// leader says so, or if the list already gives this member a new replica.
-			if !keeps && !s.store.Closed() && !n.peers.hasSettled(s.id, m.version) {
+			if !keeps && !s.store.Closed() && !n.peers.HasSettled(s.id, m.Version) {
 				continue
 			}
 			n.shards.put(n.absentShard(s.id))
@@ -89,7 +90,7 @@ func (n *Node) keepShards(ctx context.Context, m *members, running *sync.WaitGro
 func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
 	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 	defer cancel()
-	n.peers.network.RefuseSnapshots(s.id)
+	n.peers.Network.RefuseSnapshots(s.id)
 	if err := n.host.StopReplica(s.id, s.replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
 		return fmt.Errorf("stop the replica of shard %d: %w", s.id, host.RequestError(err))
 	}

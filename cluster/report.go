@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/log/bus"
 )
@@ -9,7 +10,7 @@ import (
 // Members returns the nodes of the cluster as this node sees them, sorted by replica ID; none if it runs alone. It
 // omits a member that is being replaced by a new one with the same name.
 func (a *Admin) Members() []bus.Member {
-	now := a.peers.members()
+	now := a.peers.Members()
 	var all []bus.Member
 	for _, m := range now.Members {
 		if now.Node(m.ID).ReplicaID == m.ReplicaID {
@@ -17,7 +18,7 @@ func (a *Admin) Members() []bus.Member {
 		}
 	}
 	for _, s := range a.shards.all() {
-		lags := a.peers.lags(now, s.id, s.Leader().id, s.isHere())
+		lags := a.peers.Lags(now, s.id, s.Leader().id, s.isHere())
 		for i := range all {
 			if lag, known := lags[all[i].ReplicaID]; known && all[i].Reachable {
 				all[i].Lag[s.id] = lag
@@ -29,17 +30,17 @@ func (a *Admin) Members() []bus.Member {
 
 func (a *Admin) describeMember(m *membership.Member) bus.Member {
 	out := bus.Member{
-		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.url(m.ReplicaID),
+		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.Url(m.ReplicaID),
 		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
-	_, out.Full, _ = a.admitter.diskOf(a.peers.members(), m.ReplicaID)
-	other := a.peers.members().others[m.ReplicaID]
+	_, out.Full, _ = a.admitter.diskOf(a.peers.Members(), m.ReplicaID)
+	other := a.peers.Members().Others[m.ReplicaID]
 	if other == nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, a.disk.State(), a.services, a.obstacles.List()
 		out.Unserved = a.shards.health.unserved()
 		return out
 	}
-	out.Diverged, out.Unserved = other.divergedShards(), a.unservedBy(other)
+	out.Diverged, out.Unserved = other.DivergedShards(), a.unservedBy(other)
 	if status := other.Status(); status != nil {
 		out.Reachable, out.Disk, out.Obstacles = true, status.Disk, status.Obstacles
 	}
@@ -48,24 +49,24 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 }
 
 // Stand returns the status of this node.
-func (s *service) Stand(_ int, status *Status) error {
+func (s *service) Stand(_ int, status *members.Status) error {
 	if !s.node.life.serving.Load() || s.node.life.ending.Load() {
 		return errNotServing
 	}
 	shards, space, peers := s.node.shards, s.node.disk, s.node.peers
 	if shards.health.diskHangs() {
-		return errDiskHangs
+		return members.ErrDiskHangs
 	}
-	*status = Status{
+	*status = members.Status{
 		Applied: shards.Applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.node.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: s.node.version.supported, ClusterVersion: s.node.version.Active(),
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
 		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
-		Follows: make(map[uint64]Leader), Led: make(map[uint64]LedShard), Backups: s.node.backups.inProgress(),
-		Refusing: s.node.intake.isRefusing(), ProposesID: peers.identity.PublicID != "",
-		Memory: s.node.admitter.reportMemory(), Links: peers.links.Report(),
+		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard), Backups: s.node.backups.inProgress(),
+		Refusing: s.node.intake.isRefusing(), ProposesID: peers.Identity.PublicID != "",
+		Memory: s.node.admitter.reportMemory(), Links: peers.Links.Report(),
 	}
 	status.Memory.Refusing = s.node.intake.lacksMemory()
 	status.Unserved = shards.health.unserved()
@@ -76,12 +77,12 @@ func (s *service) Stand(_ int, status *Status) error {
 			status.Leads[shard.id], status.Settled[shard.id] = lead.term, s.node.control.Settled(shard.id)
 			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
 			own := shard.store.Status()
-			status.Led[shard.id] = LedShard{
+			status.Led[shard.id] = members.LedShard{
 				Checkpointed: own.Checkpointed, DocBytes: own.DocBytes,
-				Lag: peers.lags(peers.members(), shard.id, lead.id, true),
+				Lag: peers.Lags(peers.Members(), shard.id, lead.id, true),
 			}
 		} else {
-			status.Follows[shard.id] = Leader{Member: lead.id, Term: lead.term}
+			status.Follows[shard.id] = members.Leader{Member: lead.id, Term: lead.term}
 		}
 		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
 		if shard.repairs.IsDamaged() {
@@ -92,11 +93,11 @@ func (s *service) Stand(_ int, status *Status) error {
 }
 
 // unservedBy returns the reasons that another member has reported. The caller must not change the result.
-func (a *Admin) unservedBy(other *remote) map[uint64]bus.Reason {
+func (a *Admin) unservedBy(other *members.Remote) map[uint64]bus.Reason {
 	if status := other.Status(); status != nil {
 		return status.Unserved
 	}
-	if !other.hasHangingDisk() {
+	if !other.HasHangingDisk() {
 		return nil
 	}
 	reasons := make(map[uint64]bus.Reason)

@@ -1,16 +1,19 @@
 package cluster
 
-import "leat/cluster/batch"
+import (
+	"leat/cluster/batch"
+	"leat/cluster/members"
+)
 
 // updateRoundTrips tells the replicas of this node how long their raft requests spend in the network.
 func (s *shards) updateRoundTrips() {
-	m := s.peers.members()
+	m := s.peers.Members()
 	distant := false
 	for _, local := range s.here() {
-		commit := majorityRoundTrip(m.othersIn(local.id))
+		commit := members.MajorityRoundTrip(m.OthersIn(local.id))
 		confirm := commit
 		// A follower asks the leader, which asks a majority. This node's own majority stands in for the leader's.
-		if leader := m.others[local.Leader().id]; leader != nil && leader.RoundTrip() >= batch.MinRoundTrip {
+		if leader := m.Others[local.Leader().id]; leader != nil && leader.RoundTrip() >= batch.MinRoundTrip {
 			confirm += leader.RoundTrip()
 		}
 		local.coalescer.SetRoundTrip(commit)
@@ -18,7 +21,7 @@ func (s *shards) updateRoundTrips() {
 		distant = distant || commit >= batch.MinRoundTrip
 	}
 	s.distant.Store(distant)
-	s.near.Store(m.allNear())
+	s.near.Store(m.AllNear())
 }
 
 // isDistant reports whether a raft commit of some local replica takes at least batch.MinRoundTrip in the network.

@@ -10,6 +10,7 @@ import (
 	"leat/cluster/batch"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/arrival"
@@ -21,7 +22,7 @@ var errNoAddress = errors.New("where clients reach the leader is not known yet")
 // router sends commands to the leaders of their shards.
 type router struct {
 	shards   *shards
-	peers    *peers
+	peers    *members.Peers
 	admitter *admitter
 	freezes  *arrival.Freezes
 	clock    func() time.Time
@@ -32,7 +33,7 @@ type router struct {
 // newRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
 // forwarding sends the command there. clock is the wall clock.
 func newRouters(
-	all *shards, peers *peers, admitter *admitter, freezes *arrival.Freezes, clock func() time.Time,
+	all *shards, peers *members.Peers, admitter *admitter, freezes *arrival.Freezes, clock func() time.Time,
 ) (direct, forwarding *router) {
 	r := router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
 	direct = new(r)
@@ -98,7 +99,7 @@ func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result
 		return batch.Result{}, err
 	}
 	if lead.id == 0 {
-		return batch.Result{}, r.peers.errNoLeader(s.id)
+		return batch.Result{}, r.peers.ErrNoLeader(s.id)
 	}
 	return r.doHere(ctx, s, lead.term, c)
 }
@@ -185,7 +186,7 @@ func admitKey(s *shard, k *Keyed) error {
 
 // notLeader returns a NotLeader error with the address of the leader.
 func (r *router) notLeader(leader uint64) error {
-	name, url := r.peers.name(leader), r.peers.url(leader)
+	name, url := r.peers.Name(leader), r.peers.Url(leader)
 	if url == "" {
 		return raftfault.NoQuorum(errNoAddress)
 	}

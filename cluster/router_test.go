@@ -26,13 +26,13 @@ func testUnknownLeader(t *testing.T) {
 		_, err := n.Append(within(t, d), bus.Append{Topic: "orders", Block: block("x")})
 		return err
 	}
-	known := n.peers.members()
+	known := n.peers.Members()
 	unknown := known.Clone()
 	unknown.Members = slices.DeleteFunc(unknown.Members, func(m membership.Member) bool { return m.ReplicaID == 1 })
-	n.peers.use(unknown, known.version+1)
+	n.peers.Use(unknown, known.Version+1)
 	kind(t, write(n.services, 200*time.Millisecond), fault.Unavailable, "no_quorum")
 	kind(t, write(n.Forwarding(), 200*time.Millisecond), fault.Unavailable, "no_quorum")
-	n.peers.use(known.List, known.version+2)
+	n.peers.Use(known.List, known.Version+2)
 	kind(t, write(n.services, 20*time.Second), fault.NotLeader, "not_leader")
 	if err := write(n.Forwarding(), 20*time.Second); err != nil {
 		t.Error(err)
@@ -99,14 +99,14 @@ func TestLatePollIsNoHang(t *testing.T) { virtual(t, testLatePollIsNoHang) }
 func testLatePollIsNoHang(t *testing.T) {
 	g := startLed(t)
 	leader, peers := g.nodes[0].ID(), g.nodes[2].peers
-	other := peers.members().others[leader]
+	other := peers.Members().Others[leader]
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	testenv.Eventually(t, "the leader counts as working without a status", func() bool {
-		return peers.ask(cancelled, other) != nil && !peers.hangs(leader) && other.Status() == nil
+		return peers.Ask(cancelled, other) != nil && !peers.Hangs(leader) && other.Status() == nil
 	})
 	g.stop(0)
-	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.hangs(leader) })
+	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.Hangs(leader) })
 }
 
 // TestNothingIsHandedBack: a node that is shutting down is made the leader of no shard, even if it is preferred.

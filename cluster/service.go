@@ -165,7 +165,7 @@ func (s *service) Keep(id uint64, _ *int) error {
 
 // Diverged records that another node has diverged and stops.
 func (s *service) Diverged(d *Divergence, _ *int) error {
-	if p := s.node.peers.members().others[d.Replica]; p != nil {
+	if p := s.node.peers.Members().Others[d.Replica]; p != nil {
 		s.node.comparison.noteDiverged(p, d.Shard, d.Index)
 	}
 	return nil
@@ -208,7 +208,7 @@ func (s *service) AwaitAt(p *PlaceAt, applied *bool) error {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.Place.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	reply := new(bool)
-	*applied = s.node.peers.network.Call(ctx, p.Node, "Await", &p.Place, reply) == nil && *reply
+	*applied = s.node.peers.Network.Call(ctx, p.Node, "Await", &p.Place, reply) == nil && *reply
 	return nil
 }
 

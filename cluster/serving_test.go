@@ -60,7 +60,7 @@ func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
 		t.Fatalf("Ready returns %+v", f)
 	}
 	testenv.Eventually(t, "the leader knows", func() bool {
-		unserved := leader.unservedBy(leader.peers.members().others[n.Admin.ID()])
+		unserved := leader.unservedBy(leader.peers.Members().Others[n.Admin.ID()])
 		return len(unserved) == 1 && unserved[2] == bus.CatchingUp
 	})
 	release()

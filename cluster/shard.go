@@ -12,6 +12,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/host"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -28,11 +29,11 @@ type shard struct {
 	// leader, clock, health and contents are used.
 	replica   uint64
 	leader    atomic.Pointer[leadership]
-	leading   sync.Mutex    // held while leader is replaced
-	reported  Leader        // by raft; guarded by leading
-	abstains  bool          // see Leaders.overrule; guarded by leading
-	pinned    atomic.Uint64 // raft term in which pin was called, 0 = another node has been elected since then
-	compared  atomic.Uint64 // latest raft index at which the state was equal to that of a majority
+	leading   sync.Mutex     // held while leader is replaced
+	reported  members.Leader // by raft; guarded by leading
+	abstains  bool           // see Leaders.overrule; guarded by leading
+	pinned    atomic.Uint64  // raft term in which pin was called, 0 = another node has been elected since then
+	compared  atomic.Uint64  // latest raft index at which the state was equal to that of a majority
 	host      *dragonboat.NodeHost
 	sessions  sessions
 	kept      *localShard // see local
@@ -139,7 +140,7 @@ func (s *shard) isDown() bool {
 func (s *shard) setLeader(id, term uint64) bool {
 	s.leading.Lock()
 	defer s.leading.Unlock()
-	s.reported = Leader{Member: id, Term: term}
+	s.reported = members.Leader{Member: id, Term: term}
 	if s.abstains && id == s.self {
 		id = 0
 	}

@@ -11,6 +11,7 @@ import (
 
 	"leat/cluster/batch"
 	"leat/cluster/fsm"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/reads"
 	"leat/internal/feature"
@@ -28,17 +29,17 @@ type shards struct {
 	// version returns the version of the cluster. It is set before the network is connected.
 	version func() feature.Version
 
-	peers *peers       // reads the shards of which this node has no replica
-	scope *reads.Scope // closed when the node stops
+	peers *members.Peers // reads the shards of which this node has no replica
+	scope *reads.Scope   // closed when the node stops
 	// remoteLogMs is the highest log time in the answers of other nodes to reads.
 	remoteLogMs watermark
 	moved       atomic.Pointer[chan struct{}] // closed at the next change of a leader
 	distant     atomic.Bool                   // see isDistant
-	near        atomic.Bool                   // all other nodes are near, see members.allNear
+	near        atomic.Bool                   // all other nodes are near, see members.AllNear
 }
 
 // newShards returns an empty set of shards.
-func newShards(peers *peers) *shards {
+func newShards(peers *members.Peers) *shards {
 	s := &shards{peers: peers, scope: reads.NewScope()}
 	s.list.Store(new([]*shard))
 	s.moved.Store(new(make(chan struct{})))

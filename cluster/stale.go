@@ -85,8 +85,8 @@ type Ticket struct {
 // newTicket returns the ticket of a command for a leader. Until the caller calls release, isWanted answers the leader
 // with the result of wanted.
 func (r *router) newTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
-	t = Ticket{Sender: r.peers.identity.ReplicaID, Number: rand.Uint64()}
-	t.SentMs = r.peers.wallMsAt(leader)
+	t = Ticket{Sender: r.peers.Identity.ReplicaID, Number: rand.Uint64()}
+	t.SentMs = r.peers.WallMsAt(leader)
 	r.tickets.Store(t.Number, wanted)
 	return t, func() { r.tickets.Delete(t.Number) }
 }
@@ -108,7 +108,7 @@ func (r *router) checkTicket(ctx context.Context, t Ticket) error {
 	for range maxCalls {
 		asked := time.Now()
 		var wanted bool
-		if err := r.peers.network.Call(ctx, r.peers.name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
+		if err := r.peers.Network.Call(ctx, r.peers.Name(t.Sender), "Wanted", t.Number, &wanted); err != nil {
 			return raftfault.NoQuorum(err)
 		}
 		if !wanted {

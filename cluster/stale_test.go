@@ -111,7 +111,7 @@ func testLateForwardedCommand(t *testing.T) {
 			Shard: firstDataShard, Body: proposal.EncodeTick(nil), TimeoutMs: testenv.Patience.Milliseconds(), Ticket: ticket,
 		}
 		var a Answer
-		must(t, sender.network.Call(within(t, testenv.Patience), sender.name(leader), "Do", &command, &a))
+		must(t, sender.Network.Call(within(t, testenv.Patience), sender.Name(leader), "Do", &command, &a))
 		if a.Refusal.Code != c.refusal || (a.Outcome.Index == 0) != (c.refusal != "") {
 			t.Errorf("%s: got %+v, want the refusal %q", name, a, c.refusal)
 		}

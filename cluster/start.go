@@ -61,7 +61,7 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	n := newNode(&config, lock)
 	if err := n.open(ctx); err != nil {
 		return nil, errors.Join(fmt.Errorf("open node in %s: %w",
-			config.Dir, disk.Explain(config.FS, config.Dir, err)), n.peers.close(), lock.Close())
+			config.Dir, disk.Explain(config.FS, config.Dir, err)), n.peers.Close(), lock.Close())
 	}
 	return n, nil
 }
@@ -139,17 +139,17 @@ func (n *Node) connect(ctx context.Context, isNew bool) error {
 	if n.config.clustered() {
 		reads.Register()
 	}
-	err := n.peers.connect(n.shards, n.version, n.version.supported, &service{n}, n.life.Fail)
-	if err != nil || n.peers.isLone() {
+	err := n.peers.Connect(n.shards, n.version, n.version.supported, &service{n}, n.life.Fail)
+	if err != nil || n.peers.IsLone() {
 		return err
 	}
-	n.peers.network.LimitIntake(n.intake)
-	n.peers.network.UseVersions(n.version)
-	n.peers.network.OnDroppedProposal(n.shards.noteDropped)
+	n.peers.Network.LimitIntake(n.intake)
+	n.peers.Network.UseVersions(n.version)
+	n.peers.Network.OnDroppedProposal(n.shards.noteDropped)
 	if !isNew {
 		return nil
 	}
-	return n.peers.probe(ctx, firstProbeTimeout, nil)
+	return n.peers.Probe(ctx, firstProbeTimeout, nil)
 }
 
 // restore creates the data directory from a backup if Config.Restore is set.
@@ -208,7 +208,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
-	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, m.Store().LogTimeMs())
+	clock := batch.NewClock(n.config.Clock, n.peers.AgreedMs, m.Store().LogTimeMs())
 	s := n.shards.newLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
 	s.coalescer.LimitQueue(n.buffers.limit)
 	return s, nil
@@ -216,7 +216,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 
 // absentShard returns a shard of which this node keeps no replica.
 func (n *Node) absentShard(id uint64) *shard {
-	clock := batch.NewClock(n.config.Clock, n.peers.agreedMs, 0)
+	clock := batch.NewClock(n.config.Clock, n.peers.AgreedMs, 0)
 	return n.shards.newAbsent(id, n.identity.ReplicaID, clock)
 }
 
@@ -272,8 +272,8 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 			LogDB:            dbconfig.GetTinyMemLogDBConfig(),
 		},
 	}
-	if !n.peers.isLone() {
-		c.Expert.TransportFactory = n.peers.network
+	if !n.peers.IsLone() {
+		c.Expert.TransportFactory = n.peers.Network
 		limit := uint64(min(queueBytes, n.config.Memory.Pool(memory.Replication).Max()))
 		c.MaxSendQueueSize, c.MaxReceiveQueueSize = limit, limit
 	}
@@ -353,7 +353,7 @@ func (n *Node) checkEnds() error {
 // askOthers asks the other nodes whether this one had more entries before. Then its directory is an old copy, and
 // askOthers returns an error. Nodes that do not answer are ignored.
 func (n *Node) askOthers(ctx context.Context) error {
-	if n.peers.isLone() {
+	if n.peers.IsLone() {
 		return nil
 	}
 	db := n.raftLog.DB()
@@ -361,7 +361,7 @@ func (n *Node) askOthers(ctx context.Context) error {
 	for _, s := range n.shards.here() {
 		ends[s.id] = db.DurableIndex(s.id, s.replica)
 	}
-	return n.peers.probe(ctx, endsProbeTimeout, ends)
+	return n.peers.Probe(ctx, endsProbeTimeout, ends)
 }
 
 // startShard starts raft in a shard. added are the shards that were added to the running cluster.
@@ -378,7 +378,7 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 	if err != nil {
 		return err
 	}
-	heartbeat, election := raftTicks(n.peers.isLone())
+	heartbeat, election := raftTicks(n.peers.IsLone())
 	err = n.host.StartOnDiskReplica(first, joined, create, dbconfig.Config{
 		IsNonVoting:        joined && !votes,
 		ReplicaID:          s.replica,
@@ -393,8 +393,8 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 	if err != nil {
 		return fmt.Errorf("start shard %d: %w", s.id, err)
 	}
-	if !n.peers.isLone() {
-		n.peers.network.AcceptSnapshots(s.id, s.replica)
+	if !n.peers.IsLone() {
+		n.peers.Network.AcceptSnapshots(s.id, s.replica)
 	}
 	return nil
 }

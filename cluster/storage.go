@@ -15,6 +15,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/internal/memory"
@@ -36,7 +37,7 @@ type Storage struct {
 // StorageConfig has what a Storage uses.
 type StorageConfig struct {
 	Shards     *shards
-	Peers      *peers
+	Peers      *members.Peers
 	Router     *router    // changes settings and deletes records; may refuse to forward
 	Forwarding *router    // always forwards to the leader
 	Documents  Transactor // writes through Router
@@ -286,11 +287,11 @@ func (s *Storage) Reclaim(shard uint64) error {
 // or the leader's. The other replicas follow at their next checkpoint.
 func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	in := s.shards.of(id)
-	if in.contents.IsCurrent() || s.config.Peers.isLone() {
+	if in.contents.IsCurrent() || s.config.Peers.IsLone() {
 		return s.Reclaim(id)
 	}
 	// The records are deleted even if the call fails, for example because the leader runs an older release.
-	_ = s.config.Peers.network.Call(ctx, s.config.Peers.name(in.Leader().id), "Reclaim", id, new(int))
+	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().id), "Reclaim", id, new(int))
 	return nil
 }
 
@@ -337,7 +338,7 @@ func (s *Storage) deleteBefore(
 // and all reachable nodes.
 func (s *Storage) Shortage() int64 {
 	lack := s.config.Disk.Lack()
-	for _, other := range s.config.Peers.members().others {
+	for _, other := range s.config.Peers.Members().Others {
 		if status := other.Status(); status != nil {
 			lack = max(lack, status.Lack)
 		}

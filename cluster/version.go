@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/control"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -38,7 +39,7 @@ const (
 //
 // A node without a cluster has the version of its program, and stores none.
 type clusterVersion struct {
-	peers     *peers
+	peers     *members.Peers
 	shards    *shards
 	obstacles *control.Obstacles
 	supported feature.Version // by this node
@@ -48,7 +49,7 @@ type clusterVersion struct {
 
 // newClusterVersion returns the tracker of a node whose program supports the versions up to supported.
 func newClusterVersion(
-	supported feature.Version, clustered bool, peers *peers, all *shards, obstacles *control.Obstacles,
+	supported feature.Version, clustered bool, peers *members.Peers, all *shards, obstacles *control.Obstacles,
 ) *clusterVersion {
 	v := &clusterVersion{supported: supported, peers: peers, shards: all, obstacles: obstacles}
 	v.settled = make(chan struct{})
@@ -104,7 +105,7 @@ func versionDoc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Val
 func (v *clusterVersion) learn(committed feature.Version) {
 	for known := v.known.Load(); known < uint32(committed); known = v.known.Load() {
 		if v.known.CompareAndSwap(known, uint32(committed)) {
-			v.peers.network.DropOlder(committed)
+			v.peers.Network.DropOlder(committed)
 		}
 	}
 }
@@ -147,7 +148,7 @@ func (v *clusterVersion) require(ctx context.Context, f feature.Feature) error {
 // common returns the highest version that this node and all reachable members support, and whether all are reachable.
 func (v *clusterVersion) common() (lowest feature.Version, complete bool) {
 	lowest, complete = v.supported, true
-	for _, other := range v.peers.members().everyOther {
+	for _, other := range v.peers.Members().EveryOther {
 		if status := other.Status(); status != nil {
 			lowest = min(lowest, status.Commands)
 		} else {
@@ -166,7 +167,7 @@ func (v *clusterVersion) settle(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
-	v.peers.askAll(ctx)
+	v.peers.AskAll(ctx)
 	for range tick.Every(ctx, raisePoll) {
 		if next, complete := v.common(); !complete || next <= v.Active() {
 			return
@@ -176,7 +177,7 @@ func (v *clusterVersion) settle(ctx context.Context) {
 
 // run raises the version whenever this node leads the metadata shard and all members support more, until ctx ends.
 func (v *clusterVersion) run(ctx context.Context, meta Metadata, logger *slog.Logger) {
-	for range tick.Every(ctx, pollEvery) {
+	for range tick.Every(ctx, members.PollEvery) {
 		var err error
 		if next, complete := v.common(); complete && next > v.stored() && v.shards.meta().leads() {
 			err = v.raise(ctx, meta, logger)
@@ -196,7 +197,7 @@ func (v *clusterVersion) raise(ctx context.Context, meta Metadata, logger *slog.
 	if err != nil {
 		return err
 	}
-	v.peers.askAll(ctx) // a member may have been rolled back since the last poll
+	v.peers.AskAll(ctx) // a member may have been rolled back since the last poll
 	next, complete := v.common()
 	if !complete || next <= v.stored() {
 		return nil

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/members"
 	"leat/cluster/peer"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -60,7 +61,7 @@ func (g *group) wantVersion(want feature.Version) {
 				g.t.Fatalf("node %d has version %s, want %s", i, got, want)
 			}
 		}
-		time.Sleep(4 * pollEvery)
+		time.Sleep(4 * members.PollEvery)
 	}
 }
 
@@ -238,7 +239,7 @@ func testRaiseDisconnectsOlderNode(t *testing.T) {
 	g.storeVersion(feature.V07)
 	g.wantVersion(feature.V07)
 	g.createTopic("later", 1)
-	time.Sleep(4 * pollEvery)
+	time.Sleep(4 * members.PollEvery)
 	if _, found := old.Topic("later"); found {
 		t.Error("the older node still gets entries")
 	}

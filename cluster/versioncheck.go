@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"leat/cluster/members"
 	"leat/cluster/peer"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -29,27 +30,27 @@ func (v *clusterVersion) Vet(ctx context.Context, hello peer.Hello, mayCall bool
 	if exact || !mayCall {
 		return nil
 	}
-	other := v.peers.members().others[hello.Replica]
+	other := v.peers.Members().Others[hello.Replica]
 	if other == nil {
 		return fmt.Errorf("node %q is no member", hello.Node)
 	}
-	if feature.Version(other.supported.Load()) == supported {
+	if feature.Version(other.Supported.Load()) == supported {
 		return nil
 	}
-	_, err := v.peers.fetchStatus(ctx, other)
+	_, err := v.peers.FetchStatus(ctx, other)
 	return err
 }
 
 // CheckStatus notes the versions in the status of a member. It returns an error if that member is too old.
-func (v *clusterVersion) CheckStatus(other *remote, status *Status) error {
+func (v *clusterVersion) CheckStatus(other *members.Remote, status *members.Status) error {
 	v.learn(status.ClusterVersion)
-	before := feature.Version(other.supported.Swap(uint32(status.Commands)))
+	before := feature.Version(other.Supported.Swap(uint32(status.Commands)))
 	if status.Commands >= v.Active() {
 		v.obstacles.Report(taskWorkWith(other.ID), 0, nil)
 		return nil
 	}
 	if before == feature.V05 { // Vet has relied on that
-		v.peers.network.Drop(other.ID, other.ReplicaID)
+		v.peers.Network.Drop(other.ID, other.ReplicaID)
 	}
 	return v.refuse(other.ID, status.Commands.String())
 }
@@ -75,10 +76,10 @@ func (v *clusterVersion) refuse(node, release string) error {
 // node calls it before it changes its data, so that it can return to that release. If another member tells of a later
 // version, the old node is a stray one, and is no reason not to start.
 func (v *clusterVersion) checkOthers(ctx context.Context, timeout time.Duration) error {
-	if v.peers.isLone() {
+	if v.peers.IsLone() {
 		return nil
 	}
-	for _, hello := range v.peers.collectHellos(ctx, timeout) {
+	for _, hello := range v.peers.CollectHellos(ctx, timeout) {
 		if err := v.Vet(ctx, hello, true); peer.IsOldRelease(err) && v.Active() == feature.Oldest {
 			return err
 		}

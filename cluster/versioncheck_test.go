@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/members"
 	"leat/cluster/peer"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -32,7 +33,7 @@ type olderNode struct {
 }
 
 // Stand implements the call of that name.
-func (o *olderNode) Stand(_ int, status *Status) error {
+func (o *olderNode) Stand(_ int, status *members.Status) error {
 	status.Commands = o.highest
 	return nil
 }
@@ -194,7 +195,7 @@ func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 					return strings.Contains(o.Reason, c.refusal)
 				})
 			})
-			if n := old.raftBytes.Load(); n > 0 || a.peers.status(old.hello.Replica) != nil {
+			if n := old.raftBytes.Load(); n > 0 || a.peers.Status(old.hello.Replica) != nil {
 				t.Errorf("the node counts as reachable, or has got %d bytes of raft messages", n)
 			}
 		})

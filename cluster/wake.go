@@ -28,13 +28,13 @@ type wakeCall struct {
 // equal hints share one call.
 func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration) {
 	s := l.shards.find(shard)
-	if s == nil || s.leads() || l.peers.isLone() {
+	if s == nil || s.leads() || l.peers.IsLone() {
 		return
 	}
-	if leader := s.Leader().id; !l.peers.hangs(leader) {
+	if leader := s.Leader().id; !l.peers.Hangs(leader) {
 		hint := Wake{id, watch.Milliseconds()}
 		delivered := s.contents.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
-			return l.peers.network.Call(ctx, l.peers.name(leader), "Wake", &hint, new(bool))
+			return l.peers.Network.Call(ctx, l.peers.Name(leader), "Wake", &hint, new(bool))
 		})
 		select {
 		case <-delivered:

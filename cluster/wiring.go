@@ -8,6 +8,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/transactions"
 	"leat/internal/arrival"
@@ -21,7 +22,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 		config: c, identity: new(membership.Identity), lock: lock, life: &lifecycle{failure: make(chan error, 1)},
 		disk: new(disk.Space), obstacles: &control.Obstacles{Logger: c.Logger}, Freezes: &arrival.Freezes{After: c.After},
 	}
-	n.peers = newPeers(peersConfig{
+	n.peers = members.New(members.Config{
 		Settings: c.settings(), URL: c.URL, Listener: c.RaftListener, Dialer: c.Dialer, Credentials: c.Credentials,
 		Replicas: c.Replicas, Clock: c.Clock, Logger: c.Logger,
 	}, n.identity)

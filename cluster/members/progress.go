@@ -1,10 +1,10 @@
-package cluster
+package members
 
 import "math"
 
-// claimedLeader returns the other member that claims to lead a shard in the latest term, or the zero Leader.
-func (p *peers) claimedLeader(shard uint64) (claim Leader) {
-	for _, other := range p.members().everyOther {
+// ClaimedLeader returns the other member that claims to lead a shard in the latest term, or the zero Leader.
+func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
+	for _, other := range p.Members().EveryOther {
 		if status := other.Status(); status != nil && status.Leads[shard] > claim.Term {
 			claim = Leader{Member: other.ReplicaID, Term: status.Leads[shard]}
 		}
@@ -12,11 +12,11 @@ func (p *peers) claimedLeader(shard uint64) (claim Leader) {
 	return claim
 }
 
-// survivor returns the reachable member whose replica of a shard has applied the most entries, and at least the one at
+// Survivor returns the reachable member whose replica of a shard has applied the most entries, and at least the one at
 // index. It returns 0 if there is none.
-func (p *peers) survivor(shard, index uint64) (member uint64) {
+func (p *Peers) Survivor(shard, index uint64) (member uint64) {
 	most := max(index, 1) - 1
-	for _, other := range p.members().othersIn(shard) {
+	for _, other := range p.Members().OthersIn(shard) {
 		if status := other.Status(); status != nil && status.Applied[shard] > most {
 			member, most = other.ReplicaID, status.Applied[shard]
 		}
@@ -24,10 +24,10 @@ func (p *peers) survivor(shard, index uint64) (member uint64) {
 	return member
 }
 
-// hasSettled reports whether the leader of a shard has said that its replicas match this version of the list, or a
+// HasSettled reports whether the leader of a shard has said that its replicas match this version of the list, or a
 // later one.
-func (p *peers) hasSettled(shard, version uint64) bool {
-	for _, other := range p.members().others {
+func (p *Peers) HasSettled(shard, version uint64) bool {
+	for _, other := range p.Members().Others {
 		if status := other.Status(); status != nil && status.Settled[shard] >= version {
 			return true
 		}
@@ -35,31 +35,31 @@ func (p *peers) hasSettled(shard, version uint64) bool {
 	return false
 }
 
-// hasCaughtUp reports whether a member was at most maxLag entries behind this node in a shard when it sent status.
-func (m *members) hasCaughtUp(member, shard uint64, status *Status) bool {
+// HasCaughtUp reports whether a member was at most maxLag entries behind this node in a shard when it sent status.
+func (m *View) HasCaughtUp(member, shard uint64, status *Status) bool {
 	applied, keeps := status.Applied[shard]
 	wanted, _ := m.ReplicaIn(member, shard)
 	keeps = keeps && status.Numbers[shard] == wanted // it may still have a replica that was removed
 	return keeps && applied+maxLag >= status.own[shard]
 }
 
-// lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
+// Lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
 //
 // The members reported their raft indexes at different times, so each index is compared with the one that this node had
 // at that time. A node without a replica cannot do that, and uses the figures of the leader where it has them.
-func (p *peers) lags(m *members, shard, leader uint64, isHere bool) map[uint64]int64 {
+func (p *Peers) Lags(m *View, shard, leader uint64, isHere bool) map[uint64]int64 {
 	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
-	if m.Keeps(p.identity.ReplicaID, shard) {
-		ahead[p.identity.ReplicaID], most = 0, 0
+	if m.Keeps(p.Identity.ReplicaID, shard) {
+		ahead[p.Identity.ReplicaID], most = 0, 0
 	}
-	for _, other := range m.othersIn(shard) {
+	for _, other := range m.OthersIn(shard) {
 		if status := other.Status(); status != nil {
 			ahead[other.ReplicaID] = int64(status.Applied[shard]) - int64(status.own[shard])
 			most = max(most, ahead[other.ReplicaID])
 		}
 	}
 	var told map[uint64]int64
-	if status := p.status(leader); status != nil && !isHere {
+	if status := p.Status(leader); status != nil && !isHere {
 		told = status.Led[shard].Lag
 	}
 	lags := make(map[uint64]int64, len(ahead))

@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"sync/atomic"
@@ -49,12 +49,12 @@ type Status struct {
 	admitted atomic.Int64      // bytes that the polling node has admitted for that disk since then
 }
 
-// staysBehind reports whether the node refuses entries for lack of disk space or memory.
-func (s *Status) staysBehind() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
+// StaysBehind reports whether the node refuses entries for lack of disk space or memory.
+func (s *Status) StaysBehind() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
 
-// addAdmitted counts bytes that this node has admitted for the member's disk. It returns their total since the status
+// AddAdmitted counts bytes that this node has admitted for the member's disk. It returns their total since the status
 // arrived.
-func (s *Status) addAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
+func (s *Status) AddAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
 
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
 type Leader struct{ Member, Term uint64 }
@@ -77,11 +77,11 @@ type MemoryReport struct {
 	admitted atomic.Int64 // bytes that the polling node has admitted since then
 }
 
-// age returns the time since the report arrived.
-func (r *MemoryReport) age() time.Duration { return time.Since(r.arrived) }
+// Age returns the time since the report arrived.
+func (r *MemoryReport) Age() time.Duration { return time.Since(r.arrived) }
 
-// admittedBytes returns the memory that this node has admitted for the member since the report arrived.
-func (r *MemoryReport) admittedBytes() int64 { return r.admitted.Load() }
+// AdmittedBytes returns the memory that this node has admitted for the member since the report arrived.
+func (r *MemoryReport) AdmittedBytes() int64 { return r.admitted.Load() }
 
-// addAdmitted adds to admittedBytes.
-func (r *MemoryReport) addAdmitted(bytes int64) { r.admitted.Add(bytes) }
+// AddAdmitted adds to AdmittedBytes.
+func (r *MemoryReport) AddAdmitted(bytes int64) { r.admitted.Add(bytes) }

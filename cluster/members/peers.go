@@ -1,4 +1,7 @@
-package cluster
+// Package members tracks the other nodes of the cluster: it follows the member list, polls the status of each member,
+// and knows which are reachable and how far away they are. Package membership stores the list, and package peer has the
+// connections.
+package members
 
 import (
 	"context"
@@ -24,11 +27,11 @@ import (
 )
 
 const (
-	// pollEvery is the interval at which a node polls the status of the others.
-	pollEvery = 500 * time.Millisecond
+	// PollEvery is the interval at which a node polls the status of the others.
+	PollEvery = 500 * time.Millisecond
 	// hangsAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
 	// shorter than an election timeout.
-	hangsAfter = pollEvery + 150*time.Millisecond
+	hangsAfter = PollEvery + 150*time.Millisecond
 	// neverReached is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
 	// it may still be starting.
 	neverReached = 5
@@ -37,8 +40,8 @@ const (
 	maxLag = 100
 )
 
-// peersConfig has the settings of peers. See Config for their meaning.
-type peersConfig struct {
+// Config has the settings of peers. See Config for their meaning.
+type Config struct {
 	Settings    *membership.Settings
 	URL         string
 	Listener    net.Listener
@@ -64,67 +67,67 @@ type LocalShards interface {
 // Versions is what peers needs from the cluster version.
 type Versions interface {
 	// CheckStatus returns an error if the status shows that the member's release is too old.
-	CheckStatus(other *remote, status *Status) error
+	CheckStatus(other *Remote, status *Status) error
 	// Refresh reads the version from the local replica of the metadata shard.
 	Refresh()
 }
 
-// peers has the other nodes of the cluster and their status.
-type peers struct {
-	identity  *membership.Identity  // of this node
-	admission *membership.Admission // nil for a single node without a cluster, as is network
-	network   *peer.Network
-	links     links.Monitor
+// Peers has the other nodes of the cluster and their status.
+type Peers struct {
+	Identity  *membership.Identity  // of this node
+	Admission *membership.Admission // nil for a single node without a cluster, as is network
+	Network   *peer.Network
+	Links     links.Monitor
 
-	config   peersConfig
+	config   Config
 	shards   LocalShards
 	versions Versions
-	current  atomic.Pointer[members]
+	current  atomic.Pointer[View]
 	using    sync.Mutex     // held while current is replaced
 	probes   sync.WaitGroup // those that are left after a refusal end when the network is closed
 }
 
-// newPeers returns peers that are not connected yet. identity has to be loaded before connect is called.
-func newPeers(config peersConfig, identity *membership.Identity) *peers {
-	return &peers{config: config, identity: identity}
+// New returns peers that are not connected yet. identity has to be loaded before connect is called.
+func New(config Config, identity *membership.Identity) *Peers {
+	return &Peers{config: config, Identity: identity}
 }
 
-// isLone reports whether the node runs without a cluster. It is only valid after connect.
-func (p *peers) isLone() bool { return p.network == nil }
+// IsLone reports whether the node runs without a cluster. It is only valid after connect.
+func (p *Peers) IsLone() bool { return p.Network == nil }
 
-// nodeName returns the name of this node.
-func (p *peers) nodeName() string { return p.config.Settings.NodeID }
+// NodeName returns the name of this node.
+func (p *Peers) NodeName() string { return p.config.Settings.NodeID }
 
-// connect creates the network to the other nodes, unless this node has no cluster. handler receives their calls.
+// Connect creates the network to the other nodes, unless this node has no cluster. handler receives their calls.
 // supported is the highest version that this node supports, and fail is called if the others refuse it permanently.
-func (p *peers) connect(
+func (p *Peers) Connect(
 	shards LocalShards, versions Versions, supported feature.Version, handler any, fail func(error),
 ) (err error) {
 	p.shards, p.versions = shards, versions
 	c := &p.config
 	if !c.Settings.Clustered() {
-		p.current.Store(&members{})
+		p.current.Store(&View{})
 		return nil
 	}
-	p.links.Self, p.links.Logger = p.nodeName(), c.Logger
-	if p.admission, err = membership.NewAdmission(c.Settings, p.identity.Founders, c.Logger, fail); err != nil {
+	p.Links.Self, p.Links.Logger = p.NodeName(), c.Logger
+	if p.Admission, err = membership.NewAdmission(c.Settings, p.Identity.Founders, c.Logger, fail); err != nil {
 		return err
 	}
-	p.use(p.identity.Members(c.Settings.Nodes), 0)
+	p.Use(p.Identity.Members(c.Settings.Nodes), 0)
 	hello := peer.Hello{
-		Cluster: p.identity.Cluster, Node: p.nodeName(), URL: c.URL,
-		Replica: p.identity.ReplicaID, Incarnation: p.identity.Incarnation, Supports: supported,
+		Cluster: p.Identity.Cluster, Node: p.NodeName(), URL: c.URL,
+		Replica: p.Identity.ReplicaID, Incarnation: p.Identity.Incarnation, Supports: supported,
 	}
-	p.network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.admission, c.Listener, c.Dialer,
+	p.Network, err = peer.New(hello, bus.MetaShard+membership.MaxDataShards, p.Admission, c.Listener, c.Dialer,
 		handler, c.Credentials, c.Logger)
 	return err
 }
 
-// close closes the network. Only call it if raft has not started: after that, raft owns the network.
-func (p *peers) close() error {
+// Close closes the network. Only call it if raft has not started: after that, raft owns the network.
+func (p *Peers) Close() error {
 	defer p.probes.Wait()
-	if !p.isLone() {
-		return p.network.Close()
+	if !p.IsLone() {
+		return p.Network.Close()
 	}
 	if l := p.config.Listener; l != nil {
 		if err := l.Close(); !errors.Is(err, net.ErrClosed) {
@@ -134,15 +137,15 @@ func (p *peers) close() error {
 	return nil
 }
 
-// probe asks the other nodes whether they would accept this one. It returns the reason if one of them refuses
+// Probe asks the other nodes whether they would accept this one. It returns the reason if one of them refuses
 // permanently, and an error if ctx has ended, because a refusal may then have been missed.
-func (p *peers) probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
+func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
 	call, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	others := p.members().others
+	others := p.Members().Others
 	refused := make(chan error, len(others))
 	for _, other := range others {
-		p.probes.Go(func() { refused <- p.network.Probe(call, other.ID, ends) })
+		p.probes.Go(func() { refused <- p.Network.Probe(call, other.ID, ends) })
 	}
 	for range others {
 		// Ignore other errors: a node may not be running yet, or not know yet that this node was added.
@@ -153,9 +156,9 @@ func (p *peers) probe(ctx context.Context, timeout time.Duration, ends map[uint6
 	return ctx.Err()
 }
 
-// follow applies changes of the member list and polls the other nodes, until ctx ends. It calls saved after it has
+// Follow applies changes of the member list and polls the other nodes, until ctx ends. It calls saved after it has
 // saved a list, polled after each poll, and fail when this node has been removed from the cluster.
-func (p *peers) follow(ctx context.Context, saved func(*members), polled func(), fail func(error)) {
+func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fail func(error)) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
 	ends, version := make(map[uint64]func()), uint64(0)
@@ -164,15 +167,15 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 		changed := meta.DocsChanged()
 		// Until this node has caught up with the metadata shard, the list there may be older than the saved one.
 		caughtUp := p.shards.MetaCaughtUp()
-		p.refresh()
+		p.Refresh()
 		p.versions.Refresh()
-		m := p.members()
+		m := p.Members()
 		if caughtUp {
-			if version = p.save(version); version >= m.version {
+			if version = p.save(version); version >= m.Version {
 				saved(m)
 			}
 		}
-		others := p.members().others
+		others := p.Members().Others
 		for replica, other := range others {
 			if ends[replica] == nil {
 				life, end := context.WithCancel(ctx)
@@ -187,13 +190,13 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 			}
 		}
 		if meta.Closed() { // raft closes the state machine of a removed replica
-			fail(membership.ErrRemoved(p.nodeName(), p.identity.ReplicaID))
+			fail(membership.ErrRemoved(p.NodeName(), p.Identity.ReplicaID))
 			changed = nil
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-time.After(pollEvery): // a replica may have been removed from its shard
+		case <-time.After(PollEvery): // a replica may have been removed from its shard
 		}
 	}
 	for _, end := range ends {
@@ -202,19 +205,19 @@ func (p *peers) follow(ctx context.Context, saved func(*members), polled func(),
 }
 
 // poll asks a node for its status until ctx ends.
-func (p *peers) poll(ctx context.Context, other *remote, polled func()) {
-	tick := time.NewTicker(pollEvery)
+func (p *Peers) poll(ctx context.Context, other *Remote, polled func()) {
+	tick := time.NewTicker(PollEvery)
 	defer tick.Stop()
-	defer p.links.Forget(other.ID)
+	defer p.Links.Forget(other.ID)
 	reached := false
 	for polls := 1; ctx.Err() == nil; polls++ {
 		began := time.Now()
-		err := p.ask(ctx, other)
+		err := p.Ask(ctx, other)
 		if err != nil {
-			p.links.Failed(other.ID, began, p.suspectsLink(other.ID, err))
+			p.Links.Failed(other.ID, began, p.suspectsLink(other.ID, err))
 		}
 		if reached = reached || err == nil; !reached && polls == neverReached && ctx.Err() == nil {
-			address, _ := p.admission.Address(other.ID)
+			address, _ := p.Admission.Address(other.ID)
 			p.config.Logger.Warn("a node has not been reached since the start",
 				"node", other.ID, "address", address, "error", err)
 		}
@@ -226,9 +229,9 @@ func (p *peers) poll(ctx context.Context, other *remote, polled func()) {
 	}
 }
 
-// ask asks a node for its status.
-func (p *peers) ask(ctx context.Context, other *remote) error {
-	status, err := p.fetchStatus(ctx, other)
+// Ask asks a node for its status.
+func (p *Peers) Ask(ctx context.Context, other *Remote) error {
+	status, err := p.FetchStatus(ctx, other)
 	other.diskHangs.Store(reportsHangingDisk(err))
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
 		other.ended.Store(false)
@@ -243,13 +246,13 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 		return err
 	}
 	other.silent.Store(nil)
-	p.links.Answered(other.ID, status.Links)
+	p.Links.Answered(other.ID, status.Links)
 	if status.Memory != nil {
 		status.Memory.arrived = time.Now()
 	}
 	other.memory.Store(status.Memory)
 	other.services.Store(&status.Services)
-	p.admission.NoteApplied(other.ReplicaID, status.Applied)
+	p.Admission.NoteApplied(other.ReplicaID, status.Applied)
 	other.replicas.Store(int32(status.Replicas))
 	status.own, status.asked = p.shards.Applied(), p.config.Clock()
 	p.shards.HearOfLeaders(other.ReplicaID, status)
@@ -259,21 +262,21 @@ func (p *peers) ask(ctx context.Context, other *remote) error {
 	return nil
 }
 
-// askAll asks all other members for their status. Those that do not answer have none afterwards.
-func (p *peers) askAll(ctx context.Context) {
+// AskAll asks all other members for their status. Those that do not answer have none afterwards.
+func (p *Peers) AskAll(ctx context.Context) {
 	var asking sync.WaitGroup
-	for _, other := range p.members().everyOther {
-		asking.Go(func() { _ = p.ask(ctx, other) })
+	for _, other := range p.Members().EveryOther {
+		asking.Go(func() { _ = p.Ask(ctx, other) })
 	}
 	asking.Wait()
 }
 
-// fetchStatus returns the status of a node. It fails if the node's release is too old.
-func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*pollEvery)
+// FetchStatus returns the status of a node. It fails if the node's release is too old.
+func (p *Peers) FetchStatus(ctx context.Context, other *Remote) (*Status, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*PollEvery)
 	defer cancel()
 	status, began := new(Status), time.Now()
-	if err := p.network.Call(ctx, other.ID, "Stand", 0, status); err != nil {
+	if err := p.Network.Call(ctx, other.ID, "Stand", 0, status); err != nil {
 		return nil, err
 	}
 	other.roundTrip.add(time.Since(began))
@@ -283,37 +286,37 @@ func (p *peers) fetchStatus(ctx context.Context, other *remote) (*Status, error)
 	return status, nil
 }
 
-// noteEnded records that the process of a node has ended.
-func (p *peers) noteEnded(node string) {
-	for _, other := range p.members().others {
+// NoteEnded records that the process of a node has ended.
+func (p *Peers) NoteEnded(node string) {
+	for _, other := range p.Members().Others {
 		if other.ID == node {
 			other.ended.Store(true)
 		}
 	}
 }
 
-// status returns the last status of another member, nil if it is not reachable.
-func (p *peers) status(member uint64) *Status {
-	if other := p.members().others[member]; other != nil {
+// Status returns the last status of another member, nil if it is not reachable.
+func (p *Peers) Status(member uint64) *Status {
+	if other := p.Members().Others[member]; other != nil {
 		return other.Status()
 	}
 	return nil
 }
 
-// hangs reports whether another node seems to hang: it has not answered the last poll, and has sent no raft message
+// Hangs reports whether another node seems to hang: it has not answered the last poll, and has sent no raft message
 // meanwhile. The poll alone does not tell, because it is often late on a busy machine.
-func (p *peers) hangs(replica uint64) bool {
-	if status := p.status(replica); status != nil && p.config.Clock().Sub(status.asked) <= hangsAfter {
+func (p *Peers) Hangs(replica uint64) bool {
+	if status := p.Status(replica); status != nil && p.config.Clock().Sub(status.asked) <= hangsAfter {
 		return false
 	}
-	return !p.network.HeardWithin(p.name(replica), hangsAfter)
+	return !p.Network.HeardWithin(p.Name(replica), hangsAfter)
 }
 
-// unreachable returns a text with the names of the unreachable members, to be appended to a message; "" if there are
+// Unreachable returns a text with the names of the unreachable members, to be appended to a message; "" if there are
 // none.
-func (p *peers) unreachable() string {
+func (p *Peers) Unreachable() string {
 	var names []string
-	for _, other := range p.members().others {
+	for _, other := range p.Members().Others {
 		if other.Status() == nil {
 			names = append(names, other.ID)
 		}
@@ -325,61 +328,61 @@ func (p *peers) unreachable() string {
 	return fmt.Sprintf("; not reached: %s", strings.Join(names, ", "))
 }
 
-// agreedMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of clocks,
+// AgreedMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of clocks,
 // it is the earlier of the two middle ones. As long as fewer than half of the clocks are wrong, the result is not ahead
 // of the correct ones. ok is false if there are other nodes but none has answered.
-func (p *peers) agreedMs(now time.Time) (ms int64, ok bool) {
+func (p *Peers) AgreedMs(now time.Time) (ms int64, ok bool) {
 	all := []int64{now.UnixMilli()}
-	m := p.members()
-	for _, other := range m.others {
+	m := p.Members()
+	for _, other := range m.Others {
 		if status := other.Status(); status != nil && status.WallMs != 0 {
 			all = append(all, status.WallMs+now.Sub(status.asked).Milliseconds())
 		}
 	}
 	slices.Sort(all)
-	return all[(len(all)-1)/2], len(all) > 1 || len(m.others) == 0
+	return all[(len(all)-1)/2], len(all) > 1 || len(m.Others) == 0
 }
 
-// wallMsAt estimates the wall clock of a member from its last status. The estimate is never ahead of that clock. It is
+// WallMsAt estimates the wall clock of a member from its last status. The estimate is never ahead of that clock. It is
 // 0 if the member is not reachable.
-func (p *peers) wallMsAt(member uint64) int64 {
-	status := p.status(member)
+func (p *Peers) WallMsAt(member uint64) int64 {
+	status := p.Status(member)
 	if status == nil {
 		return 0
 	}
 	return status.WallMs + p.config.Clock().Sub(status.asked).Milliseconds()
 }
 
-// askAgain asks a node for its status before the next poll. Concurrent callers share one request.
-func (p *peers) askAgain(ctx context.Context, other *remote) {
-	_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.ask(context.WithoutCancel(ctx), other) })
+// AskAgain asks a node for its status before the next poll. Concurrent callers share one request.
+func (p *Peers) AskAgain(ctx context.Context, other *Remote) {
+	_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.Ask(context.WithoutCancel(ctx), other) })
 }
 
-// errDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
+// ErrDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
 // give it no leadership and do not wait for it. The text is part of the protocol.
-var errDiskHangs = errors.New("its disk does not respond")
+var ErrDiskHangs = errors.New("its disk does not respond")
 
-// reportsHangingDisk reports whether a poll was answered with errDiskHangs.
-func reportsHangingDisk(err error) bool { return errors.Is(err, rpc.ServerError(errDiskHangs.Error())) }
+// reportsHangingDisk reports whether a poll was answered with ErrDiskHangs.
+func reportsHangingDisk(err error) bool { return errors.Is(err, rpc.ServerError(ErrDiskHangs.Error())) }
 
 // suspectsLink reports whether a poll may have failed because of the link to a node.
-func (p *peers) suspectsLink(node string, err error) bool {
+func (p *Peers) suspectsLink(node string, err error) bool {
 	if errors.As(err, new(rpc.ServerError)) || fault.CodeOf(err) == "not_a_member" { // the node has answered
 		return false
 	}
 	// A congested link delays polls, but keeps its connections and delivers raft's messages.
-	return errors.Is(err, peer.ErrNotSent) || !p.network.HeardWithin(node, hangsAfter)
+	return errors.Is(err, peer.ErrNotSent) || !p.Network.HeardWithin(node, hangsAfter)
 }
 
-// collectHellos returns the hellos of the other members that answer in time, by replica.
-func (p *peers) collectHellos(ctx context.Context, timeout time.Duration) map[uint64]peer.Hello {
+// CollectHellos returns the hellos of the other members that answer in time, by replica.
+func (p *Peers) CollectHellos(ctx context.Context, timeout time.Duration) map[uint64]peer.Hello {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	others := p.members().others
+	others := p.Members().Others
 	answers := make(chan *peer.Hello, len(others))
 	for _, other := range others {
 		p.probes.Go(func() {
-			hello, _ := p.network.Identify(ctx, other.ID) // askOthers reports refusals
+			hello, _ := p.Network.Identify(ctx, other.ID) // askOthers reports refusals
 			answers <- hello
 		})
 	}
@@ -397,7 +400,7 @@ func (p *peers) collectHellos(ctx context.Context, timeout time.Duration) map[ui
 	return hellos
 }
 
-// errNoLeader returns the error for a call that needs the leader of a shard that has none.
-func (p *peers) errNoLeader(shard uint64) error {
-	return raftfault.NoQuorum(fmt.Errorf("shard %d has no leader%s", shard, p.unreachable()))
+// ErrNoLeader returns the error for a call that needs the leader of a shard that has none.
+func (p *Peers) ErrNoLeader(shard uint64) error {
+	return raftfault.NoQuorum(fmt.Errorf("shard %d has no leader%s", shard, p.Unreachable()))
 }

@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"log/slog"
@@ -22,18 +22,18 @@ func TestReplayKeepsTheLeader(t *testing.T) {
 		list.Add(membership.Node{ID: name})
 		history = append(history, list.Clone())
 	}
-	p := newPeers(peersConfig{Settings: new(membership.Settings)}, &membership.Identity{ReplicaID: 4})
-	p.use(membership.List{Members: list.Members}, 0)
+	p := New(Config{Settings: new(membership.Settings)}, &membership.Identity{ReplicaID: 4})
+	p.Use(membership.List{Members: list.Members}, 0)
 	for i, old := range history {
-		p.use(old, uint64(1+i))
-		if p.members().Node("leader") == nil || len(p.members().others) != 3 {
-			t.Fatalf("after list %d, the members are %+v", 1+i, p.members().Members)
+		p.Use(old, uint64(1+i))
+		if p.Members().Node("leader") == nil || len(p.Members().Others) != 3 {
+			t.Fatalf("after list %d, the members are %+v", 1+i, p.Members().Members)
 		}
 	}
 	list.Members = list.Members[1:]
-	p.use(list, 5)
-	if p.members().version != 5 || p.members().Node("a") != nil {
-		t.Errorf("after a removal, the members are %+v", p.members().Members)
+	p.Use(list, 5)
+	if p.Members().Version != 5 || p.Members().Node("a") != nil {
+		t.Errorf("after a removal, the members are %+v", p.Members().Members)
 	}
 }
 
@@ -58,7 +58,7 @@ func TestMembersAreSavedAfterAnError(t *testing.T) {
 		t.Fatal(err)
 	}
 	settings := &membership.Settings{Dir: "/data", FS: disk}
-	p := newPeers(peersConfig{Settings: settings, Logger: slog.New(slog.DiscardHandler)}, new(membership.Identity))
+	p := New(Config{Settings: settings, Logger: slog.New(slog.DiscardHandler)}, new(membership.Identity))
 	p.shards = metadataOnly{store: meta.Store()}
 	disk.FailWrite(1)
 	if saved := p.save(0); saved != 0 {

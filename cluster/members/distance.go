@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"slices"
@@ -51,9 +51,9 @@ func (r *roundTrip) isNear() bool {
 	return len(r.samples) > 0 && r.least < batch.MinRoundTrip && r.samples[len(r.samples)-1] < slowPoll
 }
 
-// majorityRoundTrip returns the time in which this node hears from enough of the other replicas of a shard to form a
+// MajorityRoundTrip returns the time in which this node hears from enough of the other replicas of a shard to form a
 // majority with them. It is 0 if too few are reachable.
-func majorityRoundTrip(others []*remote) time.Duration {
+func MajorityRoundTrip(others []*Remote) time.Duration {
 	times := []time.Duration{0} // this node
 	for _, other := range others {
 		if other.Status() != nil {
@@ -67,7 +67,7 @@ func majorityRoundTrip(others []*remote) time.Duration {
 	return 0
 }
 
-// allNear reports whether all other members answer as quickly as nodes on the same local network.
-func (m *members) allNear() bool {
-	return !slices.ContainsFunc(m.everyOther, func(other *remote) bool { return !other.roundTrip.isNear() })
+// AllNear reports whether all other members answer as quickly as nodes on the same local network.
+func (m *View) AllNear() bool {
+	return !slices.ContainsFunc(m.EveryOther, func(other *Remote) bool { return !other.roundTrip.isNear() })
 }

@@ -1,4 +1,4 @@
-package cluster
+package members
 
 import (
 	"slices"
@@ -44,16 +44,16 @@ func TestMajorityRoundTrip(t *testing.T) {
 		{[]time.Duration{unreachable, unreachable}, 0},
 		{[]time.Duration{90, 2, 60, 30}, 30},
 	} {
-		var others []*remote
+		var others []*Remote
 		for _, took := range c.others {
-			other := new(remote)
+			other := new(Remote)
 			other.roundTrip.add(took)
 			if took != unreachable {
 				other.status.Store(new(Status))
 			}
 			others = append(others, other)
 		}
-		if got := majorityRoundTrip(others); got != c.want {
+		if got := MajorityRoundTrip(others); got != c.want {
 			t.Errorf("with replicas at %d, a majority is at %d, want %d", c.others, got, c.want)
 		}
 	}

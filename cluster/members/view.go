@@ -1,0 +1,150 @@
+package members
+
+import (
+	"slices"
+
+	"leat/cluster/control"
+	"leat/cluster/membership"
+)
+
+// View is the member list that a node uses, with the status of the other nodes. Only their status changes; the rest
+// is immutable.
+type View struct {
+	membership.List
+	Version uint64             // version of the document with the list
+	Others  map[uint64]*Remote // by replica ID
+	// EveryOther has the values of others. placed has, for each entry of Placements, those of them that keep the shard.
+	EveryOther []*Remote
+	placed     [][]*Remote
+}
+
+// OthersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.
+func (m *View) OthersIn(shard uint64) []*Remote {
+	switch at := int(shard) - int(membership.FirstDataShard); {
+	case at < 0 || m.Placements == nil:
+		return m.EveryOther
+	case at < len(m.placed):
+		return m.placed[at]
+	}
+	return nil
+}
+
+// Members returns the member list that this node currently uses.
+func (p *Peers) Members() *View { return p.current.Load() }
+
+// leastReplicas is the minimum number of members that keep a data shard, if the cluster has as many.
+const leastReplicas = 3
+
+// List returns the member list in the form that package control uses.
+func (p *Peers) List() control.List {
+	m := p.Members()
+	return control.List{List: &m.List, Version: m.Version, Copies: p.Replicas()}
+}
+
+// Replicas returns how many members should keep a data shard. It is the highest setting of any node, so that shards
+// lose no replicas when a node that lacks the setting becomes the leader of the metadata shard.
+func (p *Peers) Replicas() int {
+	most := max(leastReplicas, p.config.Replicas)
+	for _, other := range p.Members().Others {
+		most = max(most, int(other.replicas.Load()))
+	}
+	return most
+}
+
+// Use replaces the member list of this node if the given one is newer.
+//
+// The list from the invitation or the identity file has no version. While the node replays the metadata shard, it finds
+// lists that lack some of those members. With one of them it could refuse the leader, and so never get the next list.
+func (p *Peers) Use(list membership.List, version uint64) {
+	p.using.Lock()
+	defer p.using.Unlock()
+	old := p.Members()
+	if old != nil && (version <= old.Version || old.Version == 0 && list.Predates(&old.List)) {
+		return
+	}
+	next := &View{List: list.Clone(), Version: version, Others: make(map[uint64]*Remote)}
+	next.Configure(p.config.Settings.Nodes)
+	for _, m := range next.Members {
+		if m.ReplicaID == p.Identity.ReplicaID {
+			continue
+		}
+		next.Others[m.ReplicaID] = &Remote{Replica: membership.Replica{ID: m.ID, ReplicaID: m.ReplicaID}}
+		if old != nil && old.Others[m.ReplicaID] != nil {
+			next.Others[m.ReplicaID] = old.Others[m.ReplicaID]
+		}
+		next.EveryOther = append(next.EveryOther, next.Others[m.ReplicaID])
+	}
+	for at := range next.Placements {
+		next.placed = append(next.placed, slices.DeleteFunc(slices.Clone(next.EveryOther), func(other *Remote) bool {
+			return next.Rank(other.ReplicaID, at) < 0
+		}))
+	}
+	if p.Admission != nil {
+		p.Admission.Use(&next.List)
+	}
+	p.current.Store(next)
+	if old == nil || p.IsLone() {
+		return
+	}
+	for replica, other := range old.Others {
+		if next.Others[replica] == nil {
+			p.Network.Drop(other.ID, replica) // when the node connects again, it receives the reason for the refusal
+		}
+	}
+}
+
+// Stored returns the member list from the metadata shard, as applied on this node, and its version.
+func (p *Peers) Stored() (membership.List, uint64, error) {
+	d, ok := p.shards.MetaStore().Doc(membership.DocumentKey)
+	if !ok {
+		return p.Members().Clone(), 0, nil
+	}
+	l, err := membership.DecodeList(d.Value)
+	return l, d.Version, err
+}
+
+// Refresh makes the node use the member list from the metadata shard, as applied on this node.
+func (p *Peers) Refresh() {
+	list, version, err := p.Stored()
+	if err != nil {
+		p.config.Logger.Error("the list of members could not be read", "error", err)
+		return
+	}
+	p.Use(list, version)
+}
+
+// save stores the member list of the metadata shard in the identity file for the next start, unless its version has
+// already been saved. It returns the saved version. After an error, the next call tries again. Only one goroutine may
+// call it, because there is only one temporary file.
+func (p *Peers) save(saved uint64) uint64 {
+	list, version, err := p.Stored()
+	if err != nil || version <= saved {
+		return saved
+	}
+	id := *p.Identity
+	id.Last = &list
+	if err := id.Save(p.config.Settings); err != nil {
+		p.config.Logger.Warn("the list of members was not saved for the next start", "error", err)
+		return saved
+	}
+	return version
+}
+
+// Name returns the name of a member, "" if there is no such member.
+func (p *Peers) Name(replica uint64) string {
+	if m := p.Members().Replica(replica); m != nil {
+		return m.ID
+	}
+	return ""
+}
+
+// Url returns the address at which clients reach a member, "" if it is not known.
+func (p *Peers) Url(replica uint64) string {
+	if replica == p.Identity.ReplicaID {
+		return p.config.URL
+	}
+	if p.Admission == nil {
+		return ""
+	}
+	return p.Admission.URL(p.Name(replica))
+}
