@@ -7,6 +7,7 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/payloads"
 	"leat/cluster/repair"
 	"leat/internal/fault"
 )
@@ -20,7 +21,7 @@ type localShard struct {
 	*shard
 	machine  *fsm.Machine
 	repairs  *repair.Shard
-	payloads *payloads
+	payloads *payloads.Files
 	received atomic.Int64 // bytes of entries, see buffers.drain
 	stalled  atomic.Bool  // see buffers.acceptsEntries
 }

@@ -153,7 +153,7 @@ func (m *maintenance) snapshot(ctx context.Context, s *localShard, option dragon
 func (m *maintenance) tendPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.here() {
-			end := s.payloads.repairFound(ctx)
+			end := s.payloads.RepairFound(ctx)
 			wasteful := m.raftLog.DB().LastWasteful(s.id, s.replica)
 			if wasteful > end && wasteful <= s.store.Applied() && m.allAnswer(s) && wasteful <= m.needed(s, 0) {
 				end = wasteful

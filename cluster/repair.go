@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/cluster/members"
+	"leat/cluster/payloads"
 	"leat/cluster/repair"
 )
 
@@ -29,7 +30,7 @@ func (n *Node) copies() otherCopies {
 // otherCopies are the other nodes, from which damaged records and payload files are repaired.
 type otherCopies interface {
 	repair.Others
-	Others
+	payloads.Others
 }
 
 // copies implements otherCopies.
@@ -53,6 +54,6 @@ func (c copies) Records(ctx context.Context, node string, r *repair.Range, a *re
 }
 
 // Blocks implements Others.
-func (c copies) Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error {
+func (c copies) Blocks(ctx context.Context, node string, r *payloads.BlocksRequest, blocks *[]byte) error {
 	return c.peers.Network.CallLarge(ctx, node, "Blocks", r, blocks)
 }

@@ -7,6 +7,7 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/payloads"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/internal/memory"
@@ -78,12 +79,12 @@ func (s *service) Records(r *repair.Range, a *repair.Run) error {
 
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
 // is starting, because both may be waiting for each other. The shards are opened before the raft log.
-func (s *service) Blocks(r *BlocksRequest, blocks *[]byte) error {
+func (s *service) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
 	}
 	if shard := s.node.shards.findHere(r.Shard); shard != nil {
-		*blocks = shard.payloads.findHere(r, false)
+		*blocks = shard.payloads.FindHere(r, false)
 	}
 	return nil
 }

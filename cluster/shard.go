@@ -13,6 +13,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
+	"leat/cluster/payloads"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -89,7 +90,7 @@ func (all *shards) newAbsent(id, self uint64, clock *batch.Clock) *shard {
 
 // newLocal returns a shard with the open state machine of a replica. Pass it to add or put.
 func (all *shards) newLocal(
-	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloads,
+	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloads.Files,
 ) *shard {
 	s := all.newShard(id, self, replica, m.Store(), clock, all.readerOf(id))
 	s.kept = &localShard{shard: s, machine: m, repairs: repairs, payloads: stored}

@@ -22,6 +22,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/internal/durable"
 	"leat/cluster/membership"
+	"leat/cluster/payloads"
 	"leat/cluster/peer"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -201,10 +202,10 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 		return n.absentShard(id), nil
 	}
 	repairs := repair.New(n.shards.life(), id, n.copies(), n.config.Logger)
-	stored := newPayloads(n.shards.life(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
+	stored := payloads.New(n.shards.life(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
 	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
-	stored.useStore(m.Store())
+	stored.UseStore(m.Store())
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
@@ -299,7 +300,7 @@ func (n *Node) startRaft(ctx context.Context) error {
 		}
 	}
 	for _, s := range n.shards.here() {
-		if err := s.payloads.repairUnapplied(ctx); err != nil {
+		if err := s.payloads.RepairUnapplied(ctx); err != nil {
 			return err
 		}
 		if err := n.raftLog.DB().RestoreCommit(s.id, s.replica, s.store.Applied()); err != nil {

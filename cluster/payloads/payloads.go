@@ -1,4 +1,6 @@
-package cluster
+// Package payloads connects a replica to the payload files of its raft log, which hold the records of large appends. It
+// repairs a damaged file from the replica's partitions or from other nodes.
+package payloads
 
 import (
 	"context"
@@ -28,8 +30,8 @@ const (
 	copyPause   = 200 * time.Millisecond
 )
 
-// payloads gives a replica access to the payload files of its raft log, and repairs them. It implements fsm.Payloads.
-type payloads struct {
+// Files gives a replica access to the payload files of its raft log, and repairs them. It implements fsm.Payloads.
+type Files struct {
 	shard, replica uint64
 	raftLog        *host.RaftLog
 	store          *fsm.Store
@@ -47,19 +49,19 @@ type Others interface {
 	Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error
 }
 
-// newPayloads returns the payload files of a replica. life ends when the node stops, and others is nil if the node has
-// no cluster. Call useStore before the state machine is opened.
-func newPayloads(
+// New returns the payload files of a replica. life ends when the node stops, and others is nil if the node has
+// no cluster. Call UseStore before the state machine is opened.
+func New(
 	life context.Context, shard, replica uint64, raftLog *host.RaftLog, others Others, repairs *repair.Shard,
 	logger *slog.Logger,
-) *payloads {
-	return &payloads{
+) *Files {
+	return &Files{
 		life: life, shard: shard, replica: replica, raftLog: raftLog, others: others, repairs: repairs, logger: logger,
 	}
 }
 
-// useStore sets the store of the replica's state machine.
-func (p *payloads) useStore(store *fsm.Store) { p.store = store }
+// UseStore sets the store of the replica's state machine.
+func (p *Files) UseStore(store *fsm.Store) { p.store = store }
 
 // BlocksRequest asks for the blocks that a raft entry appends to a partition, back to back.
 type BlocksRequest struct {
@@ -69,15 +71,15 @@ type BlocksRequest struct {
 }
 
 // Stored implements fsm.Payloads.
-func (p *payloads) Stored(index uint64, id state.PartitionID) (*log.Payload, string) {
+func (p *Files) Stored(index uint64, id state.PartitionID) (*log.Payload, string) {
 	return p.raftLog.Stored(p.shard, p.replica, index, id)
 }
 
 // Abandon implements fsm.Payloads.
-func (p *payloads) Abandon(file uint64) { p.raftLog.DB().AbandonPayload(file) }
+func (p *Files) Abandon(file uint64) { p.raftLog.DB().AbandonPayload(file) }
 
 // Reread implements fsm.Payloads.
-func (p *payloads) Reread(index uint64) (cmd []byte, lost []state.PartitionID, err error) {
+func (p *Files) Reread(index uint64) (cmd []byte, lost []state.PartitionID, err error) {
 	if !p.raftLog.DB().WasDamaged(p.shard, p.replica, index) {
 		return nil, nil, nil
 	}
@@ -100,13 +102,13 @@ func (p *payloads) Reread(index uint64) (cmd []byte, lost []state.PartitionID, e
 	return cmd, lost, nil
 }
 
-func (p *payloads) damaged(first, last uint64) []raftlog.Damage {
+func (p *Files) damaged(first, last uint64) []raftlog.Damage {
 	return p.raftLog.DB().Damaged(p.shard, p.replica, first, last)
 }
 
-// repairUnapplied repairs the entries that the replica has yet to apply. It is called before raft starts: as the
+// RepairUnapplied repairs the entries that the replica has yet to apply. It is called before raft starts: as the
 // leader, this node could neither send nor commit a damaged entry.
-func (p *payloads) repairUnapplied(ctx context.Context) error {
+func (p *Files) RepairUnapplied(ctx context.Context) error {
 	lost, err := p.repairForApply(ctx, p.store.Applied()+1, math.MaxUint64)
 	for _, d := range lost {
 		p.logger.Error("records are damaged and there is no other copy", "shard", p.shard, "error", d.Err)
@@ -116,7 +118,7 @@ func (p *payloads) repairUnapplied(ctx context.Context) error {
 
 // repairForApply repairs the entries from first to last, and returns the damage that they are applied with. In a
 // cluster it waits for a copy, and there is no such damage.
-func (p *payloads) repairForApply(ctx context.Context, first, last uint64) (lost []raftlog.Damage, err error) {
+func (p *Files) repairForApply(ctx context.Context, first, last uint64) (lost []raftlog.Damage, err error) {
 	for _, d := range p.damaged(first, last) {
 		err := p.repair(ctx, &d, false)
 		if err != nil && p.others != nil {
@@ -136,7 +138,7 @@ func (p *payloads) repairForApply(ctx context.Context, first, last uint64) (lost
 }
 
 // awaitCopy tries to repair a piece until copyPatience has passed.
-func (p *payloads) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
+func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 	p.logger.Warn("a payload file is damaged: waiting for a node that has its records", "shard", p.shard, "error", d.Err)
 	ctx, cancel := context.WithTimeout(ctx, copyPatience)
 	defer cancel()
@@ -150,14 +152,14 @@ func (p *payloads) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 // mayLose reports whether an entry may be applied although a piece is damaged, so that only its records are lost. That
 // is the best that a single node can do. But whether a compacted partition took the records depends on their keys, and
 // a wrong guess would change the offsets of all later ones.
-func (p *payloads) mayLose(d *raftlog.Damage) bool {
+func (p *Files) mayLose(d *raftlog.Damage) bool {
 	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
 	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
 }
 
-// repairFound tries to repair the damage that reads have found. It returns the last applied entry that may remain
+// RepairFound tries to repair the damage that reads have found. It returns the last applied entry that may remain
 // damaged, or 0.
-func (p *payloads) repairFound(ctx context.Context) (unrepaired uint64) {
+func (p *Files) RepairFound(ctx context.Context) (unrepaired uint64) {
 	if len(p.damaged(0, math.MaxUint64)) == 0 {
 		return 0
 	}
@@ -183,9 +185,9 @@ var errNoCopy = errors.New("no other copy of the records was found")
 
 // repair makes one attempt to repair a piece. If repairRecords is true, it first has the partition repair or report the
 // same damage. That waits for the state machine, so Update must not ask for it.
-func (p *payloads) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
+func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
-	blocks := p.findHere(r, repairRecords)
+	blocks := p.FindHere(r, repairRecords)
 	if blocks == nil && p.others != nil {
 		blocks = p.fetch(ctx, r)
 	}
@@ -199,8 +201,8 @@ func (p *payloads) repair(ctx context.Context, d *raftlog.Damage, repairRecords 
 	return nil
 }
 
-// findHere returns the blocks of a request from the raft log or the partition, nil if neither has them intact.
-func (p *payloads) findHere(r *BlocksRequest, repairRecords bool) []byte {
+// FindHere returns the blocks of a request from the raft log or the partition, nil if neither has them intact.
+func (p *Files) FindHere(r *BlocksRequest, repairRecords bool) []byte {
 	var blocks []byte
 	if cmd, _, err := p.raftLog.Proposal(p.shard, p.replica, r.Index); err == nil {
 		proposal.Appends(cmd, func(a *proposal.Append) {
@@ -219,7 +221,7 @@ func (p *payloads) findHere(r *BlocksRequest, repairRecords bool) []byte {
 }
 
 // fetch returns the blocks of a request from another node, nil if none sends them. Release 0.5 refuses the call.
-func (p *payloads) fetch(ctx context.Context, r *BlocksRequest) []byte {
+func (p *Files) fetch(ctx context.Context, r *BlocksRequest) []byte {
 	for _, node := range p.others.Names() {
 		call, cancel := context.WithTimeout(ctx, copyTimeout)
 		var blocks []byte
