@@ -5,6 +5,7 @@ import (
 
 	"golang.org/x/sync/singleflight"
 
+	"leat/cluster/admission"
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
@@ -23,7 +24,7 @@ type Admin struct {
 	shards    *shards
 	peers     *members.Peers
 	version   *clusterVersion
-	admitter  *admitter
+	admitter  *admission.Admitter
 	obstacles *control.Obstacles
 	disk      *disk.Space
 	services  map[string]string // Config.Services

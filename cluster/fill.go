@@ -118,7 +118,7 @@ func (s splitShards) Settle(ctx context.Context, shard uint64) {
 
 func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.of(shard).isDown() }
 
-func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.spare(shard) }
+func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.Spare(shard) }
 
 // arriving describes what is moving to a shard, as its leader has reported it.
 func (a *Admin) arriving(s *shard) bus.Arriving {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/admission"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/memory"
@@ -180,7 +181,7 @@ func testWritesWaitForTheValuesOfABackup(t *testing.T) {
 		}
 	}
 	used := budget.Pool(memory.Keys).Used()
-	if fault.CodeOf(err) != "overloaded" || used > smallMemory/2+smallMemory/retainedShare {
+	if fault.CodeOf(err) != "overloaded" || used > smallMemory/2+smallMemory/admission.RetainedShare {
 		t.Errorf("replacing all values ends with %v and %d bytes", err, used)
 	}
 	must(t, write(io.Discard))

@@ -13,6 +13,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 	"golang.org/x/sync/errgroup"
 
+	"leat/cluster/admission"
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
@@ -54,7 +55,7 @@ type Node struct {
 
 	obstacles    *control.Obstacles // of this node; the others report theirs in their status
 	version      *clusterVersion
-	admitter     *admitter
+	admitter     *admission.Admitter
 	intake       *intake
 	participants *participants
 	control      *control.Controller

@@ -33,7 +33,7 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.Url(m.ReplicaID),
 		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
-	_, out.Full, _ = a.admitter.diskOf(a.peers.Members(), m.ReplicaID)
+	_, out.Full, _ = a.admitter.DiskOf(a.peers.Members(), m.ReplicaID)
 	other := a.peers.Members().Others[m.ReplicaID]
 	if other == nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, a.disk.State(), a.services, a.obstacles.List()
@@ -66,7 +66,7 @@ func (s *service) Stand(_ int, status *members.Status) error {
 		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
 		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard), Backups: s.node.backups.inProgress(),
 		Refusing: s.node.intake.isRefusing(), ProposesID: peers.Identity.PublicID != "",
-		Memory: s.node.admitter.reportMemory(), Links: peers.Links.Report(),
+		Memory: s.node.admitter.ReportMemory(), Links: peers.Links.Report(),
 	}
 	status.Memory.Refusing = s.node.intake.lacksMemory()
 	status.Unserved = shards.health.unserved()

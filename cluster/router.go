@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"leat/cluster/admission"
 	"leat/cluster/batch"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
@@ -23,7 +24,7 @@ var errNoAddress = errors.New("where clients reach the leader is not known yet")
 type router struct {
 	shards   *shards
 	peers    *members.Peers
-	admitter *admitter
+	admitter *admission.Admitter
 	freezes  *arrival.Freezes
 	clock    func() time.Time
 	tickets  *sync.Map // func() bool by Ticket.Number, of the commands that are being forwarded
@@ -33,7 +34,7 @@ type router struct {
 // newRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
 // forwarding sends the command there. clock is the wall clock.
 func newRouters(
-	all *shards, peers *members.Peers, admitter *admitter, freezes *arrival.Freezes, clock func() time.Time,
+	all *shards, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
 ) (direct, forwarding *router) {
 	r := router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
 	direct = new(r)
@@ -109,14 +110,14 @@ func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result
 // idempotency keys.
 func (r *router) doHere(ctx context.Context, s *shard, term uint64, c command) (batch.Result, error) {
 	if c.grows {
-		if err := r.admitter.checkDisk(ctx, s.id, c.size+c.copies); err != nil {
+		if err := r.admitter.CheckDisk(ctx, s.id, c.size+c.copies); err != nil {
 			return batch.Result{}, err
 		}
 		growth, err := r.reserveMemory(ctx, s, &c)
 		if err != nil {
 			return batch.Result{}, err
 		}
-		defer s.growing.release(growth)
+		defer s.growing.Release(growth)
 	}
 	if err := cmp.Or(checkClient(ctx), r.checkTicket(ctx, c.ticket), admitKey(s, c.keyed)); err != nil {
 		return batch.Result{}, err
@@ -134,14 +135,14 @@ func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c comma
 	if err := admitKey(s, c.keyed); err != nil {
 		return err
 	}
-	if err := r.admitter.checkDisk(ctx, s.id, c.size); err != nil {
+	if err := r.admitter.CheckDisk(ctx, s.id, c.size); err != nil {
 		return err
 	}
 	growth, err := r.reserveMemory(ctx, s, &c)
 	if err != nil {
 		return err
 	}
-	defer s.growing.release(growth) // early, but the queue holds few idempotency keys
+	defer s.growing.Release(growth) // early, but the queue holds few idempotency keys
 	if err := checkClient(ctx); err != nil {
 		return err
 	}
@@ -152,12 +153,12 @@ func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c comma
 // shard.growing.release.
 func (r *router) reserveMemory(ctx context.Context, s *shard, c *command) (fsm.Growth, error) {
 	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
-		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && r.admitter.reserveUnlessQueued(ctx, s.growing, g) == nil {
+		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.growing, g) == nil {
 			return g, nil
 		}
 	}
 	g := c.growth(s.store)
-	return g, r.admitter.reserve(ctx, s.growing, g)
+	return g, r.admitter.Reserve(ctx, s.growing, g)
 }
 
 // growth estimates the memory that the command takes in a replica.

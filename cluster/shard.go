@@ -8,6 +8,7 @@ import (
 
 	"github.com/lni/dragonboat/v4"
 
+	"leat/cluster/admission"
 	"leat/cluster/batch"
 	"leat/cluster/fsm"
 	"leat/cluster/host"
@@ -43,7 +44,7 @@ type shard struct {
 	reads     *batch.ReadGate
 	clock     *batch.Clock
 	keys      fsm.KeyQuota
-	growing   *growthInFlight
+	growing   *admission.GrowthInFlight
 
 	contents *reads.Reader
 	caughtUp atomic.Bool   // this node has caught up with the shard since its start
@@ -77,7 +78,7 @@ func (all *shards) newShard(
 	s.contents = reads.NewReader(all.scope, own, leader, earlier)
 	s.leader.Store(&leadership{since: time.Now(), changed: make(chan struct{})})
 	s.coalescer = batch.NewCoalescer(s, clock.ProposalMs)
-	s.growing = newGrowthInFlight(id)
+	s.growing = admission.NewGrowthInFlight(id)
 	s.reads = batch.NewReadGate(s.readIndex)
 	s.contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
 	return s

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
+	"leat/cluster/admission"
 	"leat/cluster/control"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
@@ -34,7 +35,7 @@ type Topics struct {
 	shards    *shards
 	storage   *Storage
 	version   *clusterVersion
-	admitter  *admitter
+	admitter  *admission.Admitter
 	obstacles *control.Obstacles
 	config    *Config
 	shared    *topicState
@@ -242,9 +243,9 @@ func (t *Topics) CheckPartitions(ctx context.Context, more int) error {
 				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
 		}
 		meta, growth := t.shards.meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
-		err := t.admitter.reserve(ctx, meta.growing, growth)
+		err := t.admitter.Reserve(ctx, meta.growing, growth)
 		if err == nil {
-			meta.growing.release(growth)
+			meta.growing.Release(growth)
 		}
 		return err
 	})

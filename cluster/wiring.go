@@ -5,6 +5,7 @@ import (
 	"io"
 	"time"
 
+	"leat/cluster/admission"
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
@@ -35,7 +36,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	unwritten := newBacklog(n.shards, n.raftLog, n.disk, time.Now)
 	n.buffers = newBuffers(c.Memory, n.shards, n.raftLog)
 	n.intake = newIntake(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
-	n.admitter = newAdmitter(n.peers, n.shards, n.disk, c.Memory)
+	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
 	direct, forwarding := newRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
 
 	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}

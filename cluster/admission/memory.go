@@ -1,4 +1,4 @@
-package cluster
+package admission
 
 import (
 	"context"
@@ -35,12 +35,12 @@ const (
 	memoryRetryEvery = 10 * time.Millisecond
 	// reportLife is how long a MemoryReport is not requested again, however full the node is.
 	reportLife = 20 * time.Millisecond
-	// retainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
-	retainedShare = 16
+	// RetainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
+	RetainedShare = 16
 )
 
-// growthInFlight is the memory that the admitted commands of a shard will take when they are applied.
-type growthInFlight struct {
+// GrowthInFlight is the memory that the admitted commands of a shard will take when they are applied.
+type GrowthInFlight struct {
 	shard uint64
 	mu    sync.Mutex // is held from the check of a command until it is counted
 	bytes state.Usage
@@ -49,17 +49,17 @@ type growthInFlight struct {
 	turns   [state.Parts]*semaphore.Weighted // held by the first of them
 }
 
-// newGrowthInFlight returns an empty growthInFlight for a shard.
-func newGrowthInFlight(shard uint64) *growthInFlight {
-	f := &growthInFlight{shard: shard}
+// NewGrowthInFlight returns an empty GrowthInFlight for a shard.
+func NewGrowthInFlight(shard uint64) *GrowthInFlight {
+	f := &GrowthInFlight{shard: shard}
 	for part := range f.turns {
 		f.turns[part] = semaphore.NewWeighted(1)
 	}
 	return f
 }
 
-// release undoes the admission of a command.
-func (f *growthInFlight) release(g fsm.Growth) {
+// Release undoes the admission of a command.
+func (f *GrowthInFlight) Release(g fsm.Growth) {
 	if g.Added == 0 {
 		return
 	}
@@ -68,13 +68,13 @@ func (f *growthInFlight) release(g fsm.Growth) {
 	f.bytes[g.Cause.Part()] -= g.Added
 }
 
-// reserve counts growth as in flight. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
+// Reserve counts growth as in flight. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
 // "overloaded" if memory was not freed in time.
-func (a *admitter) reserve(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	if g.Added == 0 {
 		return nil
 	}
-	err := a.reserveUnlessQueued(ctx, f, g)
+	err := a.ReserveUnlessQueued(ctx, f, g)
 	if err != nil && (errors.Is(err, errQueued) || fault.KindOf(err) == fault.Unavailable) {
 		err = a.reserveInTurn(ctx, f, g)
 	}
@@ -94,8 +94,8 @@ var (
 	errQueued    = errors.New("earlier writes wait for memory")
 )
 
-// reserveUnlessQueued is like tryReserve, but does not pass waiting writes.
-func (a *admitter) reserveUnlessQueued(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+// ReserveUnlessQueued is like tryReserve, but does not pass waiting writes.
+func (a *Admitter) ReserveUnlessQueued(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	if f.waiting[g.Cause.Part()].Load() > 0 {
 		return errQueued
 	}
@@ -103,7 +103,7 @@ func (a *admitter) reserveUnlessQueued(ctx context.Context, f *growthInFlight, g
 }
 
 // reserveInTurn waits for memory in order of arrival, for memoryWait at most.
-func (a *admitter) reserveInTurn(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	part := g.Cause.Part()
 	f.waiting[part].Add(1)
 	defer f.waiting[part].Add(-1)
@@ -121,7 +121,7 @@ func (a *admitter) reserveInTurn(ctx context.Context, f *growthInFlight, g fsm.G
 }
 
 // tryReserve is like reserve, but only waits for new reports.
-func (a *admitter) tryReserve(ctx context.Context, f *growthInFlight, g fsm.Growth) error {
+func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	err := a.reserveByReports(f, g, true)
 	if !errors.Is(err, errOldReport) {
 		return err
@@ -136,7 +136,7 @@ func (a *admitter) tryReserve(ctx context.Context, f *growthInFlight, g fsm.Grow
 
 // reserveByReports checks all replicas, and counts the growth as in flight. With wantsFresh, it may return
 // errOldReport.
-func (a *admitter) reserveByReports(f *growthInFlight, g fsm.Growth, wantsFresh bool) error {
+func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	inFlight := &f.bytes[g.Cause.Part()]
@@ -199,7 +199,7 @@ func (r *memoryRoom) margin(g fsm.Growth) int64 {
 
 // retainable returns the memory that is left for new values while the replaced ones are still there.
 func (r *memoryRoom) retainable() int64 {
-	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
+	return max(0, r.limit-r.used) + r.total/RetainedShare - r.retained
 }
 
 // share returns the part of the margin that one shard may use without knowing what the others do.

@@ -1,4 +1,6 @@
-package cluster
+// Package admission decides, on the leader of a shard, whether all replicas have the disk space and the memory for a
+// write. Package intake makes the same decision on a follower that is catching up.
+package admission
 
 import (
 	"context"
@@ -14,7 +16,7 @@ import (
 
 // A disk must never fill up completely, because raft ends the process when a write fails. Two checks prevent that:
 //
-//  1. The leader of a shard admits a write only if every reachable replica has space for it. See admitter.checkDisk.
+//  1. The leader of a shard admits a write only if every reachable replica has space for it. See admitter.CheckDisk.
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but goes on
 //     serving. This protects a node that has to catch up with writes that were admitted while it was down. See intake.
 //     Such a node cannot apply deletions either, so the leader treats it like one that is down.
@@ -29,22 +31,22 @@ type ShardMemory interface {
 	Memory(shard uint64) (m fsm.Memory, isHere bool)
 }
 
-// admitter checks writes against the disk space and the memory of all replicas. It is safe for concurrent use.
-type admitter struct {
+// Admitter checks writes against the disk space and the memory of all replicas. It is safe for concurrent use.
+type Admitter struct {
 	peers  *members.Peers
 	shards ShardMemory
 	disk   *disk.Space
 	memory *memory.Budget
 }
 
-// newAdmitter returns the admitter of a node that has the given disk and memory budget.
-func newAdmitter(peers *members.Peers, shards ShardMemory, space *disk.Space, budget *memory.Budget) *admitter {
-	return &admitter{peers: peers, shards: shards, disk: space, memory: budget}
+// New returns the admitter of a node that has the given disk and memory budget.
+func New(peers *members.Peers, shards ShardMemory, space *disk.Space, budget *memory.Budget) *Admitter {
+	return &Admitter{peers: peers, shards: shards, disk: space, memory: budget}
 }
 
-// checkDisk returns a DiskFull error if a write of size bytes to a shard, whose leader is this node, does not fit on the
+// CheckDisk returns a DiskFull error if a write of size bytes to a shard, whose leader is this node, does not fit on the
 // disk of this node or of another reachable replica.
-func (a *admitter) checkDisk(ctx context.Context, shard uint64, size int) error {
+func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error {
 	if err := a.disk.Admit(size); err != nil {
 		return err
 	}
@@ -67,7 +69,7 @@ func (a *admitter) checkDisk(ctx context.Context, shard uint64, size int) error 
 //
 // The free space comes from the node's last status. The leaders of all its shards write to the same disk, so each may
 // use only its share of that space. A leader that has used up its share asks for a new status.
-func (a *admitter) admitAt(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
+func (a *Admitter) admitAt(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
 	status := other.Status()
 	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
 		return nil
@@ -105,8 +107,8 @@ func roomFor(s *members.Status, shard uint64) int64 {
 	return s.Disk.Free - s.Disk.Reserve
 }
 
-// diskOf returns the last known state of a member's disk. known is false if the member is not reachable.
-func (a *admitter) diskOf(m *members.View, member uint64) (state bus.Disk, full, known bool) {
+// DiskOf returns the last known state of a member's disk. known is false if the member is not reachable.
+func (a *Admitter) DiskOf(m *members.View, member uint64) (state bus.Disk, full, known bool) {
 	other := m.Others[member]
 	if other == nil {
 		return a.disk.State(), a.disk.Short(), true
@@ -117,12 +119,12 @@ func (a *admitter) diskOf(m *members.View, member uint64) (state bus.Disk, full,
 	return bus.Disk{}, false, false
 }
 
-// spare returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
+// Spare returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
 // is DiskFull if one of them is full already.
-func (a *admitter) spare(shard uint64) (int64, error) {
+func (a *Admitter) Spare(shard uint64) (int64, error) {
 	m, least := a.peers.Members(), int64(math.MaxInt64)
 	for _, member := range m.Keepers(shard) {
-		state, full, known := a.diskOf(m, member)
+		state, full, known := a.DiskOf(m, member)
 		if full {
 			return 0, errNodeFull(a.peers.Name(member), shard, state.Free)
 		}

@@ -1,4 +1,4 @@
-package cluster
+package admission
 
 import (
 	"leat/cluster/fsm"
@@ -7,8 +7,8 @@ import (
 	"leat/log/bus"
 )
 
-// reportMemory returns the report of this node.
-func (a *admitter) reportMemory() *members.MemoryReport {
+// ReportMemory returns the report of this node.
+func (a *Admitter) ReportMemory() *members.MemoryReport {
 	r := &members.MemoryReport{Total: a.memory.Total(), Shards: make(map[uint64]fsm.Memory)}
 	for part := range state.Parts {
 		pool := fsm.PoolOf(a.memory, part)
@@ -23,7 +23,7 @@ func (a *admitter) reportMemory() *members.MemoryReport {
 }
 
 // roomHere returns the memory of this node.
-func (a *admitter) roomHere(cause fsm.Cause) memoryRoom {
+func (a *Admitter) roomHere(cause fsm.Cause) memoryRoom {
 	room := memoryRoom{total: a.memory.Total()}
 	if !a.peers.IsLone() {
 		room.node = a.peers.NodeName()
@@ -41,7 +41,7 @@ func (a *admitter) roomHere(cause fsm.Cause) memoryRoom {
 
 // roomAt returns the memory that another node has once it has applied what this one has. known is false if it has not
 // reported its memory since this node started.
-func (a *admitter) roomAt(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
+func (a *Admitter) roomAt(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
 	r, part, m := other.Memory(), cause.Part(), a.peers.Members()
 	if r == nil {
 		return room, false
