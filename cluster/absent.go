@@ -3,6 +3,8 @@ package cluster
 import (
 	"context"
 	"math"
+
+	"leat/cluster/shards"
 )
 
 // A member that returns gets the raft entries that it has missed, if the leader still has them. Otherwise it needs a
@@ -21,21 +23,21 @@ const catchUpFactor = 4
 
 // neededByAbsent returns the raft index after which entries are kept for the members that take none at present, because
 // they do not answer or have no disk space. first is the first entry in the log.
-func (m *maintenance) neededByAbsent(s *localShard, first uint64) uint64 {
+func (m *maintenance) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	needed, db := uint64(math.MaxUint64), m.raftLog.DB()
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
 		return needed
 	}
-	for _, other := range m.peers.Members().OthersIn(s.id) {
+	for _, other := range m.peers.Members().OthersIn(s.Id) {
 		if status := other.Status(); status != nil && !status.StaysBehind() {
 			continue
 		}
-		has := m.peers.Admission.Applied(other.ReplicaID, s.id)
+		has := m.peers.Admission.Applied(other.ReplicaID, s.Id)
 		if has == 0 { // it has not answered since this node started, so it may need any entry that is left
 			has = max(first, 1) - 1
 		}
-		most := min(m.config.CatchUpBytes, catchUpFactor*s.store.Moves().SizeBytes())
-		if has+1 >= first && has+db.EntriesWithin(s.id, s.replica, most) >= s.store.Applied() {
+		most := min(m.config.CatchUpBytes, catchUpFactor*s.Store.Moves().SizeBytes())
+		if has+1 >= first && has+db.EntriesWithin(s.Id, s.Replica, most) >= s.Store.Applied() {
 			needed = min(needed, has)
 		}
 	}
@@ -44,11 +46,11 @@ func (m *maintenance) neededByAbsent(s *localShard, first uint64) uint64 {
 
 // releaseSurplus removes many entries that were kept for another member and are no longer needed. A compaction would do
 // that too, but only after further writes.
-func (m *maintenance) releaseSurplus(ctx context.Context, s *localShard) {
+func (m *maintenance) releaseSurplus(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
-		return m.raftLog.DB().ExceedsUpTo(s.id, s.replica, end, m.config.RaftLogBytes)
+		return m.raftLog.DB().ExceedsUpTo(s.Id, s.Replica, end, m.config.RaftLogBytes)
 	}
-	if m.peers.IsLone() || !isLarge(s.store.Applied()) {
+	if m.peers.IsLone() || !isLarge(s.Store.Applied()) {
 		return
 	}
 	if end := m.removable(s); isLarge(end) {

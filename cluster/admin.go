@@ -13,6 +13,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/links"
 	"leat/log/bus"
@@ -21,7 +22,7 @@ import (
 // Admin reports the status of a node and its cluster, and changes the members and the leaders.
 type Admin struct {
 	router    *router
-	shards    *shards
+	shards    *shards.Set
 	peers     *members.Peers
 	version   *clusterVersion
 	admitter  *admission.Admitter
@@ -44,31 +45,31 @@ func (a *Admin) ID() uint64 { return a.peers.Identity.ReplicaID }
 // which it would have to wait.
 func (a *Admin) Shards() []bus.Shard {
 	var all []bus.Shard
-	for _, s := range a.shards.all() {
-		lead, serving := s.Leader(), a.shards.health.serving(s)
-		status := bus.Shard{Applied: s.store.Applied(), LogTimeMs: s.clock.NowMs()}
+	for _, s := range a.shards.All() {
+		lead, serving := s.Leader(), a.shards.Health.Serving(s)
+		status := bus.Shard{Applied: s.Store.Applied(), LogTimeMs: s.Clock.NowMs()}
 		if serving.Reason != bus.DiskHangs {
-			status = s.store.Status()
+			status = s.Store.Status()
 		}
-		status.ID, status.LeaderID, status.Term, status.Serving = s.id, lead.id, lead.term, serving
-		status.Members, status.Arriving = a.peers.Members().Keepers(s.id), a.arriving(s)
-		status.Voters, status.Filling = a.peers.Members().Voters(s.id), a.shards.isFilling(s)
-		status.CopyingTo = a.peers.List().CopyingTo(s.id)
-		local := s.local()
+		status.ID, status.LeaderID, status.Term, status.Serving = s.Id, lead.Id, lead.Term, serving
+		status.Members, status.Arriving = a.peers.Members().Keepers(s.Id), a.arriving(s)
+		status.Voters, status.Filling = a.peers.Members().Voters(s.Id), a.shards.IsFilling(s)
+		status.CopyingTo = a.peers.List().CopyingTo(s.Id)
+		local := s.Local()
 		if local == nil {
-			status.LogTimeMs = s.clock.NowMs()
-			if leader := a.peers.Status(s.Leader().id); leader != nil {
-				led := leader.Led[s.id]
+			status.LogTimeMs = s.Clock.NowMs()
+			if leader := a.peers.Status(s.Leader().Id); leader != nil {
+				led := leader.Led[s.Id]
 				status.AtLeader = &bus.Replica{
-					Applied: leader.Applied[s.id], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
+					Applied: leader.Applied[s.Id], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
 				}
 			}
 			all = append(all, status)
 			continue
 		}
-		status.QueuedBytes, status.Compared = s.coalescer.QueuedBytes(), s.compared.Load()
+		status.QueuedBytes, status.Compared = s.Coalescer.QueuedBytes(), s.Compared.Load()
 		var damaged []repair.Damage
-		damaged, status.Repaired = local.repairs.Damaged()
+		damaged, status.Repaired = local.Repairs.Damaged()
 		for i := range damaged {
 			status.Damaged = append(status.Damaged, a.describe(&damaged[i]))
 		}
@@ -79,10 +80,10 @@ func (a *Admin) Shards() []bus.Shard {
 
 func (a *Admin) describe(d *repair.Damage) bus.Damage {
 	out := bus.Damage{Partition: d.ID.Partition, File: d.File, Byte: d.Pos, From: d.From, To: d.To}
-	if a.shards.health.diskHangs() {
+	if a.shards.Health.DiskHangs() {
 		return out
 	}
-	for _, t := range a.shards.meta().store.Topics() {
+	for _, t := range a.shards.Meta().Store.Topics() {
 		if t.ID == d.ID.Topic {
 			out.Topic = t.Name
 		}
@@ -93,11 +94,11 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 // Records returns the number and size of a shard's partitions, without internal topics, and the number of ranges of
 // aborted or undecided records by topic. All are empty if the shard cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int) {
-	if a.shards.health.diskHangs() {
+	if a.shards.Health.DiskHangs() {
 		return 0, 0, nil
 	}
-	sizes, _ := reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.Sizes{})
-	for _, t := range a.shards.meta().store.Topics() {
+	sizes, _ := reads.Do(a.shards.Life(), a.shards.Of(shard).Contents, reads.Sizes{})
+	for _, t := range a.shards.Meta().Store.Topics() {
 		for partition, at := range t.Shards {
 			if t.Internal || at != shard {
 				continue
@@ -109,7 +110,7 @@ func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges ma
 	}
 	txnRanges = make(map[string]int)
 	for id, n := range sizes.TxnRanges {
-		if t := a.shards.meta().store.TopicByID(id); t != nil {
+		if t := a.shards.Meta().Store.TopicByID(id); t != nil {
 			txnRanges[t.Name] = n
 		}
 	}
@@ -118,7 +119,7 @@ func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges ma
 
 // DocBytes returns the approximate memory of a shard's documents, including the keys of expired ones.
 func (a *Admin) DocBytes(shard uint64) (int64, error) {
-	return reads.Do(a.shards.life(), a.shards.of(shard).contents, reads.DocBytes(0))
+	return reads.Do(a.shards.Life(), a.shards.Of(shard).Contents, reads.DocBytes(0))
 }
 
 // RaftLogBytes returns the size of the raft log on disk.
@@ -127,11 +128,11 @@ func (a *Admin) RaftLogBytes() int64 { return a.raftLog.SizeBytes() }
 // Leased returns the number of records of a partition that a work queue has leased or will lease again, and the highest
 // attempt count among them.
 func (a *Admin) Leased(g bus.GroupOffset) (records, attempts int, err error) {
-	topic, s, err := a.shards.locate(g.Topic, g.Partition)
+	topic, s, err := a.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
 		return 0, 0, err
 	}
-	leased, err := reads.Do(a.shards.life(), s.contents, reads.Leased{Group: groupID(topic, g)})
+	leased, err := reads.Do(a.shards.Life(), s.Contents, reads.Leased{Group: groupID(topic, g)})
 	return leased.Records, leased.Attempts, err
 }
 
@@ -142,7 +143,7 @@ func (a *Admin) Disk() bus.Disk { return a.disk.State() }
 func (a *Admin) Membership(ctx context.Context) (bus.Membership, error) {
 	id := a.peers.Identity
 	if !a.peers.IsLone() {
-		if err := a.shards.confirm(ctx, bus.MetaShard); err != nil {
+		if err := a.shards.Confirm(ctx, bus.MetaShard); err != nil {
 			return bus.Membership{}, err
 		}
 		a.peers.Refresh()

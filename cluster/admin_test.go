@@ -183,7 +183,7 @@ func testLeavesBeforeItIsReady(t *testing.T) {
 	g.nodes[d].awaitReady(t)
 	g.settled("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
-	shard := g.nodes[d].shards.here()[1].id
+	shard := g.nodes[d].shards.Here()[1].Id
 	testenv.Eventually(t, "the new node leads a shard", func() bool {
 		return g.nodes[g.leader(shard)].Transfer(within(t, 10*time.Second), shard, g.nodes[d].ID()) == nil
 	})

@@ -140,7 +140,7 @@ func testFullClusterGrows(t *testing.T) {
 	g.settled("a", "b", "c", "d")
 	testenv.Eventually(t, "the new node has a shard, and the old ones have space", func() bool {
 		r := g.up()
-		return len(r.shards.data()) == 4 && r.control.Filling() == 0 &&
+		return len(r.shards.Data()) == 4 && r.control.Filling() == 0 &&
 			!slices.ContainsFunc(g.nodes, func(r *running) bool { return r.disk.Short() })
 	})
 	for p := range int32(3) {
@@ -200,8 +200,8 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			testenv.Eventually(t, "the others go on without it", func() bool { return !g.writeLarge(0) })
 			returned := g.nodes[2]
 			testenv.Eventually(t, "the node has applied what it has accepted", func() bool {
-				s := returned.shards.findHere(firstDataShard)
-				return returned.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Applied()) == 0
+				s := returned.shards.FindHere(firstDataShard)
+				return returned.raftLog.DB().BytesAfter(s.Id, s.Replica, s.Store.Applied()) == 0
 			})
 			if _, _, err := small.Space(g.configs[2].Dir); err != nil {
 				t.Fatal(err)
@@ -211,7 +211,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			}
 			small.capacity.Store(1 << 30)
 			testenv.Eventually(t, "the node has caught up", func() bool {
-				return g.nodes[2].shards.store(firstDataShard).Applied() >= writes
+				return g.nodes[2].shards.Store(firstDataShard).Applied() >= writes
 			})
 		})
 	}

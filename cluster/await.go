@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/tick"
 )
@@ -28,14 +29,14 @@ type PlaceAt struct {
 const awaitEvery = 100 * time.Millisecond
 
 // awaitEverywhere waits until every voting member has applied a committed entry.
-func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+func (r *router) awaitEverywhere(ctx context.Context, s *shards.Shard, index uint64) error {
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	now := r.peers.Members()
 	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id)
+		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.Id)
 	})
-	missing := r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: index})
+	missing := r.awaitAtAll(ctx, others, Place{Shard: s.Id, Index: index})
 	if len(missing) == 0 {
 		return nil
 	}
@@ -47,12 +48,12 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shard, index uint64) er
 
 // awaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
 // names of those that have not when ctx ends.
-func (r *router) awaitReachable(ctx context.Context, s *shard) (missing []string) {
+func (r *router) awaitReachable(ctx context.Context, s *shards.Shard) (missing []string) {
 	now := r.peers.Members()
 	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
-		return m.ReplicaID == s.self || !now.Keeps(m.ReplicaID, s.id) || r.peers.Status(m.ReplicaID) == nil
+		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.Id) || r.peers.Status(m.ReplicaID) == nil
 	})
-	return r.awaitAtAll(ctx, others, Place{Shard: s.id, Index: s.store.Applied()})
+	return r.awaitAtAll(ctx, others, Place{Shard: s.Id, Index: s.Store.Applied()})
 }
 
 // metadataTimeout is how long awaitMetadata waits for a node.
@@ -66,15 +67,15 @@ const metadataTimeout = time.Second
 func (r *router) awaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	meta := r.shards.meta()
-	place := Place{Shard: meta.id, Index: meta.store.Applied()}
+	meta := r.shards.Meta()
+	place := Place{Shard: meta.Id, Index: meta.Store.Applied()}
 	var waits sync.WaitGroup
 	for _, other := range r.peers.Members().Others {
 		status := other.Status()
 		if status == nil && r.peers.Links.Detour(other.ID) == "" {
 			continue
 		}
-		if status != nil && status.Applied[meta.id] < other.Missed.Load() {
+		if status != nil && status.Applied[meta.Id] < other.Missed.Load() {
 			continue
 		}
 		waits.Go(func() {
@@ -110,7 +111,7 @@ func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, pl
 // awaitAt calls it again.
 func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
 	for {
-		place.TimeoutMs = timeoutMs(ctx)
+		place.TimeoutMs = shards.TimeoutMs(ctx)
 		if r.callAwait(ctx, node, place) {
 			return true
 		}

@@ -8,6 +8,7 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/host"
 	"leat/cluster/peer"
+	"leat/cluster/shards"
 )
 
 // claimLife is how long space stays claimed for a snapshot that raft has not accepted. Raft ignores the snapshot of a
@@ -17,7 +18,7 @@ const claimLife = 10 * time.Second
 // backlog is what this node has accepted and has yet to write: raft entries that are not applied, and snapshots that
 // are not unpacked. The node can no longer refuse them, so the space that they will take does not count as free.
 type backlog struct {
-	shards  *shards
+	shards  *shards.Set
 	raftLog *host.RaftLog
 	disk    *disk.Space
 	now     func() time.Time
@@ -27,13 +28,13 @@ type backlog struct {
 }
 
 // newBacklog returns an empty backlog. now is the clock by which claims expire.
-func newBacklog(all *shards, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *backlog {
+func newBacklog(all *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *backlog {
 	return &backlog{shards: all, raftLog: raftLog, disk: space, now: now}
 }
 
 // claim is the space for unpacking a snapshot whose file is complete.
 type claim struct {
-	shard  *localShard
+	shard  *shards.Local
 	index  uint64 // see peer.Chunk
 	bytes  int64  // size of the snapshot
 	growth int64  // bytes less those of the old contents, which are deleted first
@@ -44,8 +45,8 @@ type claim struct {
 //
 // Until its last chunk, a snapshot can be refused if something else needs the space. So the space for unpacking it is
 // only claimed with that chunk.
-func (b *backlog) admitChunk(s *localShard, chunk peer.Chunk, size int64) bool {
-	growth := max(0, size-s.machine.ReplaceableBytes())
+func (b *backlog) admitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool {
+	growth := max(0, size-s.Machine.ReplaceableBytes())
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// Raft unpacks a snapshot once, even if it is sent again.
@@ -75,7 +76,7 @@ func (b *backlog) measure(files disk.StatFS, dir string, record func(free, total
 	b.claims = slices.DeleteFunc(b.claims, b.isOver)
 	var unwritten int64
 	for _, c := range b.claims {
-		switch progress := c.shard.machine.Unpacking(); {
+		switch progress := c.shard.Machine.Unpacking(); {
 		case progress.Deleting:
 			return nil
 		case progress.Index == c.index:
@@ -84,8 +85,8 @@ func (b *backlog) measure(files disk.StatFS, dir string, record func(free, total
 			unwritten += c.growth
 		}
 	}
-	for _, s := range b.shards.here() {
-		unwritten += b.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Applied())
+	for _, s := range b.shards.Here() {
+		unwritten += b.raftLog.DB().BytesAfter(s.Id, s.Replica, s.Store.Applied())
 	}
 	free, total, err := files.Space(dir)
 	if err == nil {
@@ -97,11 +98,11 @@ func (b *backlog) measure(files disk.StatFS, dir string, record func(free, total
 // isOver reports whether the snapshot of a claim has been unpacked, or never will be.
 func (b *backlog) isOver(c claim) bool {
 	s := c.shard
-	applied := s.store.Applied()
+	applied := s.Store.Applied()
 	switch {
-	case s.store.Closed():
+	case s.Store.Closed():
 		return true
-	case s.machine.Unpacking().Index == c.index: // the image of the state is written after applied has advanced
+	case s.Machine.Unpacking().Index == c.index: // the image of the state is written after applied has advanced
 		return false
 	case applied >= c.index:
 		return true
@@ -109,6 +110,6 @@ func (b *backlog) isOver(c claim) bool {
 		return false
 	}
 	// A snapshot that raft has accepted may wait for long while others are unpacked.
-	accepted, err := b.raftLog.DB().GetSnapshot(s.id, s.replica)
+	accepted, err := b.raftLog.DB().GetSnapshot(s.Id, s.Replica)
 	return err != nil || accepted.OnDiskIndex < c.index
 }

@@ -10,6 +10,7 @@ import (
 	"leat/cluster/disk"
 	"leat/cluster/fsm"
 	"leat/cluster/peer"
+	"leat/cluster/shards"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -49,17 +50,17 @@ func (c *testBacklog) wantFree(when string, wantMiB int64) {
 }
 
 // replica returns an empty replica on the disk.
-func (c *testBacklog) replica(name string) *localShard {
+func (c *testBacklog) replica(name string) *shards.Local {
 	m := fsm.New(fsm.Config{Shard: firstDataShard, Dir: c.dir + "/" + name, FS: log.OS()})
 	if _, err := m.Open(nil); err != nil {
 		c.t.Fatal(err)
 	}
 	c.t.Cleanup(func() { _ = m.Close() })
-	return newShards(nil).newLocal(firstDataShard, 1, 99, m, nil, nil, nil).local()
+	return shards.NewSet(nil).NewLocal(firstDataShard, 1, 99, m, nil, nil, nil).Local()
 }
 
 // completes reports whether the last chunk of a snapshot is admitted. It has no data.
-func (c *testBacklog) completes(s *localShard, index uint64, size int64) bool {
+func (c *testBacklog) completes(s *shards.Local, index uint64, size int64) bool {
 	return c.admitChunk(s, peer.Chunk{Index: index, Offset: size, Last: true}, size)
 }
 
@@ -86,7 +87,7 @@ func snapshotOf(t *testing.T, r *running, mebibytes int) (stream []byte, index u
 			t.Fatal(err)
 		}
 	}
-	machine := r.shards.findHere(firstDataShard).machine
+	machine := r.shards.FindHere(firstDataShard).Machine
 	cut, err := machine.Cut()
 	if err != nil {
 		t.Fatal(err)
@@ -119,7 +120,7 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 		}
 		c.clock = c.clock.Add(10 * time.Second)
 		c.wantFree("after raft has ignored the snapshot", 40)
-		if !c.completes(second, 1, 10<<20) || second.machine.Close() != nil {
+		if !c.completes(second, 1, 10<<20) || second.Machine.Close() != nil {
 			t.Error("the space is not available again")
 		}
 		c.wantFree("after the replica was closed", 40)
@@ -143,14 +144,14 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 		s := c.replica("only")
 		c.completes(s, index, int64(len(stream)))
 		from := watchedReader{bytes.NewReader(stream), func() { c.wantFree("during the unpacking", 36) }}
-		if err := s.machine.RecoverFromSnapshot(from, nil); err != nil {
+		if err := s.Machine.RecoverFromSnapshot(from, nil); err != nil {
 			t.Fatal(err)
 		}
 		c.wantFree("after the unpacking", 36)
 
 		c.completes(s, index+1, 6<<20)
 		c.wantFree("before 6 MiB replace the 4", 34)
-		backup, err := s.machine.Cut()
+		backup, err := s.Machine.Cut()
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -68,13 +68,13 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 			return fault.New(fault.Unavailable, "not_ready", "The download of the backup did not begin in time")
 		}
 		defer end()
-		return backup.Write(&yielding{ctx: b.life, to: to, applied: a.shards.entries, resumed: time.Now()}, head, cut)
+		return backup.Write(&yielding{ctx: b.life, to: to, applied: a.shards.Entries, resumed: time.Now()}, head, cut)
 	}, nil
 }
 
 // prepare makes the cut and records the backup. The caller has to release the cut, also after an error.
 func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, err error) {
-	head.Identity = backup.Identity{ID: rand.Text(), CreatedMs: b.shards.meta().clock.NowMs()}
+	head.Identity = backup.Identity{ID: rand.Text(), CreatedMs: b.shards.Meta().Clock.NowMs()}
 	var old past
 	if since != "" {
 		if old, err = b.past(b.life, since); err != nil {
@@ -85,7 +85,7 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 	if cut, err = b.cut(); err != nil {
 		return head, nil, err
 	}
-	head.DataShards, head.Added = len(cut)-1, len(cut)-1-b.shards.named
+	head.DataShards, head.Added = len(cut)-1, len(cut)-1-b.shards.Named
 	now := past{CreatedMs: head.CreatedMs}
 	for i, s := range cut {
 		now.LogTimesMs = append(now.LogTimesMs, s.LogTimeMs())
@@ -110,10 +110,10 @@ type past struct {
 func (a *Admin) past(ctx context.Context, id string) (p past, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
-	if err := a.shards.confirm(ctx, bus.MetaShard); err != nil {
+	if err := a.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return p, err
 	}
-	d, found := a.shards.meta().store.Doc(backup.DocumentPrefix + id)
+	d, found := a.shards.Meta().Store.Doc(backup.DocumentPrefix + id)
 	if !found {
 		return p, fault.New(fault.Conflict, "unknown_backup", "This cluster did not make the backup %s, or has been "+
 			"restored from another one since, or it is more than a year old: make a full backup", id)

@@ -149,7 +149,7 @@ func testRestoredCluster(t *testing.T) {
 	must(t, old.stop())
 
 	g := startGroup(t, 3, func(c *Config) { c.Restore, c.DataShards = file, 1 })
-	if n := len(g.nodes[0].shards.data()); n != 3 {
+	if n := len(g.nodes[0].shards.Data()); n != 3 {
 		t.Fatalf("%d data shards", n)
 	}
 	// A version of a change that the backup does not have stands for no other one.

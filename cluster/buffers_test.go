@@ -40,26 +40,26 @@ func testUnappliedEntriesAreLimited(t *testing.T) {
 		g.writeLarge(0)
 	}
 	follower := g.nodes[2]
-	s := follower.shards.findHere(firstDataShard)
-	testenv.Eventually(t, "the follower is full", func() bool { return !follower.buffers.acceptsEntries(t.Context(), s) })
-	if began := time.Now(); follower.buffers.acceptsEntries(t.Context(), s) || time.Since(began) > 0 {
+	s := follower.shards.FindHere(firstDataShard)
+	testenv.Eventually(t, "the follower is full", func() bool { return !follower.buffers.AcceptsEntries(t.Context(), s) })
+	if began := time.Now(); follower.buffers.AcceptsEntries(t.Context(), s) || time.Since(began) > 0 {
 		t.Error("a stalled replica accepts entries, or delays its connection again")
 	}
-	if bytes := follower.raftLog.DB().BytesAfter(s.id, s.replica, s.store.Memory().Applied); bytes > 3*unappliedLimit {
+	if bytes := follower.raftLog.DB().BytesAfter(s.Id, s.Replica, s.Store.Memory().Applied); bytes > 3*unappliedLimit {
 		t.Errorf("%d MiB wait to be applied", bytes>>20)
 	}
 	resume()
-	testenv.Eventually(t, "the follower has caught up", func() bool { return s.store.Applied() >= writes })
+	testenv.Eventually(t, "the follower has caught up", func() bool { return s.Store.Applied() >= writes })
 }
 
 // TestFailedDrainIsPostponed: a follower that has missed entries does not wait for them with every message.
 func TestFailedDrainIsPostponed(t *testing.T) { virtual(t, testFailedDrainIsPostponed) }
 func testFailedDrainIsPostponed(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), Memory: memory.NewBudget(smallMemory)})
-	s := r.shards.findHere(firstDataShard)
+	s := r.shards.FindHere(firstDataShard)
 	began := time.Now()
 	for range 250 {
-		r.buffers.drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)
+		r.buffers.Drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)
 	}
 	if waited := time.Since(began); waited != 2*applyWaitLimit {
 		t.Errorf("the messages have waited %v, want %v", waited, 2*applyWaitLimit)

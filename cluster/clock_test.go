@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -44,7 +45,7 @@ func TestClockOfOneNode(t *testing.T) {
 				t.Helper()
 				testenv.Eventually(t, fmt.Sprintf("node %d leads", node), func() bool {
 					err := g.nodes[g.leader(shard)].Transfer(within(t, 5*time.Second), shard, g.nodes[node].ID())
-					return err == nil && g.nodes[node].shards.of(shard).leads()
+					return err == nil && g.nodes[node].shards.Of(shard).Leads()
 				})
 			}
 			check := func(when string) {
@@ -52,7 +53,7 @@ func TestClockOfOneNode(t *testing.T) {
 				g.append("orders", 0, when)
 				leader := g.nodes[g.leader(shard)]
 				must(t, leader.newTrimmer().trimAll(within(t, 10*time.Second)))
-				if ahead := time.Duration(leader.shards.of(shard).store.LogTimeMs()-time.Now().UnixMilli()) * time.Millisecond; ahead.Abs() > 30*time.Second {
+				if ahead := time.Duration(leader.shards.Of(shard).Store.LogTimeMs()-time.Now().UnixMilli()) * time.Millisecond; ahead.Abs() > 30*time.Second {
 					t.Errorf("%s: log time is %s ahead", when, ahead)
 				}
 				p, err := leader.Partition("orders", 0)
@@ -103,7 +104,7 @@ func TestClockAfterSleep(t *testing.T) {
 		must(t, err)
 		p, err := r.Partition("orders", 0)
 		must(t, err)
-		behind := time.Now().Add(time.Hour).UnixMilli() - r.shards.store(p.Shard).LogTimeMs()
+		behind := time.Now().Add(time.Hour).UnixMilli() - r.shards.Store(p.Shard).LogTimeMs()
 		return behind < time.Minute.Milliseconds()
 	})
 }
@@ -119,7 +120,7 @@ func testLogTimesAfterFailover(t *testing.T) {
 		t.Helper()
 		g.append("orders", 0, when)
 		read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id} }
-		last, _, err := readPartition(t.Context(), g.nodes[g.leader(firstDataShard)].shards, "orders", 0, read)
+		last, _, err := shards.ReadPartition(t.Context(), g.nodes[g.leader(firstDataShard)].shards, "orders", 0, read)
 		if err != nil || last.LastMs < promised {
 			t.Fatalf("%s: a record was appended %d ms before the log time: %v", when, promised-last.LastMs, err)
 		}
@@ -140,7 +141,7 @@ func testLogTimesAfterFailover(t *testing.T) {
 	check("at first")
 	g.do(firstDataShard, func(n *running) error { // as if the clocks had been an hour ahead until now
 		ahead := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, promised+time.Hour.Milliseconds()) }
-		_, err := n.Topics.follow.call(within(t, 10*time.Second), n.shards.of(firstDataShard), 32, ahead)
+		_, err := n.Topics.follow.call(within(t, 10*time.Second), n.shards.Of(firstDataShard), 32, ahead)
 		return err
 	})
 	check("after the jump")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/simnet"
 	"leat/internal/testenv"
@@ -97,7 +98,7 @@ func (g *group) leader(shard uint64) int {
 	g.t.Helper()
 	found := -1
 	testenv.Eventually(g.t, fmt.Sprintf("shard %d has a leader", shard), func() bool {
-		found = slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.of(shard).leads() })
+		found = slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.Of(shard).Leads() })
 		return found >= 0
 	})
 	return found
@@ -126,7 +127,7 @@ func (g *group) do(shard uint64, what func(*running) error) {
 		if time.Now().After(deadline) {
 			g.t.Fatal(err)
 		}
-		time.Sleep(retryEvery)
+		time.Sleep(shards.RetryEvery)
 	}
 }
 
@@ -257,7 +258,7 @@ func testMinority(t *testing.T) {
 	g.stop(2)
 	alone := g.nodes[0]
 	testenv.Eventually(t, "the node knows that it is alone", func() bool {
-		return !slices.ContainsFunc(alone.shards.all(), func(s *shard) bool { return s.Leader().id != 0 })
+		return !slices.ContainsFunc(alone.shards.All(), func(s *shards.Shard) bool { return s.Leader().Id != 0 })
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -280,14 +281,14 @@ func testPriorities(t *testing.T) {
 	g := startGroup(t, 3)
 	leaders := func() map[int]int {
 		found := make(map[int]int)
-		for _, s := range g.nodes[0].shards.all() {
-			found[g.leader(s.id)]++
+		for _, s := range g.nodes[0].shards.All() {
+			found[g.leader(s.Id)]++
 		}
 		return found
 	}
 	testenv.Eventually(t, "every node leads", func() bool { return len(leaders()) == 3 })
 	g.do(bus.MetaShard, func(n *running) error { return n.Transfer(within(t, 10*time.Second), bus.MetaShard, 3) })
-	if g.leader(bus.MetaShard) != 2 || !g.nodes[2].shards.of(bus.MetaShard).isPinned() {
+	if g.leader(bus.MetaShard) != 2 || !g.nodes[2].shards.Of(bus.MetaShard).IsPinned() {
 		t.Error("the leader has not moved, or not to stay")
 	}
 	g.stop(2)

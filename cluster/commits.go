@@ -38,12 +38,12 @@ func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus
 
 // admitMetadata returns an error if the metadata of a commit would grow beyond the limit of its shard.
 func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error {
-	topic, s, err := c.shards.locate(g.Topic, g.Partition)
+	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
 		return err
 	}
-	return c.shards.withinQuota(ctx, s.id, func() error {
-		have, err := reads.Do(ctx, s.contents, reads.Committed{Group: groupID(topic, g)})
+	return c.shards.WithinQuota(ctx, s.Id, func() error {
+		have, err := reads.Do(ctx, s.Contents, reads.Committed{Group: groupID(topic, g)})
 		if more := int64(len(metadata) - len(have.Note.Metadata)); err == nil && more > 0 &&
 			have.NoteBytes+more > maxMetadataBytes {
 			err = fault.New(fault.Exhausted, "quota_exceeded",
@@ -62,11 +62,11 @@ func (c *Consumers) Commits(
 	commits, pending = make([]*bus.Commit, len(places)), make([]bool, len(places))
 	var expected readscope.Shards
 	for _, g := range places {
-		if _, s, err := c.shards.locate(g.Topic, g.Partition); err == nil {
-			expected |= readscope.Of(s.id)
+		if _, s, err := c.shards.Locate(g.Topic, g.Partition); err == nil {
+			expected |= readscope.Of(s.Id)
 		}
 	}
-	ctx = c.shards.together(ctx, expected)
+	ctx = c.shards.Together(ctx, expected)
 	for i, g := range places {
 		a, err := bus.RetryMoving(ctx, func() (reads.Offset, error) { return c.readCommit(ctx, g) })
 		if err != nil {
@@ -82,20 +82,20 @@ func (c *Consumers) Commits(
 
 // readCommit reads a commit from the shard of its partition, after it has confirmed that shard.
 func (c *Consumers) readCommit(ctx context.Context, g bus.GroupOffset) (none reads.Offset, err error) {
-	topic, s, err := c.shards.locate(g.Topic, g.Partition)
+	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil { // the partition may be newer than this node's topic table
-		if err := c.shards.confirm(ctx, bus.MetaShard); err != nil {
+		if err := c.shards.Confirm(ctx, bus.MetaShard); err != nil {
 			return none, err
 		}
-		if topic, s, err = c.shards.locate(g.Topic, g.Partition); err != nil {
+		if topic, s, err = c.shards.Locate(g.Topic, g.Partition); err != nil {
 			return none, nil //nolint:nilerr // there is no such partition
 		}
 	}
-	if err := c.shards.confirm(ctx, s.id); err != nil {
+	if err := c.shards.Confirm(ctx, s.Id); err != nil {
 		return none, err
 	}
-	a, err := reads.Do(ctx, c.shards.of(s.id).contents, reads.Committed{Group: groupID(topic, g)})
-	if _, now, err := c.shards.locate(g.Topic, g.Partition); err == nil && now.id != s.id {
+	a, err := reads.Do(ctx, c.shards.Of(s.Id).Contents, reads.Committed{Group: groupID(topic, g)})
+	if _, now, err := c.shards.Locate(g.Topic, g.Partition); err == nil && now.Id != s.Id {
 		return none, raftfault.Moving() // the old shard's offset is out of date or already removed
 	}
 	return a, err
@@ -104,7 +104,7 @@ func (c *Consumers) readCommit(ctx context.Context, g bus.GroupOffset) (none rea
 // DeleteCommit removes the committed offset of a group in one partition, if there is one.
 func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 	_, err := bus.RetryMoving(ctx, func() (none struct{}, err error) {
-		topic, s, err := c.shards.locate(g.Topic, g.Partition)
+		topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 		if err != nil {
 			return none, err
 		}
@@ -115,7 +115,7 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 			return none, fmt.Errorf("delete the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 		}
 		if r.Code == proposal.NotOpen {
-			err = c.shards.notOpen(ctx, topic, g.Partition, s)
+			err = c.shards.NotOpen(ctx, topic, g.Partition, s)
 		}
 		return none, err
 	})
@@ -124,6 +124,6 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 
 // ShardLeader returns the leader of a shard and its raft term, as far as this node knows. leader is 0 if there is none.
 func (c *Consumers) ShardLeader(shard uint64) (leader, term uint64) {
-	lead := c.shards.of(shard).Leader()
-	return lead.id, lead.term
+	lead := c.shards.Of(shard).Leader()
+	return lead.Id, lead.Term
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/memory"
@@ -80,7 +81,7 @@ func (s *Storage) newCompactor() *compactor {
 
 // compact does what is due in a partition, if this node has a replica of it.
 func (c *compactor) compact(ctx context.Context, t *state.Topic, partition int32) error {
-	in := c.storage.shards.findHere(t.Shards[partition])
+	in := c.storage.shards.FindHere(t.Shards[partition])
 	if in == nil {
 		return nil
 	}
@@ -92,13 +93,13 @@ func (c *compactor) compact(ctx context.Context, t *state.Topic, partition int32
 // compacted, and those with a partition on this node whose compaction has yet to end. They are sorted by name.
 func (s *Storage) topicsToCompact() []*state.Topic {
 	active := make(map[uint64]bool)
-	for _, in := range s.shards.here() {
-		for _, id := range in.store.CompactedTopicIDs() {
+	for _, in := range s.shards.Here() {
+		for _, id := range in.Store.CompactedTopicIDs() {
 			active[id] = true
 		}
 	}
-	all := decodePolicies(s.shards.metaDocs(retentionPrefix))
-	return slices.DeleteFunc(s.shards.meta().store.Topics(), func(t *state.Topic) bool {
+	all := decodePolicies(s.shards.MetaDocs(retentionPrefix))
+	return slices.DeleteFunc(s.shards.Meta().Store.Topics(), func(t *state.Topic) bool {
 		own := all.topics[t.ID].topic
 		return t.Internal || !active[t.ID] && own.err == nil && !own.Cleanup.Compacts()
 	})
@@ -107,10 +108,10 @@ func (s *Storage) topicsToCompact() []*state.Topic {
 // compactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
 // the partition before was compacted.
 func (s *Storage) compactPartition(
-	ctx context.Context, t *state.Topic, shard *localShard, id state.PartitionID,
+	ctx context.Context, t *state.Topic, shard *shards.Local, id state.PartitionID,
 	deletions map[state.PartitionID]log.Offset, cuts *cutCache,
 ) error {
-	c, p, _, _ := shard.store.Compaction(id)
+	c, p, _, _ := shard.Store.Compaction(id)
 	if p == nil {
 		return nil
 	}
@@ -122,8 +123,8 @@ func (s *Storage) compactPartition(
 	switch {
 	case err != nil:
 		return err
-	case rules.on != c.Active() && shard.leads():
-		return s.alignCompaction(ctx, t, shard.shard, id, cut.End)
+	case rules.on != c.Active() && shard.Leads():
+		return s.alignCompaction(ctx, t, shard.Shard, id, cut.End)
 	case !rules.on || !c.Active():
 		return nil
 	}
@@ -136,45 +137,45 @@ func (s *Storage) compactPartition(
 		return err
 	}
 	cut.End = min(cut.End, until)
-	if err := compactFiles(ctx, shard, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.leads() {
+	if err := compactFiles(ctx, shard, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.Leads() {
 		return err
 	}
 	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
 	// they replace are removed, which is minLag after Through was set.
-	c, _, settled, m := shard.store.Compaction(id)
-	visible := shard.store.Visibility(id, p)
-	age, end := shard.clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
+	c, _, settled, m := shard.Store.Compaction(id)
+	visible := shard.Store.Visibility(id, p)
+	age, end := shard.Clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
 	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == end {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout) // the partitions of other shards wait for this one
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout) // the partitions of other shards wait for this one
 	defer cancel()
 	// A source's cut, an open transaction or a pin may have stopped compaction before Through. The replaced records are
 	// then still there, so their tombstones must stay: restart the period, and keep both offsets.
 	if !cut.Whole || (visible.HeldBy != nil || until < c.Through) && p.Sealed(settled, m).Compact < c.Through {
-		return proposeCompaction(ctx, s.config.Router, shard.shard, id, c.Through, c.Deletions)
+		return proposeCompaction(ctx, s.config.Router, shard.Shard, id, c.Through, c.Deletions)
 	}
-	return proposeCompaction(ctx, s.config.Router, shard.shard, id, end, c.Through)
+	return proposeCompaction(ctx, s.config.Router, shard.Shard, id, end, c.Through)
 }
 
 // cutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
 // so a round of compaction decodes each cut once. An older cut is safe, because the offsets of a cut never decrease.
 type cutCache struct {
 	source string
-	shard  *localShard
+	shard  *shards.Local
 	cut    bus.Cut
 }
 
 // of returns the cut of a topic in a replica. Only the records before its end may be removed, or replace others. For a
 // topic that no source owns, it is beyond all records.
-func (c *cutCache) of(t *state.Topic, in *localShard) (bus.TopicCut, error) {
+func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
 	}
 	if c.source != t.Source() || c.shard != in {
-		doc, _ := in.store.Doc(bus.CutKey(t.Source()))
+		doc, _ := in.Store.Doc(bus.CutKey(t.Source()))
 		cut, err := bus.DecodeCut(doc, func() (bus.Doc, error) {
-			base, _ := in.store.Doc(bus.CutBaseKey(t.Source()))
+			base, _ := in.Store.Doc(bus.CutBaseKey(t.Source()))
 			return base, nil
 		})
 		if err != nil {
@@ -188,13 +189,13 @@ func (c *cutCache) of(t *state.Topic, in *localShard) (bus.TopicCut, error) {
 // alignCompaction begins or ends the compaction of a partition as the settings of its topic say. It completes a change
 // of settings that was interrupted, or that was made while the cluster had nodes of release 0.3 or earlier.
 func (s *Storage) alignCompaction(
-	ctx context.Context, t *state.Topic, shard *shard, id state.PartitionID, cut log.Offset,
+	ctx context.Context, t *state.Topic, shard *shards.Shard, id state.PartitionID, cut log.Offset,
 ) error {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	// Settings change before partitions do. So settings that are confirmed after reading the partition are not older.
-	c, p, _, _ := shard.store.Compaction(id)
-	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
+	c, p, _, _ := shard.Store.Compaction(id)
+	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
 	}
 	rules, err := s.compactionRules(t)
@@ -202,7 +203,7 @@ func (s *Storage) alignCompaction(
 	case err != nil || p == nil || rules.on == c.Active():
 		return err
 	case rules.on:
-		through := min(shard.store.Visibility(id, p).Stable, cut)
+		through := min(shard.Store.Visibility(id, p).Stable, cut)
 		return proposeCompaction(ctx, s.config.Router, shard, id, through, c.Deletions)
 	}
 	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
@@ -220,9 +221,9 @@ func (s *Storage) compactNew(ctx context.Context, t *state.Topic, first int) err
 // without a key.
 func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
 	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
-		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.of(t.Shards[partition])
+		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Of(t.Shards[partition])
 		// If the partition was compacted before, queries still have to learn which deletions it may lack.
-		p, err := s.shards.awaitStatus(ctx, t.Name, partition)
+		p, err := s.shards.AwaitStatus(ctx, t.Name, partition)
 		if err == nil {
 			err = proposeCompaction(ctx, s.config.Forwarding, shard, id, p.Deletions, p.Deletions)
 		}
@@ -237,7 +238,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-		if err := proposeEndOfCompaction(ctx, s.config.Forwarding, s.shards.of(shard), id); err != nil {
+		if err := proposeEndOfCompaction(ctx, s.config.Forwarding, s.shards.Of(shard), id); err != nil {
 			return err
 		}
 	}
@@ -245,7 +246,7 @@ func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 }
 
 func proposeCompaction(
-	ctx context.Context, r *router, shard *shard, id state.PartitionID, through, deletions log.Offset,
+	ctx context.Context, r *router, shard *shards.Shard, id state.PartitionID, through, deletions log.Offset,
 ) error {
 	_, err := r.call(ctx, shard, 64, func(dst []byte) []byte {
 		return proposal.EncodeCompact(dst, id, through, deletions)
@@ -253,15 +254,15 @@ func proposeCompaction(
 	return err
 }
 
-func proposeEndOfCompaction(ctx context.Context, r *router, shard *shard, id state.PartitionID) error {
+func proposeEndOfCompaction(ctx context.Context, r *router, shard *shards.Shard, id state.PartitionID) error {
 	_, err := r.call(ctx, shard, 32, func(dst []byte) []byte { return proposal.EncodeEndCompaction(dst, id) })
 	return err
 }
 
 // lagOffsets returns the offsets at which the records begin that are younger than the minimum lag, and those that are
 // younger than the maximum lag.
-func lagOffsets(s *localShard, p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
-	now := s.clock.NowMs()
+func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
+	now := s.Clock.NowMs()
 	young = math.MaxInt64
 	if rules.minLag > 0 {
 		if young, err = p.OffsetAtTime(max(0, now-rules.minLag)); err != nil {
@@ -278,14 +279,14 @@ func lagOffsets(s *localShard, p *log.Partition, rules compactionRules) (young, 
 // deletions has, for each partition, the value that state.Compaction.Deletions had at the last call. It removes nothing
 // while isReplayed is true.
 func compactFiles(
-	ctx context.Context, s *localShard, id state.PartitionID, rules compactionRules, cut log.Offset,
+	ctx context.Context, s *shards.Local, id state.PartitionID, rules compactionRules, cut log.Offset,
 	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
 ) error {
-	c, p, until, m := s.store.Compaction(id)
+	c, p, until, m := s.Store.Compaction(id)
 	if p == nil {
 		return nil
 	}
-	visible := s.store.Visibility(id, p)
+	visible := s.Store.Visibility(id, p)
 	cut = min(cut, visible.Stable)
 	young, overdue, err := lagOffsets(s, p, rules)
 	if err != nil {
@@ -304,10 +305,10 @@ func compactFiles(
 		if err := p.Seal(); err != nil {
 			return err
 		}
-		if err := s.machine.Sync(); err != nil {
+		if err := s.Machine.Sync(); err != nil {
 			return err
 		}
-		_, _, until, m = s.store.Compaction(id)
+		_, _, until, m = s.Store.Compaction(id)
 	}
 	until = min(until, young, cut) // a segment with a young record, or one after the cut, stays as it is
 	sealed = p.Sealed(until, m)

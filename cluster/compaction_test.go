@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -166,12 +167,12 @@ func testCompactedTopic(t *testing.T) {
 func TestCompactionThreshold(t *testing.T) { virtual(t, testCompactionThreshold) }
 func testCompactionThreshold(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir(), DataShards: 1, CheckpointEvery: time.Hour})
-	ctx, shard := within(t, testenv.Patience), n.shards.findHere(firstDataShard)
+	ctx, shard := within(t, testenv.Patience), n.shards.FindHere(firstDataShard)
 	_, err := n.CreateTopicWith(ctx, "prices", 1, bus.XXHash, bus.TopicSettings{
 		Retention: bus.Retention{Cleanup: bus.CleanupCompact},
 	})
 	must(t, err)
-	topic, compactor := n.shards.topic("prices"), n.newCompactor()
+	topic, compactor := n.shards.Topic("prices"), n.newCompactor()
 	id := state.PartitionID{Topic: topic.ID}
 	var b log.Block
 	b.Add([]byte("key"), make([]byte, 1<<20)) // a quarter of the threshold
@@ -184,11 +185,11 @@ func testCompactionThreshold(t *testing.T) {
 			_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 			must(t, err)
 		}
-		_, p, _, _ := shard.store.Compaction(id)
+		_, p, _, _ := shard.Store.Compaction(id)
 		if step.seal { // as a full segment is
 			must(t, p.Seal())
 		}
-		must(t, shard.machine.Sync())
+		must(t, shard.Machine.Sync())
 		must(t, compactor.compact(ctx, topic, 0))
 		if _, records, _ := n.read(t); records != step.want {
 			t.Fatalf("step %+v: %d records are left", step, records)
@@ -197,7 +198,7 @@ func testCompactionThreshold(t *testing.T) {
 }
 
 // proposeCompact sets the compaction offsets of a partition, as the leader of its shard does.
-func proposeCompact(ctx context.Context, r *router, s *shard, id state.PartitionID, through, deletions log.Offset) error {
+func proposeCompact(ctx context.Context, r *router, s *shards.Shard, id state.PartitionID, through, deletions log.Offset) error {
 	_, err := r.call(ctx, s, 64, func(dst []byte) []byte { return proposal.EncodeCompact(dst, id, through, deletions) })
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/tick"
 )
@@ -22,7 +23,7 @@ import (
 // status. A replica stops permanently if a majority has a different digest.
 type comparison struct {
 	settings *membership.Settings
-	shards   *shards
+	shards   *shards.Set
 	peers    *members.Peers
 	life     Lifecycle
 	logger   *slog.Logger
@@ -40,7 +41,7 @@ type Lifecycle interface {
 
 // newComparison returns the comparison of a node. settings name the data directory that it marks after a divergence.
 func newComparison(
-	settings *membership.Settings, all *shards, peers *members.Peers, life Lifecycle, logger *slog.Logger,
+	settings *membership.Settings, all *shards.Set, peers *members.Peers, life Lifecycle, logger *slog.Logger,
 ) *comparison {
 	return &comparison{settings: settings, shards: all, peers: peers, life: life, logger: logger}
 }
@@ -50,16 +51,16 @@ func newComparison(
 func (c *comparison) run(ctx context.Context, every time.Duration) {
 	compared := make(map[uint64]uint64)
 	for range tick.Every(ctx, every) {
-		for _, s := range c.shards.here() {
-			if !s.leads() || s.store.Applied() == compared[s.id] {
+		for _, s := range c.shards.Here() {
+			if !s.Leads() || s.Store.Applied() == compared[s.Id] {
 				continue
 			}
-			r, err := s.call(ctx, proposal.CommandHeaderBytes, proposal.EncodeCompare)
+			r, err := s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeCompare)
 			switch {
 			case err == nil:
-				compared[s.id] = r.Outcome.Index
+				compared[s.Id] = r.Outcome.Index
 			case ctx.Err() == nil:
-				c.logger.Warn("replicas not compared", "shard", s.id, "error", err)
+				c.logger.Warn("replicas not compared", "shard", s.Id, "error", err)
 			}
 		}
 	}
@@ -68,9 +69,9 @@ func (c *comparison) run(ctx context.Context, every time.Duration) {
 // check looks for nodes whose state differs from that of the majority. For each shard it uses the latest raft index at
 // which a majority has the same digest.
 func (c *comparison) check(ctx context.Context) {
-	for _, s := range c.shards.here() {
-		for _, d := range slices.Backward(s.machine.Digests()) {
-			if c.checkAt(ctx, s.shard, d) {
+	for _, s := range c.shards.Here() {
+		for _, d := range slices.Backward(s.Machine.Digests()) {
+			if c.checkAt(ctx, s.Shard, d) {
 				break
 			}
 		}
@@ -78,7 +79,7 @@ func (c *comparison) check(ctx context.Context) {
 }
 
 // checkAt compares the digests at one raft index. It returns false if no majority has the same digest.
-func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool {
+func (c *comparison) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest) bool {
 	m := c.peers.Members()
 	votes := map[uint64]int{own.Sum: 1}
 	others := make(map[*members.Remote]uint64)
@@ -87,7 +88,7 @@ func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool
 		if status == nil {
 			continue
 		}
-		for _, d := range status.Digests[s.id] {
+		for _, d := range status.Digests[s.Id] {
 			if d.Index == own.Index {
 				others[other] = d.Sum
 				votes[d.Sum]++
@@ -95,22 +96,22 @@ func (c *comparison) checkAt(ctx context.Context, s *shard, own fsm.Digest) bool
 		}
 	}
 	for sum, count := range votes {
-		if count <= len(m.Keepers(s.id))/2 {
+		if count <= len(m.Keepers(s.Id))/2 {
 			continue
 		}
 		if sum != own.Sum {
 			// The polls of several nodes call check at once. The others do not wait, since stop uses the network.
 			if !c.stopping.Swap(true) {
-				c.stop(ctx, s.id, own.Index)
+				c.stop(ctx, s.Id, own.Index)
 			}
 			return true
 		}
-		s.compared.Store(own.Index)
+		s.Compared.Store(own.Index)
 		for other, theirs := range others {
 			if theirs == sum {
-				other.Diverged.Delete(s.id)
+				other.Diverged.Delete(s.Id)
 			} else {
-				c.noteDiverged(other, s.id, own.Index)
+				c.noteDiverged(other, s.Id, own.Index)
 			}
 		}
 		return true

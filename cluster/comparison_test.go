@@ -33,7 +33,7 @@ func TestReplicaDiverges(t *testing.T) {
 			})
 			g.createTopic("orders", 1)
 			g.append("orders", 0, "first")
-			shard := g.nodes[0].shards.topic("orders").Shards[0]
+			shard := g.nodes[0].shards.Topic("orders").Shards[0]
 			victim := g.follower(shard)
 			if leads {
 				victim = g.leader(shard)
@@ -93,7 +93,7 @@ func (g *group) awaitCompared(shard uint64) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "the replicas are compared", func() bool {
 		for _, r := range g.nodes {
-			if r != nil && r.shards.of(shard).compared.Load() == 0 {
+			if r != nil && r.shards.Of(shard).Compared.Load() == 0 {
 				g.append("orders", 0, "something to compare")
 				return false
 			}

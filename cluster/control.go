@@ -31,23 +31,23 @@ func (v view) DataShards() []uint64 { return v.node.Documents.DataShards() }
 func (v view) BrokenLinks() []links.Broken { return v.node.peers.Links.Broken() }
 
 func (v view) Shard(id uint64) control.Shard {
-	s := v.node.shards.find(id)
+	s := v.node.shards.Find(id)
 	if s == nil {
 		return control.Shard{}
 	}
 	lead := s.Leader()
 	return control.Shard{
-		Leader: lead.id, Term: lead.term, Own: s.replica,
-		Down: s.isDown(), Open: v.node.shards.isOpen(s), Pinned: s.isPinned(),
+		Leader: lead.Id, Term: lead.Term, Own: s.Replica,
+		Down: s.IsDown(), Open: v.node.shards.IsOpen(s), Pinned: s.IsPinned(),
 	}
 }
 
 func (v view) SizeBytes(shard uint64) int64 {
-	s := v.node.shards.of(shard)
-	if s.isHere() {
-		return s.store.Moves().SizeBytes()
+	s := v.node.shards.Of(shard)
+	if s.IsHere() {
+		return s.Store.Moves().SizeBytes()
 	}
-	if status := v.node.peers.Status(s.Leader().id); status != nil {
+	if status := v.node.peers.Status(s.Leader().Id); status != nil {
 		return status.Sizes[shard]
 	}
 	return 0
@@ -78,12 +78,12 @@ func reachableMember(d bus.Disk, full bool, backups int) control.Member {
 }
 
 func (v view) Replica(member, shard uint64) (r control.Replica) {
-	p, s := v.node.peers, v.node.shards.find(shard)
+	p, s := v.node.peers, v.node.shards.Find(shard)
 	if member == p.Identity.ReplicaID && s != nil {
-		if !s.isHere() {
+		if !s.IsHere() {
 			return control.Replica{Damaged: true} // this node has not opened the shard yet
 		}
-		return control.Replica{Open: true, Applied: s.store.Applied(), Damaged: s.local().repairs.IsDamaged()}
+		return control.Replica{Open: true, Applied: s.Store.Applied(), Damaged: s.Local().Repairs.IsDamaged()}
 	}
 	if status := p.Status(member); status != nil {
 		r.Applied, r.Open = status.Applied[shard]
@@ -130,7 +130,7 @@ const snapshotBytes = 4 << 20
 // limited. Otherwise raft would read and send the whole log at full speed, and delay the writes of clients.
 func (g raftGroups) preferSnapshot(ctx context.Context, shard uint64) error {
 	reader, err := g.node.host.GetLogReader(shard)
-	if err != nil || g.node.shards.store(shard).Moves().SizeBytes() < snapshotBytes {
+	if err != nil || g.node.shards.Store(shard).Moves().SizeBytes() < snapshotBytes {
 		return err
 	}
 	if first, _ := reader.GetRange(); first == 1 {
@@ -149,9 +149,9 @@ func (g raftGroups) Remove(ctx context.Context, shard, replica uint64) error {
 }
 
 func (g raftGroups) Resume(shard, replica uint64) {
-	s := g.node.shards.of(shard)
-	if lead := s.Leader(); lead.id == s.self {
-		g.node.peers.Network.Resume(shard, lead.term, s.replica, replica)
+	s := g.node.shards.Of(shard)
+	if lead := s.Leader(); lead.Id == s.Self {
+		g.node.peers.Network.Resume(shard, lead.Term, s.Replica, replica)
 	}
 }
 
@@ -168,7 +168,7 @@ func (s memberStore) Read(ctx context.Context) (list membership.List, version ui
 		return list, 0, fault.New(fault.Conflict, "not_clustered",
 			"This node runs alone: a cluster is started with a list of nodes")
 	}
-	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
+	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return list, 0, err
 	}
 	defer s.peers.Refresh()

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/log/bus"
 )
@@ -11,7 +12,7 @@ import (
 // participantHost implements ParticipantHost.
 type participantHost struct{ consumers *Consumers }
 
-func (h participantHost) AdmitGroup(ctx context.Context, s *shard, id state.GroupID) error {
+func (h participantHost) AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error {
 	return h.consumers.admitGroup(ctx, s, id)
 }
 
@@ -27,37 +28,37 @@ func (h participantHost) FinishCreation(ctx context.Context, topic string) error
 // transactions.Topics.
 type coordinatorView struct{ *Documents }
 
-func (v coordinatorView) Leads(shard uint64) bool { return v.shards.leads(shard) }
+func (v coordinatorView) Leads(shard uint64) bool { return v.shards.Leads(shard) }
 
 func (v coordinatorView) NowMs(shard uint64) int64 {
-	if s := v.shards.findHere(shard); s != nil {
-		return s.clock.NowMs()
+	if s := v.shards.FindHere(shard); s != nil {
+		return s.Clock.NowMs()
 	}
-	return v.shards.meta().clock.NowMs()
+	return v.shards.Meta().Clock.NowMs()
 }
 
 // ConfirmOthers confirms only the given shard. Documents.ConfirmOthers also waits for the shards to which its
 // partitions have moved, but transactional IDs never move.
 func (v coordinatorView) ConfirmOthers(ctx context.Context, shard uint64) error {
-	if v.shards.isLone() {
+	if v.shards.IsLone() {
 		return v.Documents.ConfirmOthers(ctx, shard)
 	}
-	return v.shards.confirmShard(ctx, shard)
+	return v.shards.ConfirmShard(ctx, shard)
 }
 
 func (v coordinatorView) CountDocs(ctx context.Context, shard uint64, prefix string) (int, error) {
-	return reads.Do(ctx, v.shards.of(shard).contents, reads.DocCount{Prefix: prefix})
+	return reads.Do(ctx, v.shards.Of(shard).Contents, reads.DocCount{Prefix: prefix})
 }
 
 func (v coordinatorView) Resolve(ctx context.Context, partitions []bus.TopicPartition) ([]state.PartitionID, []error) {
 	ids, errs := make([]state.PartitionID, len(partitions)), make([]error, len(partitions))
 	settled := false
 	for i, p := range partitions {
-		topic, _, err := v.shards.locate(p.Topic, p.Partition)
+		topic, _, err := v.shards.Locate(p.Topic, p.Partition)
 		if err != nil && !settled { // the partition may be newer than this node's topic table
-			v.shards.settle(ctx, bus.MetaShard)
+			v.shards.Settle(ctx, bus.MetaShard)
 			settled = true
-			topic, _, err = v.shards.locate(p.Topic, p.Partition)
+			topic, _, err = v.shards.Locate(p.Topic, p.Partition)
 		}
 		errs[i] = err
 		if err == nil {
@@ -68,7 +69,7 @@ func (v coordinatorView) Resolve(ctx context.Context, partitions []bus.TopicPart
 }
 
 func (v coordinatorView) TopicByID(id uint64) *state.Topic {
-	return v.shards.meta().store.TopicByID(id)
+	return v.shards.Meta().Store.TopicByID(id)
 }
 
 // endTransactions ends the transactions that their producers or other nodes have left unfinished, until ctx ends.

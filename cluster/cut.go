@@ -11,6 +11,7 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/tick"
 )
@@ -54,8 +55,8 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 	defer cancel()
 	for hold := firstHold; ctx.Err() == nil; {
 		var cut []backup.Cut
-		shards, pause := b.shards.all(), cutPause // between two attempts, shards may be added and replicas may move
-		err := b.shards.confirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
+		shards, pause := b.shards.All(), cutPause // between two attempts, shards may be added and replicas may move
+		err := b.shards.ConfirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
 		if err == nil {
 			began := time.Now()
 			cut, err = b.tryCut(ctx, shards, hold)
@@ -73,7 +74,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 
 // tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
 // entries between the marks, or if the cluster has more shards than the given ones.
-func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Duration) (cut []backup.Cut, err error) {
+func (b *backupRun) tryCut(ctx context.Context, shards []*shards.Shard, hold time.Duration) (cut []backup.Cut, err error) {
 	ctx, cancel := context.WithTimeout(ctx, hold)
 	defer cancel()
 	first, err := b.markAll(ctx, shards, hold)
@@ -100,12 +101,12 @@ func (b *backupRun) tryCut(ctx context.Context, shards []*shard, hold time.Durat
 
 // checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
 // cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
-func (a *Admin) checkComplete(shards []*shard) error {
+func (a *Admin) checkComplete(shards []*shards.Shard) error {
 	if a.peers.IsLone() { // a single node adds no shards
 		return nil
 	}
 	list, _, err := a.peers.Stored()
-	if err == nil && 1+a.shards.named+len(list.Shards) > len(shards) {
+	if err == nil && 1+a.shards.Named+len(list.Shards) > len(shards) {
 		err = raftfault.NoQuorum(raftfault.ErrUnsteady)
 	}
 	return err
@@ -113,13 +114,13 @@ func (a *Admin) checkComplete(shards []*shard) error {
 
 // snapshots makes a snapshot of every shard after its mark was applied: on this node, or on the leader if this node has
 // no replica or one that is still being copied. The caller has to release them, also after an error.
-func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint64) ([]backup.Cut, error) {
+func (b *backupRun) snapshots(ctx context.Context, shards []*shards.Shard, marks []uint64) ([]backup.Cut, error) {
 	cut := make([]backup.Cut, len(shards))
 	var cutting errgroup.Group
 	for i, s := range shards {
 		cutting.Go(func() (err error) {
-			if local := s.local(); local != nil && (s.leads() || !s.isBehind()) {
-				cut[i], err = local.cut(ctx, marks[i])
+			if local := s.Local(); local != nil && (s.Leads() || !s.IsBehind()) {
+				cut[i], err = local.Cut(ctx, marks[i])
 			} else {
 				cut[i], err = b.cutElsewhere(ctx, s, marks[i])
 			}
@@ -130,10 +131,10 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shard, marks []uint
 }
 
 // cutElsewhere asks the leader of a shard to make a snapshot and keep it for this backup.
-func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (backup.Cut, error) {
-	node, network := b.peers.Name(s.Leader().id), b.peers.Network
+func (b *backupRun) cutElsewhere(ctx context.Context, s *shards.Shard, index uint64) (backup.Cut, error) {
+	node, network := b.peers.Name(s.Leader().Id), b.peers.Network
 	var made CutMade
-	place := Place{Shard: s.id, Index: index, TimeoutMs: timeoutMs(ctx)}
+	place := Place{Shard: s.Id, Index: index, TimeoutMs: shards.TimeoutMs(ctx)}
 	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
 		return nil, raftfault.NoQuorum(err)
 	}
@@ -154,16 +155,16 @@ func (b *backupRun) cutElsewhere(ctx context.Context, s *shard, index uint64) (b
 }
 
 // markAll proposes a mark in every shard, through its leader, and returns the raft indexes of the marks.
-func (a *Admin) markAll(ctx context.Context, shards []*shard, hold time.Duration) ([]uint64, error) {
+func (a *Admin) markAll(ctx context.Context, shards []*shards.Shard, hold time.Duration) ([]uint64, error) {
 	indexes := make([]uint64, len(shards))
 	var marking errgroup.Group
 	for i, s := range shards {
 		marking.Go(func() (err error) {
-			if lead := s.Leader().id; lead != s.self {
-				indexes[i], err = a.markElsewhere(ctx, lead, Mark{Shard: s.id, HoldMs: hold.Milliseconds()})
+			if lead := s.Leader().Id; lead != s.Self {
+				indexes[i], err = a.markElsewhere(ctx, lead, Mark{Shard: s.Id, HoldMs: hold.Milliseconds()})
 				return err
 			}
-			indexes[i], err = s.mark(ctx, hold)
+			indexes[i], err = s.Mark(ctx, hold)
 			return err
 		})
 	}
@@ -174,7 +175,7 @@ func (a *Admin) markElsewhere(ctx context.Context, leader uint64, m Mark) (uint6
 	if leader == 0 {
 		return 0, raftfault.NoQuorum(raftfault.ErrNoLeader)
 	}
-	m.TimeoutMs = timeoutMs(ctx)
+	m.TimeoutMs = shards.TimeoutMs(ctx)
 	var done Marked
 	if err := a.peers.Network.Call(ctx, a.peers.Name(leader), "Mark", &m, &done); err != nil {
 		return 0, raftfault.NoQuorum(err)

@@ -325,7 +325,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	testenv.Eventually(t, "the others have seen it with all", func() bool {
 		for _, i := range []int{0, 2} {
 			seen := g.nodes[i].peers.Admission.Applied(d.replica, firstDataShard)
-			if seen < g.nodes[victim].shards.of(firstDataShard).store.Applied() {
+			if seen < g.nodes[victim].shards.Of(firstDataShard).Store.Applied() {
 				return false
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/internal/tick"
 	"leat/log/bus"
 )
@@ -27,30 +28,30 @@ func (t *Topics) dropStrays(ctx context.Context) {
 // dropDeleted drops the partitions of deleted topics, and the documents that sources have left behind, from the shards
 // whose leader is this node.
 func (t *Topics) dropDeleted(ctx context.Context) (err error) {
-	for _, s := range t.shards.data() {
-		if s.leads() {
+	for _, s := range t.shards.Data() {
+		if s.Leads() {
 			err = errors.Join(err, t.dropDeletedIn(ctx, s), t.dropStraySources(ctx, s))
 		}
 	}
 	return err
 }
 
-func (t *Topics) dropDeletedIn(ctx context.Context, s *shard) error {
+func (t *Topics) dropDeletedIn(ctx context.Context, s *shards.Shard) error {
 	unknown := func(ids []uint64) []uint64 {
 		known := make(map[uint64]bool)
-		for _, topic := range t.shards.meta().store.Topics() {
+		for _, topic := range t.shards.Meta().Store.Topics() {
 			known[topic.ID] = true
 		}
 		return slices.DeleteFunc(ids, func(id uint64) bool { return known[id] })
 	}
-	ids := unknown(s.store.TopicIDs())
+	ids := unknown(s.Store.TopicIDs())
 	if len(ids) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	// A topic is added to the table before it has partitions. So if the current table lacks it, it was deleted.
-	if err := t.shards.confirm(ctx, bus.MetaShard); err != nil {
+	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
 	}
 	for _, id := range unknown(ids) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -72,9 +73,9 @@ func testFullDiskRefusesWritesAndRecovers(t *testing.T) {
 	kind(t, write(), fault.DiskFull, "disk_full")
 	_, err := r.CreateTopic(ctx, "more", 1)
 	kind(t, err, fault.DiskFull, "disk_full")
-	_, err = r.Transact(ctx, bus.Txn{Shard: r.shards.data()[0].id, Puts: []bus.Doc{{Key: "k"}}})
+	_, err = r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].Id, Puts: []bus.Doc{{Key: "k"}}})
 	kind(t, err, fault.DiskFull, "disk_full")
-	if _, err := r.Transact(ctx, bus.Txn{Shard: r.shards.data()[0].id, Puts: []bus.Doc{{Key: "k"}}, Frees: true}); err != nil {
+	if _, err := r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].Id, Puts: []bus.Doc{{Key: "k"}}, Frees: true}); err != nil {
 		t.Fatalf("what is part of freeing space is refused: %v", err)
 	}
 	before := len(r.values(t, "orders", 0)) // reads go on
@@ -103,8 +104,8 @@ func testFullDiskOfOneNode(t *testing.T) {
 	g.createTopic("orders", 3)
 	g.append("orders", 0, "x")
 	full := g.nodes[1]
-	shards := full.shards.all()
-	leads := func() bool { return slices.ContainsFunc(shards, (*shard).leads) }
+	all := full.shards.All()
+	leads := func() bool { return slices.ContainsFunc(all, (*shards.Shard).Leads) }
 	steered := func() bool { // to the full node, by anybody
 		return slices.ContainsFunc(g.nodes, func(r *running) bool {
 			return slices.ContainsFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return r.control.Preferred(id) == full.ID() })
@@ -130,7 +131,7 @@ func testFullDiskOfOneNode(t *testing.T) {
 		kind(t, err, fault.DiskFull, "disk_full")
 	}
 	g.createTopic("metadata-has-room", 1)
-	kind(t, g.nodes[g.leader(shards[1].id)].Transfer(ctx, shards[1].id, full.ID()), fault.Unavailable, "not_ready")
+	kind(t, g.nodes[g.leader(all[1].Id)].Transfer(ctx, all[1].Id, full.ID()), fault.Unavailable, "not_ready")
 	for _, d := range disks {
 		d.set(reserve - 1)
 	}
@@ -145,7 +146,7 @@ func testFullDiskOfOneNode(t *testing.T) {
 	}
 	_, err := full.Forwarding().CreateTopic(ctx, "more", 1)
 	kind(t, err, fault.DiskFull, "disk_full")
-	_, err = full.Forwarding().Transact(ctx, bus.Txn{Shard: shards[1].id, Puts: []bus.Doc{{Key: "k"}}})
+	_, err = full.Forwarding().Transact(ctx, bus.Txn{Shard: all[1].Id, Puts: []bus.Doc{{Key: "k"}}})
 	kind(t, err, fault.DiskFull, "disk_full")
 	if _, _, err := full.Forwarding().DeleteBefore(ctx, "orders", 0, 1); err != nil {
 		t.Errorf("what frees space is refused: %v", err)

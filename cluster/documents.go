@@ -10,6 +10,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/split"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -22,24 +23,24 @@ import (
 // its own replica lacks something that a client may have seen.
 type Documents struct {
 	router *router
-	shards *shards
+	shards *shards.Set
 }
 
 // Doc is DocContext with a context that ends when the node stops.
 func (d *Documents) Doc(shard uint64, key string) (bus.Doc, error) {
-	return d.DocContext(d.shards.life(), shard, key)
+	return d.DocContext(d.shards.Life(), shard, key)
 }
 
 // DocContext returns a document. If there is none, its version is 0. It only waits if this node has no current replica
 // of the shard, see reads.Do.
 func (d *Documents) DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error) {
-	return reads.Do(ctx, d.shards.of(shard).contents, reads.Doc{Key: key})
+	return reads.Do(ctx, d.shards.Of(shard).Contents, reads.Doc{Key: key})
 }
 
 // NamespaceRevision returns a comparable value that changes whenever a document of the namespace with a prefix does.
 // It is nil if this node would have to ask another one.
 func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
-	if revision, ok := d.shards.of(shard).contents.NamespaceRevision(prefix); ok {
+	if revision, ok := d.shards.Of(shard).Contents.NamespaceRevision(prefix); ok {
 		return revision
 	}
 	return nil
@@ -47,7 +48,7 @@ func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
 
 // DocExpired reports whether a missing document has expired within the last five minutes of log time.
 func (d *Documents) DocExpired(shard uint64, key string) (bool, error) {
-	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Expired{Key: key})
+	return reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, reads.Expired{Key: key})
 }
 
 // Docs returns the documents whose key begins with prefix, sorted by key.
@@ -59,67 +60,67 @@ func (d *Documents) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 // is false if the documents are larger, and some may then be missing.
 func (d *Documents) DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
 	read := reads.Docs{Prefix: prefix, Limit: math.MaxInt, MaxBytes: maxBytes}
-	docs, err = reads.Do(d.shards.life(), d.shards.of(shard).contents, read)
+	docs, err = reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, read)
 	return docs, read.Fitting(docs) == len(docs), err
 }
 
 // DocsPage returns up to limit documents whose key begins with prefix and is greater than after, sorted by key.
 func (d *Documents) DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error) {
 	read := reads.Docs{Prefix: prefix, After: after, Limit: limit}
-	return reads.Do(d.shards.life(), d.shards.of(shard).contents, read)
+	return reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, read)
 }
 
 // DocChanges returns the changes after the version since of documents whose key begins with prefix, and the version
 // from which the next call continues. The first call can use the result of DocVersion. The error is OutOfRange
 // "changes_gone" if some of these changes have been dropped.
 func (d *Documents) DocChanges(shard, since uint64, prefix string) (changes []bus.DocChange, next uint64, err error) {
-	a, err := reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.Changes{Since: since, Prefix: prefix})
+	a, err := reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, reads.Changes{Since: since, Prefix: prefix})
 	return a.Changes, a.Next, err
 }
 
 // DocVersion returns the version of the last change of any document in a shard.
 func (d *Documents) DocVersion(shard uint64) (uint64, error) {
-	return reads.Do(d.shards.life(), d.shards.of(shard).contents, reads.DocVersion(0))
+	return reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, reads.DocVersion(0))
 }
 
 // DocsChanged returns a channel that is closed at the next change of any document of the shard, or earlier.
 func (d *Documents) DocsChanged(shard uint64) <-chan struct{} {
-	return d.shards.of(shard).contents.DocsChanged()
+	return d.shards.Of(shard).Contents.DocsChanged()
 }
 
 // DataShard returns the data shard for a name. It is the same on every call.
-func (d *Documents) DataShard(hint string) uint64 { return d.shards.forName(hint) }
+func (d *Documents) DataShard(hint string) uint64 { return d.shards.ForName(hint) }
 
 // NamespaceShard returns the shard of the documents with the prefix of a namespace. If the namespace moves, reads and
 // transactions fail with bus.CodeMoving until the result is the new shard.
 func (d *Documents) NamespaceShard(prefix string) uint64 {
-	return split.TableOf(d.shards.meta().store, d.shards.named).ShardOf(prefix)
+	return split.TableOf(d.shards.Meta().Store, d.shards.Named).ShardOf(prefix)
 }
 
 // NewShard returns a data shard for something new, whose shard the caller stores. Later calls may return another one.
 func (d *Documents) NewShard(name string) uint64 {
-	usable := d.shards.usableShards()
-	return usable[hashName(name)%uint64(len(usable))].id
+	usable := d.shards.UsableShards()
+	return usable[shards.HashName(name)%uint64(len(usable))].Id
 }
 
 // UsableShards returns the data shards among which NewShard chooses.
 func (d *Documents) UsableShards() (ids []uint64) {
-	for _, s := range d.shards.usableShards() {
-		ids = append(ids, s.id)
+	for _, s := range d.shards.UsableShards() {
+		ids = append(ids, s.Id)
 	}
 	return ids
 }
 
 // DataShards returns all data shards.
 func (d *Documents) DataShards() (ids []uint64) {
-	for _, s := range d.shards.data() {
-		ids = append(ids, s.id)
+	for _, s := range d.shards.Data() {
+		ids = append(ids, s.Id)
 	}
 	return ids
 }
 
 // AddedShards returns the data shards that were added to the running cluster.
-func (d *Documents) AddedShards() []uint64 { return d.DataShards()[d.shards.named:] }
+func (d *Documents) AddedShards() []uint64 { return d.DataShards()[d.shards.Named:] }
 
 // Confirm waits until this node has applied everything that any node acknowledged in the shard before the call. Reads
 // of the shard after it are linearizable.
@@ -127,7 +128,7 @@ func (d *Documents) Confirm(ctx context.Context, shard uint64) error {
 	if shard == bus.MetaShard && readscope.HasLocalMetadata(ctx) {
 		return nil
 	}
-	return d.shards.confirm(ctx, shard)
+	return d.shards.Confirm(ctx, shard)
 }
 
 // confirmOthersTime is how long ConfirmOthers waits for a majority. It is enough for several elections.
@@ -136,7 +137,7 @@ const confirmOthersTime = 10 * time.Second
 // ConfirmOthers is like Confirm, but returns at once on a lone node that has started. Such a node has applied all that
 // has been acknowledged, because it acknowledges a write only after applying it.
 func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
-	if d.shards.isLone() && d.shards.of(shard).caughtUp.Load() {
+	if d.shards.IsLone() && d.shards.Of(shard).CaughtUp.Load() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, confirmOthersTime)
@@ -147,7 +148,7 @@ func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
 // Settle is like Confirm, for reads that are allowed without a quorum: it returns at once while the shard has no
 // leader, and when ctx ends. The read may then be stale.
 func (d *Documents) Settle(ctx context.Context, shard uint64) {
-	d.shards.settle(ctx, shard)
+	d.shards.Settle(ctx, shard)
 }
 
 // Transact commits a set of writes in one shard, either all or none. If the fence does not match, the error is Conflict
@@ -158,7 +159,7 @@ func (d *Documents) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, err
 
 // transact is like Transact. If grows is true, the transaction is refused if a replica has no room for it.
 func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.TxnResult, error) {
-	s := d.shards.of(t.Shard)
+	s := d.shards.Of(t.Shard)
 	c, size, err := d.resolve(&t)
 	if err != nil {
 		return bus.TxnResult{}, err
@@ -262,7 +263,7 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		if err != nil {
 			return c, 0, err
 		}
-		p, err := d.shards.status(trim.Topic, trim.Partition)
+		p, err := d.shards.Status(trim.Topic, trim.Partition)
 		if err != nil {
 			return c, 0, err
 		}
@@ -291,7 +292,7 @@ func (d *Documents) resolveExpectations(t *bus.Txn) (all []proposal.Expectation,
 func (d *Documents) resolveReassign(r *bus.Reassign) *proposal.Reassign {
 	c := &proposal.Reassign{To: r.To}
 	for _, name := range r.Topics {
-		if t := d.shards.topic(name); t != nil && t.Shards[0] < r.To {
+		if t := d.shards.Topic(name); t != nil && t.Shards[0] < r.To {
 			c.From, c.Partitions = t.Shards[0], append(c.Partitions, state.PartitionID{Topic: t.ID})
 		}
 	}
@@ -305,7 +306,7 @@ func (d *Documents) resolveCopy(t *bus.Txn) (*proposal.Copy, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, _, err := d.shards.partition(t.Copy.Topic, 0)
+	p, _, err := d.shards.Partition(t.Copy.Topic, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -325,11 +326,11 @@ func (d *Documents) resolveCopy(t *bus.Txn) (*proposal.Copy, error) {
 
 // inShard returns the ID of a partition, or an error if it is not in the shard.
 func (d *Documents) inShard(topic string, partition int32, shard uint64) (state.PartitionID, error) {
-	t, s, err := d.shards.locate(topic, partition)
+	t, s, err := d.shards.Locate(topic, partition)
 	if err != nil {
 		return state.PartitionID{}, err
 	}
-	if s.id != shard {
+	if s.Id != shard {
 		return state.PartitionID{}, raftfault.Moving()
 	}
 	return state.PartitionID{Topic: t.ID, Partition: partition}, nil

@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 )
 
@@ -14,7 +15,7 @@ import (
 // The commit time must then also be after the append times, or a moment could have only some of the records.
 type earlyPrepare struct {
 	participants *participants
-	shards       *shards
+	shards       *shards.Set
 	partitions   []state.PartitionID
 	shardIDs     []uint64 // of the partitions, before they were locked
 
@@ -42,13 +43,13 @@ func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 		return 0
 	}
 	for i, id := range e.partitions {
-		if _, shard := e.shards.locateID(id); shard != e.shardIDs[i] {
+		if _, shard := e.shards.LocateID(id); shard != e.shardIDs[i] {
 			return 0
 		}
 	}
 	ms := e.leastMs
 	for _, shard := range slices.Compact(slices.Sorted(slices.Values(e.shardIDs))) {
-		now, err := reads.Do(ctx, e.shards.of(shard).contents, reads.Ends{})
+		now, err := reads.Do(ctx, e.shards.Of(shard).Contents, reads.Ends{})
 		if err != nil {
 			return 0
 		}

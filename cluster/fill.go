@@ -9,6 +9,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/split"
 	"leat/internal/tick"
 	"leat/log/bus"
@@ -34,19 +35,19 @@ func (f *Filler) MoveQueries(queries split.Queries) { f.queries = queries }
 // Fill implements control.Mover.
 func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Context) error) error {
 	a := f.admin
-	to := a.shards.of(shard)
-	ctx, stop := f.direct.whileLeads(ctx, to, to.self) // after that, another node continues
+	to := a.shards.Of(shard)
+	ctx, stop := f.direct.whileLeads(ctx, to, to.Self) // after that, another node continues
 	defer stop()
 	for _, id := range []uint64{bus.MetaShard, shard} {
-		if err := a.shards.confirm(ctx, id); err != nil {
+		if err := a.shards.Confirm(ctx, id); err != nil {
 			return err
 		}
 	}
 	a.peers.Refresh()
-	if !a.shards.isFilling(to) {
+	if !a.shards.IsFilling(to) {
 		return nil // the last leader has completed it
 	}
-	if err := f.cluster(shard).Fill(ctx, shard, len(a.shards.data()), &f.progress); err != nil {
+	if err := f.cluster(shard).Fill(ctx, shard, len(a.shards.Data()), &f.progress); err != nil {
 		if errors.Is(err, split.ErrMoreToMove) {
 			return nil // the next call continues, after the old shards have freed space
 		}
@@ -61,7 +62,7 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 		// A node that is not reachable now has to catch up in all shards before it serves clients again.
 		waiting, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 		defer cancel()
-		if missing := f.admin.router.awaitReachable(waiting, f.admin.shards.meta()); len(missing) > 0 {
+		if missing := f.admin.router.awaitReachable(waiting, f.admin.shards.Meta()); len(missing) > 0 {
 			return fmt.Errorf("nodes %v do not know of the move yet", missing)
 		}
 		return tick.Sleep(ctx, lookupGrace)
@@ -71,7 +72,7 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 // cluster returns the cluster as the leader of the shard led uses it.
 func (f *Filler) cluster(led uint64) *split.Cluster {
 	return &split.Cluster{
-		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.named,
+		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.Named,
 		CopyRate: f.copyRate,
 	}
 }
@@ -84,19 +85,19 @@ type splitShards struct {
 	led    uint64
 }
 
-func (s splitShards) Contents(shard uint64) *reads.Reader { return s.admin.shards.of(shard).contents }
+func (s splitShards) Contents(shard uint64) *reads.Reader { return s.admin.shards.Of(shard).Contents }
 
 func (s splitShards) Call(
 	ctx context.Context, shard uint64, size int, grows bool, encode func([]byte) []byte,
 ) (proposal.Code, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	router := s.admin.router
 	if shard == s.led {
 		router = s.direct
 	}
-	to := s.admin.shards.of(shard)
-	if to.isDown() {
+	to := s.admin.shards.Of(shard)
+	if to.IsDown() {
 		return 0, s.admin.peers.ErrNoLeader(shard)
 	}
 	r, err := router.do(ctx, to, command{size: size, encode: encode, grows: grows})
@@ -107,25 +108,25 @@ func (s splitShards) Call(
 }
 
 func (s splitShards) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	return s.admin.documents.transact(ctx, t, false) // clients wait for the end of a move, so a full disk must not stop it
 }
 
 func (s splitShards) Settle(ctx context.Context, shard uint64) {
-	s.admin.router.awaitReachable(ctx, s.admin.shards.of(shard))
+	s.admin.router.awaitReachable(ctx, s.admin.shards.Of(shard))
 }
 
-func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.of(shard).isDown() }
+func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.Of(shard).IsDown() }
 
 func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.Spare(shard) }
 
 // arriving describes what is moving to a shard, as its leader has reported it.
-func (a *Admin) arriving(s *shard) bus.Arriving {
-	if a.control.Filling() != s.id {
+func (a *Admin) arriving(s *shards.Shard) bus.Arriving {
+	if a.control.Filling() != s.Id {
 		return bus.Arriving{}
 	}
-	if status := a.peers.Status(s.Leader().id); status != nil {
+	if status := a.peers.Status(s.Leader().Id); status != nil {
 		return status.Arriving
 	}
 	return a.filler.progress.Left()

@@ -10,6 +10,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/peer"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/internal/tick"
 )
 
@@ -32,18 +33,18 @@ type Answer struct {
 }
 
 // forward sends a command to the leader, and waits until this node has applied it too.
-func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c command) (batch.Result, error) {
-	ticket, release := r.newTicket(lead.id, r.stillWanted(ctx, s, lead))
+func (r *router) forward(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c command) (batch.Result, error) {
+	ticket, release := r.newTicket(lead.Id, r.stillWanted(ctx, s, lead))
 	defer release()
 	// The order matters: a freeze that begins after this check makes the ticket late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
-	request := Command{Shard: s.id, Body: c.encode(make([]byte, 0, c.size)), Adds: c.grows, TimeoutMs: timeoutMs(ctx),
+	request := Command{Shard: s.Id, Body: c.encode(make([]byte, 0, c.size)), Adds: c.grows, TimeoutMs: shards.TimeoutMs(ctx),
 		Keyed: c.keyed, Ticket: ticket}
 	var a Answer
-	leading, stop := r.whileLeads(ctx, s, lead.id)
-	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.id), "Do", &request, &a)
+	leading, stop := r.whileLeads(ctx, s, lead.Id)
+	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.Id), "Do", &request, &a)
 	stop()
 	switch {
 	case errors.Is(err, peer.ErrNotSent):
@@ -57,35 +58,35 @@ func (r *router) forward(ctx context.Context, s *shard, lead *leadership, c comm
 	if err := a.Refusal.Err(); err != nil {
 		return batch.Result{}, err
 	}
-	if !s.isBehind() {
-		s.store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
+	if !s.IsBehind() {
+		s.Store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
 	}
-	s.contents.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
+	s.Contents.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
 // whileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
-// once if the old one hangs, else after twice outcomeTimeout. The old leader answers the calls that it has received,
-// but may itself wait outcomeTimeout for their results.
-func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (context.Context, context.CancelFunc) {
+// once if the old one hangs, else after twice OutcomeTimeout. The old leader answers the calls that it has received,
+// but may itself wait OutcomeTimeout for their results.
+func (r *router) whileLeads(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for {
-			now := r.shards.of(s.id)
+			now := r.shards.Of(s.Id)
 			lead := now.Leader()
-			if lead.id != leader && lead.id != 0 {
+			if lead.Id != leader && lead.Id != 0 {
 				break
 			}
 			select {
-			case <-lead.changed:
-			case <-now.replaced:
+			case <-lead.Changed:
+			case <-now.Replaced:
 			case <-leading.Done():
 				return
 			}
 		}
 		if !r.peers.Hangs(leader) {
-			_ = tick.Sleep(leading, 2*outcomeTimeout) // an error means that the call has returned
+			_ = tick.Sleep(leading, 2*shards.OutcomeTimeout) // an error means that the call has returned
 		}
 		end(raftfault.ErrNotLeading)
 	})
@@ -97,13 +98,13 @@ func (r *router) whileLeads(ctx context.Context, s *shard, leader uint64) (conte
 
 // execute executes a command that another node has forwarded, if this node leads its shard.
 func (r *router) execute(c *Command) Answer {
-	if !r.shards.leads(c.Shard) {
+	if !r.shards.Leads(c.Shard) {
 		return Answer{Refusal: raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	s := r.shards.of(c.Shard)
-	result, err := r.doHere(ctx, s, s.Leader().term, command{
+	s := r.shards.Of(c.Shard)
+	result, err := r.doHere(ctx, s, s.Leader().Term, command{
 		size: len(c.Body), encode: func(dst []byte) []byte { return append(dst, c.Body...) }, grows: c.Adds, keyed: c.Keyed,
 		body: c.Body, ticket: c.Ticket,
 	})

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
@@ -21,7 +22,7 @@ import (
 type Consumers struct {
 	topics *Topics
 	router *router
-	shards *shards
+	shards *shards.Set
 	config *Config
 }
 
@@ -60,11 +61,11 @@ func (c *Consumers) ResetGroup(ctx context.Context, g bus.GroupOffset, offset lo
 // DeleteGroup removes the committed offsets of a group in all partitions of a topic. known is false if there were none.
 func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known bool, err error) {
 	return bus.RetryMoving(ctx, func() (bool, error) {
-		found, err := c.shards.latestTopic(ctx, topic)
+		found, err := c.shards.LatestTopic(ctx, topic)
 		if err != nil {
 			return false, err
 		}
-		for _, s := range c.shards.ofTopic(found) {
+		for _, s := range c.shards.OfTopic(found) {
 			r, err := c.topics.follow.call(ctx, s, len(group)+32, func(dst []byte) []byte {
 				return proposal.EncodeDeleteGroup(dst, found.ID, group)
 			})
@@ -78,9 +79,9 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 }
 
 // admitGroup returns an error if the offset of a group would be one too many for its shard.
-func (c *Consumers) admitGroup(ctx context.Context, s *shard, id state.GroupID) error {
-	return c.shards.withinQuota(ctx, s.id, func() error {
-		have, err := reads.Do(ctx, s.contents, reads.Committed{Group: id})
+func (c *Consumers) admitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error {
+	return c.shards.WithinQuota(ctx, s.Id, func() error {
+		have, err := reads.Do(ctx, s.Contents, reads.Committed{Group: id})
 		if err == nil && !have.Known && !have.Pending && have.Groups >= c.config.MaxGroups {
 			err = fault.New(fault.Exhausted, "quota_exceeded",
 				"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
@@ -100,7 +101,7 @@ func (c *Consumers) setGroup(
 func (c *Consumers) trySetGroup(
 	ctx context.Context, g bus.GroupOffset, size int, encode func(dst []byte, id state.GroupID) []byte,
 ) (log.Offset, error) {
-	topic, s, err := c.shards.locate(g.Topic, g.Partition)
+	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
 		return 0, err
 	}
@@ -117,7 +118,7 @@ func (c *Consumers) trySetGroup(
 	}
 	switch r.Code {
 	case proposal.NotOpen:
-		return 0, c.shards.notOpen(ctx, topic, g.Partition, s)
+		return 0, c.shards.NotOpen(ctx, topic, g.Partition, s)
 	case proposal.Fenced:
 		return 0, raftfault.CommitFenced()
 	}
@@ -127,23 +128,23 @@ func (c *Consumers) trySetGroup(
 
 // Committed returns a group's committed offset; ok is false before its first commit, or if there is no such partition.
 func (c *Consumers) Committed(g bus.GroupOffset) (offset log.Offset, ok bool, err error) {
-	topic, s, err := c.shards.locate(g.Topic, g.Partition)
+	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
 		return 0, false, nil //nolint:nilerr // there is no such partition
 	}
-	a, err := reads.Do(c.shards.life(), s.contents, reads.Committed{Group: groupID(topic, g)})
+	a, err := reads.Do(c.shards.Life(), s.Contents, reads.Committed{Group: groupID(topic, g)})
 	return a.Offset, a.Known, err
 }
 
 // Groups returns up to limit names of groups that have committed in any partition of a topic, sorted, beginning after
 // the name in after. It returns none if the topic does not exist.
 func (c *Consumers) Groups(topic, after string, limit int) (names []string, err error) {
-	found := c.shards.topic(topic)
+	found := c.shards.Topic(topic)
 	if found == nil {
 		return nil, nil
 	}
-	for _, s := range c.shards.ofTopic(found) {
-		some, err := reads.Do(c.shards.life(), s.contents, reads.Groups{Topic: found.ID, After: after, Limit: limit})
+	for _, s := range c.shards.OfTopic(found) {
+		some, err := reads.Do(c.shards.Life(), s.Contents, reads.Groups{Topic: found.ID, After: after, Limit: limit})
 		if err != nil {
 			return nil, err
 		}
@@ -184,9 +185,9 @@ func (c *Consumers) GroupLags(limit int, wanted func(topic, group string) bool) 
 func (c *Consumers) progress() (groups []reads.GroupProgress, stored map[uint64]int64, err error) {
 	var sum reads.Sum
 	stored = make(map[uint64]int64)
-	shards := c.shards.data()
+	shards := c.shards.Data()
 	for _, s := range shards {
-		a, err := reads.Do(c.shards.life(), s.contents, reads.Progress(0))
+		a, err := reads.Do(c.shards.Life(), s.Contents, reads.Progress(0))
 		if errors.Is(err, reads.ErrDown) {
 			continue // the lag in the other shards is still worth knowing
 		}

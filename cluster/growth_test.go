@@ -41,7 +41,7 @@ func (g *group) addShards(want int) {
 		return err
 	})
 	testenv.Eventually(g.t, "all nodes use the shards", func() bool {
-		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r != nil && len(r.shards.usableShards()) != want })
+		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r != nil && len(r.shards.UsableShards()) != want })
 	})
 }
 
@@ -96,7 +96,7 @@ func testAddedShards(t *testing.T) {
 	must(t, alone.stop())
 	g := startGroup(t, 3, func(c *Config) { c.Restore = file })
 	g.stop(2)
-	few := g.nodes[0].shards.all()
+	few := g.nodes[0].shards.All()
 	g.addShards(3)
 	g.addShards(3)
 	if cut, err := (&backupRun{Admin: g.nodes[0].Node.Admin, life: ctx}).tryCut(ctx, few, firstHold); err == nil {
@@ -147,7 +147,7 @@ func testRestoreContinuesFilling(t *testing.T) {
 	var backups []string
 	var making sync.WaitGroup
 	making.Go(func() {
-		for r := g.nodes[0]; ctx.Err() == nil && len(r.shards.usableShards()) < 3; {
+		for r := g.nodes[0]; ctx.Err() == nil && len(r.shards.UsableShards()) < 3; {
 			if moving := r.control.Filling() != 0; moving {
 				backups = append(backups, r.beginBackup(t, filepath.Dir(file), "")())
 			}
@@ -162,7 +162,7 @@ func testRestoreContinuesFilling(t *testing.T) {
 	for _, name := range []string{backups[0], backups[max(0, len(backups)-2)]} {
 		r := startGroup(t, 3, func(c *Config) { c.Restore = name }).nodes[0]
 		testenv.Eventually(t, "each shard has a partition and is filled", func() bool {
-			return different(r.shardsOf(t, "old")) == 3 && len(r.shards.usableShards()) == 3
+			return different(r.shardsOf(t, "old")) == 3 && len(r.shards.UsableShards()) == 3
 		})
 	}
 }
@@ -172,7 +172,7 @@ func testRestoreContinuesFilling(t *testing.T) {
 func TestShardThatIsNotOpen(t *testing.T) { virtual(t, testShardThatIsNotOpen) }
 func testShardThatIsNotOpen(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
-	_, err := r.shards.meta().call(within(t, testenv.Patience), 64, func(b []byte) []byte {
+	_, err := r.shards.Meta().Call(within(t, testenv.Patience), 64, func(b []byte) []byte {
 		return proposal.EncodeCreateTopic(b, state.Topic{Name: "early", Shards: []uint64{firstDataShard + 1}})
 	})
 	must(t, err)

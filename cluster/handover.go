@@ -8,6 +8,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 )
 
@@ -18,22 +19,22 @@ const handOverTimeout = 1500 * time.Millisecond
 // transfer makes a node the leader of a shard and waits until it is. The node remains the leader until it stops or
 // fails, regardless of the priorities.
 func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64) error {
-	s := l.shards.find(shard)
+	s := l.shards.Find(shard)
 	if s == nil {
 		return fault.New(fault.NotFound, "not_found", "There is no shard %d", shard)
 	}
-	if other := l.peers.Members().Others[replica]; other != nil && s.leads() {
+	if other := l.peers.Members().Others[replica]; other != nil && s.Leads() {
 		_ = l.peers.Ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
 	}
-	for begun := false; ; s = l.shards.of(shard) {
+	for begun := false; ; s = l.shards.Of(shard) {
 		lead := s.Leader()
 		switch {
-		case lead.id == replica && (lead.id == s.self || begun):
-			if local := s.local(); local != nil && lead.id == s.self {
-				local.pin()
+		case lead.Id == replica && (lead.Id == s.Self || begun):
+			if local := s.Local(); local != nil && lead.Id == s.Self {
+				local.Pin()
 			}
 			return nil
-		case lead.id == s.self:
+		case lead.Id == s.Self:
 			if err := l.control.CheckLeader(shard, replica); err != nil {
 				return err
 			}
@@ -42,15 +43,15 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 			}
 			l.control.Transfer(shard, replica)
 			begun = true
-		case lead.id != 0 && lead.id != replica && !r.Forwards():
-			return r.notLeader(lead.id)
-		case lead.id != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
-			if err := l.forwardTransfer(ctx, lead.id, shard, replica); fault.KindOf(err) != fault.NotLeader {
+		case lead.Id != 0 && lead.Id != replica && !r.Forwards():
+			return r.notLeader(lead.Id)
+		case lead.Id != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
+			if err := l.forwardTransfer(ctx, lead.Id, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err
 			}
 		}
 		select {
-		case <-lead.changed:
+		case <-lead.Changed:
 		case <-time.After(members.PollEvery):
 		case <-ctx.Done():
 			return fault.New(fault.Unavailable, raftfault.CodeNoQuorum,
@@ -62,7 +63,7 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 // handOver transfers the leadership of all shards from this node to others. It returns when this is done, when no other
 // node can be the leader, or when ctx ends.
 func (l *Leaders) handOver(ctx context.Context) {
-	if l.peers.IsLone() || !slices.ContainsFunc(l.shards.all(), (*shard).leads) {
+	if l.peers.IsLone() || !slices.ContainsFunc(l.shards.All(), (*shards.Shard).Leads) {
 		return
 	}
 	asked := make(chan struct{})
@@ -79,25 +80,25 @@ func (l *Leaders) handOver(ctx context.Context) {
 	case <-time.After(members.PollEvery): // do not wait longer: the status from the last poll is recent enough
 	}
 	var leaving sync.WaitGroup
-	for _, s := range l.shards.here() {
-		leaving.Go(func() { l.giveUp(ctx, s.shard) })
+	for _, s := range l.shards.Here() {
+		leaving.Go(func() { l.giveUp(ctx, s.Shard) })
 	}
 	leaving.Wait()
 	<-asked
 }
 
 // giveUp transfers the leadership of one shard. It returns under the same conditions as handOver.
-func (l *Leaders) giveUp(ctx context.Context, s *shard) {
+func (l *Leaders) giveUp(ctx context.Context, s *shards.Shard) {
 	for ctx.Err() == nil {
 		lead := s.Leader()
-		if lead.id != 0 && lead.id != s.self {
+		if lead.Id != 0 && lead.Id != s.Self {
 			return
 		}
-		if lead.id == s.self && !l.control.StepDown(s.id) {
+		if lead.Id == s.Self && !l.control.StepDown(s.Id) {
 			return
 		}
 		select {
-		case <-lead.changed:
+		case <-lead.Changed:
 		case <-time.After(members.PollEvery):
 		case <-ctx.Done():
 		}
@@ -107,7 +108,7 @@ func (l *Leaders) giveUp(ctx context.Context, s *shard) {
 // forwardTransfer asks the leader of a shard to transfer the leadership. The error is NotLeader if that node is no
 // longer the leader.
 func (l *Leaders) forwardTransfer(ctx context.Context, leader, shard, replica uint64) error {
-	m := Move{Shard: shard, Replica: replica, TimeoutMs: timeoutMs(ctx)}
+	m := Move{Shard: shard, Replica: replica, TimeoutMs: shards.TimeoutMs(ctx)}
 	var refusal raftfault.Refusal
 	if err := l.peers.Network.Call(ctx, l.peers.Name(leader), "Transfer", &m, &refusal); err != nil {
 		return raftfault.NoQuorum(err)

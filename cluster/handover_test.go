@@ -18,9 +18,9 @@ func testHandOver(t *testing.T) {
 	ending := g.nodes[0]
 	ending.HandOver(within(t, time.Minute))
 	kind(t, ending.Ready(), fault.Unavailable, "not_ready")
-	for _, s := range ending.shards.all() {
-		if lead := s.Leader().id; lead == 0 || lead == ending.ID() {
-			t.Errorf("shard %d is led by %d", s.id, lead)
+	for _, s := range ending.shards.All() {
+		if lead := s.Leader().Id; lead == 0 || lead == ending.ID() {
+			t.Errorf("shard %d is led by %d", s.Id, lead)
 		}
 	}
 	_, err := ending.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block("x")})

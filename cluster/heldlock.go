@@ -10,6 +10,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/transactions"
 	"leat/internal/arrival"
@@ -34,7 +35,7 @@ var errNotApplied = errors.New("this node lacks records that the shard has ackno
 // heldLock implements bus.Lock.
 type heldLock struct {
 	topics LockedTopics
-	shards *shards
+	shards *shards.Set
 	topic  bus.Topic
 	txn    *transactions.Statement
 	ends   map[int32]log.Offset
@@ -49,9 +50,9 @@ type heldLock struct {
 
 // newHeldLock begins to renew a transaction.
 func newHeldLock(
-	topics LockedTopics, all *shards, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
+	topics LockedTopics, all *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
-	ctx, cancel := context.WithCancel(all.life())
+	ctx, cancel := context.WithCancel(all.Life())
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for tick.Sleep(ctx, timeout/renewalsPerTimeout) == nil {
@@ -167,7 +168,7 @@ func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.
 }
 
 func (l *heldLock) countHidden(ctx context.Context, partition int32, from, to log.Offset) (int64, error) {
-	n, _, err := readPartition(ctx, l.shards, l.topic.Name, partition, func(id state.PartitionID) reads.Hidden {
+	n, _, err := shards.ReadPartition(ctx, l.shards, l.topic.Name, partition, func(id state.PartitionID) reads.Hidden {
 		return reads.Hidden{ID: id, From: from, To: to}
 	})
 	return n, err
@@ -190,7 +191,7 @@ func (l *heldLock) Commit(ctx context.Context) error {
 		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
 			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock, because a client has left")
 		}
-		if fault.CodeOf(err) == raftfault.CodeShuttingDown || tick.Sleep(ctx, retryEvery) != nil {
+		if fault.CodeOf(err) == raftfault.CodeShuttingDown || tick.Sleep(ctx, shards.RetryEvery) != nil {
 			return fault.New(fault.Timeout, raftfault.CodeUnknownOutcome,
 				"the commit was not confirmed in time; either all rows of the statement are stored or none: %s", err.Error())
 		}
@@ -199,7 +200,7 @@ func (l *heldLock) Commit(ctx context.Context) error {
 
 func (l *heldLock) Abort() {
 	l.end(func() {
-		ctx, cancel := context.WithTimeout(l.shards.life(), abortTime)
+		ctx, cancel := context.WithTimeout(l.shards.Life(), abortTime)
 		defer cancel()
 		_ = l.txn.End(ctx, false) // see abortTime
 	})

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/members"
 	"leat/cluster/peer"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/memory"
 	"leat/internal/tick"
@@ -21,12 +22,12 @@ import (
 // intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
 type intake struct {
 	peers     *members.Peers
-	shards    *shards
+	shards    *shards.Set
 	disk      *disk.Space
 	memory    *memory.Budget
 	obstacles *control.Obstacles
 	backlog   *backlog
-	buffers   *buffers
+	buffers   *shards.Buffers
 	dropping  atomic.Bool               // the last entries were refused
 	refused   atomic.Pointer[time.Time] // when entries or a snapshot were last refused
 	outgrown  atomic.Pointer[time.Time] // the same for lack of memory
@@ -34,7 +35,7 @@ type intake struct {
 
 // newIntake returns the intake of a node.
 func newIntake(
-	peers *members.Peers, backlog *backlog, buffers *buffers, budget *memory.Budget, obstacles *control.Obstacles,
+	peers *members.Peers, backlog *backlog, buffers *shards.Buffers, budget *memory.Budget, obstacles *control.Obstacles,
 ) *intake {
 	return &intake{
 		peers: peers, shards: backlog.shards, disk: backlog.disk, memory: budget, obstacles: obstacles,
@@ -75,8 +76,8 @@ func (i *intake) refuse(task string, shard uint64) error {
 
 // checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
 // metadata is always accepted, because the node needs it to give up replicas.
-func (i *intake) checkMemory(s *shard) error {
-	if s.id == bus.MetaShard {
+func (i *intake) checkMemory(s *shards.Shard) error {
+	if s.Id == bus.MetaShard {
 		return nil
 	}
 	err := i.checkReplicaFits(s)
@@ -84,22 +85,22 @@ func (i *intake) checkMemory(s *shard) error {
 		i.outgrown.Store(new(time.Now()))
 	}
 	if i.outgrown.Load() != nil {
-		i.obstacles.Report(taskHold, s.id, err)
+		i.obstacles.Report(taskHold, s.Id, err)
 	}
 	return err
 }
 
 // HasMemory implements peer.Intake.
 func (i *intake) HasMemory(shard, committed uint64, bytes int) bool {
-	s := i.shards.findHere(shard)
+	s := i.shards.FindHere(shard)
 	if s == nil {
 		return true // raft drops them
 	}
-	ctx := i.shards.life()
-	if i.checkMemory(s.shard) != nil || !i.buffers.acceptsEntries(ctx, s) {
+	ctx := i.shards.Life()
+	if i.checkMemory(s.Shard) != nil || !i.buffers.AcceptsEntries(ctx, s) {
 		return false
 	}
-	i.buffers.drain(ctx, s, committed, bytes)
+	i.buffers.Drain(ctx, s, committed, bytes)
 	return true
 }
 
@@ -121,15 +122,15 @@ func (i *intake) Entries(bytes int, urgent bool) bool {
 // deleted, and the file is unpacked.
 func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	shard := chunk.Shard
-	s := i.shards.findHere(shard)
+	s := i.shards.FindHere(shard)
 	if s == nil {
 		return nil // the network refuses it
 	}
 	size := chunk.Offset + chunk.Bytes
-	if status := i.peers.Status(s.Leader().id); status != nil && chunk.Offset == 0 && !chunk.Last {
+	if status := i.peers.Status(s.Leader().Id); status != nil && chunk.Offset == 0 && !chunk.Last {
 		size = max(size, status.Sizes[shard])
 	}
-	err := i.checkMemory(s.shard)
+	err := i.checkMemory(s.Shard)
 	if err == nil {
 		if i.backlog.admitChunk(s, chunk, size) {
 			i.obstacles.Report(taskCopy, shard, nil)
@@ -147,13 +148,13 @@ const maxStatePercent = 80
 
 // checkReplicaFits returns an error if this node cannot hold the state that the leader of a shard has reported. Before
 // the first report, it checks the present state.
-func (i *intake) checkReplicaFits(s *shard) error {
+func (i *intake) checkReplicaFits(s *shards.Shard) error {
 	total, needed := i.memory.Total(), int64(0)
-	if status := i.peers.Status(s.Leader().id); status != nil {
+	if status := i.peers.Status(s.Leader().Id); status != nil {
 		if status.Memory == nil {
 			return nil
 		}
-		theirs, own := status.Memory.Shards[s.id], s.store.Memory()
+		theirs, own := status.Memory.Shards[s.Id], s.Store.Memory()
 		if needed = theirs.Usage.Sum() - own.Usage.Sum(); theirs.Applied <= own.Applied || needed <= total/100 {
 			return nil // a replica that is about current continues, so that it gets deletions
 		}

@@ -8,6 +8,7 @@ import (
 
 	"leat/cluster/fsm"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -19,7 +20,7 @@ import (
 type keySender struct {
 	*running
 	t      *testing.T
-	shard  *shard
+	shard  *shards.Shard
 	topic  uint64
 	passed atomic.Int64 // added to the time
 	value  log.Block
@@ -34,7 +35,7 @@ func newKeySender(t *testing.T) *keySender {
 	if _, err := k.CreateTopic(within(t, 60*time.Second), "orders", 20); err != nil {
 		t.Fatal(err)
 	}
-	k.shard, k.topic = k.shards.of(firstDataShard), k.Node.shards.topic("orders").ID
+	k.shard, k.topic = k.shards.Of(firstDataShard), k.Node.shards.Topic("orders").ID
 	return k
 }
 
@@ -42,7 +43,7 @@ func newKeySender(t *testing.T) *keySender {
 func (k *keySender) fill(partition int32, from, n int) {
 	k.t.Helper()
 	p := proposal.Begin(nil)
-	proposal.SetTime(p, k.shard.clock.NowMs())
+	proposal.SetTime(p, k.shard.Clock.NowMs())
 	for i := from; i < from+n; i++ {
 		c := proposal.Append{
 			Partition: state.PartitionID{Topic: k.topic, Partition: partition}, Block: k.value,
@@ -50,7 +51,7 @@ func (k *keySender) fill(partition int32, from, n int) {
 		}
 		p = c.Encode(p)
 	}
-	if _, _, err := k.shard.Propose(within(k.t, 60*time.Second), k.shard.Leader().term, p, func() {}); err != nil {
+	if _, _, err := k.shard.Propose(within(k.t, 60*time.Second), k.shard.Leader().Term, p, func() {}); err != nil {
 		k.t.Fatal(err)
 	}
 }
@@ -129,7 +130,7 @@ func testDroppedTopicsAreForgotten(t *testing.T) {
 	k.takes(bus.AnyPartition, "")
 	remembered := func() (n int) {
 		k.shared.turns.Range(func(any, any) bool { n++; return true })
-		return n + k.shard.keys.Len()
+		return n + k.shard.Keys.Len()
 	}
 	if remembered() != 2 {
 		t.Fatalf("%d things are remembered of a topic with turns and keys", remembered())

@@ -76,7 +76,7 @@ func laggingCases() map[string]laggingCase {
 		"compacting again": {
 			shard: firstDataShard,
 			earlier: func(ctx context.Context, n services) error {
-				id, in := state.PartitionID{Topic: n.Topics.shards.topic("t").ID}, n.Topics.shards.of(firstDataShard)
+				id, in := state.PartitionID{Topic: n.Topics.shards.Topic("t").ID}, n.Topics.shards.Of(firstDataShard)
 				return proposeCompact(ctx, n.Topics.router, in, id, 2, 2)
 			},
 			before: produce,
@@ -142,7 +142,7 @@ func testChangesReachProducers(t *testing.T) {
 		})
 		time.AfterFunc(200*time.Millisecond, follower.hold(t, bus.MetaShard))
 		must(t, change(name))
-		if follower.shards.meta().store.Applied() < leader.shards.meta().store.Applied() {
+		if follower.shards.Meta().Store.Applied() < leader.shards.Meta().Store.Applied() {
 			t.Errorf("%s: the change is acknowledged before the follower has it", name)
 		}
 	}
@@ -155,7 +155,7 @@ func testTransferToTheLeader(t *testing.T) {
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	must(t, follower.Confirm(ctx, firstDataShard))
 	must(t, follower.Transfer(ctx, firstDataShard, leader.ID()))
-	if !leader.shards.of(firstDataShard).isPinned() {
+	if !leader.shards.Of(firstDataShard).IsPinned() {
 		t.Error("the leader has not been told to remain it")
 	}
 }

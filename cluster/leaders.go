@@ -9,6 +9,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/internal/tick"
 )
 
@@ -18,7 +19,7 @@ const successionPause = 200 * time.Millisecond
 // Leaders tracks the leader of each shard. Its methods in handover.go change the leader on request.
 type Leaders struct {
 	config  *Config
-	shards  *shards
+	shards  *shards.Set
 	peers   *members.Peers
 	life    *lifecycle
 	control *control.Controller
@@ -26,28 +27,28 @@ type Leaders struct {
 }
 
 // Leads reports whether this node is the leader of a shard.
-func (l *Leaders) Leads(shard uint64) bool { return l.shards.leads(shard) }
+func (l *Leaders) Leads(shard uint64) bool { return l.shards.Leads(shard) }
 
 // HasLeader reports whether this node knows a leader of a shard, and reaches it. Unlike Admin.Serving, it is false
 // during an election, and true while the node catches up.
 func (l *Leaders) HasLeader(shard uint64) bool {
-	s := l.shards.of(shard)
-	return s.Leader().id != 0 && !l.shards.health.isUnreached(s)
+	s := l.shards.Of(shard)
+	return s.Leader().Id != 0 && !l.shards.Health.IsUnreached(s)
 }
 
 // LeaderName returns the name of the node that leads a shard. It is "" if no leader is known, and on a lone node.
 func (l *Leaders) LeaderName(shard uint64) string {
-	if s := l.shards.find(shard); s != nil {
-		return l.peers.Name(s.Leader().id)
+	if s := l.shards.Find(shard); s != nil {
+		return l.peers.Name(s.Leader().Id)
 	}
 	return ""
 }
 
 // TermBegan returns when this node learned of the present leader and raft term of a shard.
-func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.of(shard).Leader().began }
+func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.Of(shard).Leader().Began }
 
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
-func (l *Leaders) LeadersChanged() <-chan struct{} { return l.shards.leadersChanged() }
+func (l *Leaders) LeadersChanged() <-chan struct{} { return l.shards.LeadersChanged() }
 
 // watch logs changes of leaders until ctx ends.
 func (l *Leaders) watch(ctx context.Context) {
@@ -55,10 +56,10 @@ func (l *Leaders) watch(ctx context.Context) {
 	defer ticker.Stop()
 	logged := make(map[uint64]uint64) // term by shard
 	for {
-		for _, s := range l.shards.here() {
-			if lead := s.Leader(); lead.id != 0 && lead.term != logged[s.id] {
-				l.config.Logger.Info("a shard has a leader", "shard", s.id, "node", l.peers.Name(lead.id), "term", lead.term)
-				logged[s.id] = lead.term
+		for _, s := range l.shards.Here() {
+			if lead := s.Leader(); lead.Id != 0 && lead.Term != logged[s.Id] {
+				l.config.Logger.Info("a shard has a leader", "shard", s.Id, "node", l.peers.Name(lead.Id), "term", lead.Term)
+				logged[s.Id] = lead.Term
 			}
 		}
 		select {
@@ -81,9 +82,9 @@ func (l *Leaders) succeed(ctx context.Context) {
 			return
 		case node := <-l.peers.Network.Ended:
 			l.peers.NoteEnded(node)
-			for _, s := range l.shards.here() {
-				if lead := s.Leader(); l.peers.Name(lead.id) == node {
-					campaigns.Go(func() { l.campaign(ctx, s.shard, lead.id) })
+			for _, s := range l.shards.Here() {
+				if lead := s.Leader(); l.peers.Name(lead.Id) == node {
+					campaigns.Go(func() { l.campaign(ctx, s.Shard, lead.Id) })
 				}
 			}
 		}
@@ -92,21 +93,21 @@ func (l *Leaders) succeed(ctx context.Context) {
 
 // campaign makes this node campaign for a shard whose leader has ended. The voters take turns in the order of their
 // priority, starting after the old leader. If an earlier one has become the leader, campaign does nothing.
-func (l *Leaders) campaign(ctx context.Context, s *shard, ended uint64) {
-	all := l.peers.Members().VotersByPriority(s.id)
+func (l *Leaders) campaign(ctx context.Context, s *shards.Shard, ended uint64) {
+	all := l.peers.Members().VotersByPriority(s.Id)
 	at := func(replica uint64) int {
 		return slices.IndexFunc(all, func(m membership.Member) bool { return m.ReplicaID == replica })
 	}
-	if at(s.self) < 0 {
+	if at(s.Self) < 0 {
 		return
 	}
-	before := (at(s.self) - at(ended) + len(all) - 1) % len(all)
+	before := (at(s.Self) - at(ended) + len(all) - 1) % len(all)
 	if tick.Sleep(ctx, time.Duration(before)*successionPause) != nil {
 		return
 	}
-	if now := s.Leader(); (now.id == 0 || now.id == ended) && !l.life.ending.Load() {
-		if leader, keeps := l.peers.Members().ReplicaIn(ended, s.id); keeps {
-			l.peers.Network.Campaign(s.id, now.term, leader, s.replica)
+	if now := s.Leader(); (now.Id == 0 || now.Id == ended) && !l.life.ending.Load() {
+		if leader, keeps := l.peers.Members().ReplicaIn(ended, s.Id); keeps {
+			l.peers.Network.Campaign(s.Id, now.Term, leader, s.Replica)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/shards"
 	"leat/internal/simnet"
 	"leat/internal/testenv"
 )
@@ -68,8 +69,8 @@ func testWatchLeaders(t *testing.T) {
 // TestEndedLeader: a leader whose process has ended is replaced without waiting for an election timeout.
 func TestEndedLeader(t *testing.T) { virtual(t, testEndedLeader) }
 func testEndedLeader(t *testing.T) {
-	_, election := raftTicks(false)
-	timeout := time.Duration(election) * tickMs * time.Millisecond // the shortest
+	_, election := shards.RaftTicks(false)
+	timeout := time.Duration(election) * shards.TickMs * time.Millisecond // the shortest
 	g := startLed(t)
 	began := time.Now()
 	g.disconnect(0, (*simnet.Host).Kill)

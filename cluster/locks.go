@@ -13,6 +13,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/transactions"
 	"leat/internal/fault"
@@ -41,7 +42,7 @@ const (
 // for concurrent use.
 type Locks struct {
 	topics       LockedTopics
-	shards       *shards
+	shards       *shards.Set
 	router       *router // forwards to the leader
 	version      *clusterVersion
 	participants *participants
@@ -57,7 +58,7 @@ type LockedTopics interface {
 
 // newLocks returns the Locks of a node. forwarding has to forward commands to other leaders.
 func newLocks(
-	topics LockedTopics, all *shards, forwarding *router, version *clusterVersion,
+	topics LockedTopics, all *shards.Set, forwarding *router, version *clusterVersion,
 	participants *participants, coordinator *transactions.Coordinator,
 ) *Locks {
 	return &Locks{
@@ -116,13 +117,13 @@ func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, parti
 
 // seemsLocked reports whether this node's replica of a partition has a lock.
 func (l *Locks) seemsLocked(id state.PartitionID) bool {
-	s := l.shards.findHere(l.shardOf(id))
-	return s != nil && s.store.IsLocked(id)
+	s := l.shards.FindHere(l.shardOf(id))
+	return s != nil && s.Store.IsLocked(id)
 }
 
 // shardOf returns 0 if this node does not know the partition.
 func (l *Locks) shardOf(id state.PartitionID) uint64 {
-	_, shard := l.shards.locateID(id)
+	_, shard := l.shards.LocateID(id)
 	return shard
 }
 
@@ -189,8 +190,8 @@ type lockPart struct {
 }
 
 func (l *Locks) lacksLeader(part *lockPart) bool {
-	s := l.shards.find(part.shard)
-	return s == nil || s.Leader().id == 0
+	s := l.shards.Find(part.shard)
+	return s == nil || s.Leader().Id == 0
 }
 
 // unlocked groups the partitions that have no end yet by their shards, in ascending order.
@@ -224,7 +225,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
 		encoded := c.Encode(nil)
-		r, err := l.router.call(ctx, l.shards.of(shard), len(encoded), func(dst []byte) []byte {
+		r, err := l.router.call(ctx, l.shards.Of(shard), len(encoded), func(dst []byte) []byte {
 			return append(dst, encoded...)
 		})
 		if err != nil {
@@ -233,7 +234,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 		code, body = r.Code, r.Body
 	}
 	if code == proposal.NotOpen {
-		if err := l.shards.confirm(ctx, bus.MetaShard); err != nil {
+		if err := l.shards.Confirm(ctx, bus.MetaShard); err != nil {
 			return err
 		}
 		return l.participants.notOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)

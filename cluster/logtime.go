@@ -8,6 +8,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/log/bus"
 )
@@ -31,12 +32,12 @@ func (t *Topics) LogTimes(ctx context.Context, topic string, wantMs int64) ([]bu
 			}
 		}
 		if err == nil { // another node may have added a partition and appended to it
-			err = t.shards.confirmShard(ctx, bus.MetaShard)
+			err = t.shards.ConfirmShard(ctx, bus.MetaShard)
 		}
 		if err != nil {
 			return nil, err
 		}
-		if found := t.shards.topic(topic); found != nil && len(found.Shards) == len(list) {
+		if found := t.shards.Topic(topic); found != nil && len(found.Shards) == len(list) {
 			return list, nil
 		}
 	}
@@ -45,14 +46,14 @@ func (t *Topics) LogTimes(ctx context.Context, topic string, wantMs int64) ([]bu
 // readLogTimes returns the present times of the partitions, and the shards that need an empty entry.
 func (t *Topics) readLogTimes(
 	ctx context.Context, topic string, wantMs int64,
-) (list []bus.PartitionTime, behind []*shard, err error) {
-	found := t.shards.topic(topic)
+) (list []bus.PartitionTime, behind []*shards.Shard, err error) {
+	found := t.shards.Topic(topic)
 	if found == nil {
 		return nil, nil, raftfault.UnknownTopic(topic)
 	}
 	read := func(id state.PartitionID) reads.Silence { return reads.Silence{ID: id} }
 	for partition := range int32(len(found.Shards)) {
-		a, s, err := readPartition(ctx, t.shards, topic, partition, read)
+		a, s, err := shards.ReadPartition(ctx, t.shards, topic, partition, read)
 		isBehind := a.NowMs >= wantMs && a.LogTimeMs < max(wantMs, a.NowMs-staleLogTimeMs)
 		switch {
 		case err != nil:
@@ -61,7 +62,7 @@ func (t *Topics) readLogTimes(
 			return nil, nil, raftfault.Moving()
 		case a.Held:
 			a.LogTimeMs = min(a.LogTimeMs, a.HeldMs)
-		case isBehind && !s.isDown() && !slices.Contains(behind, s):
+		case isBehind && !s.IsDown() && !slices.Contains(behind, s):
 			behind = append(behind, s)
 		}
 		list = append(list, bus.PartitionTime{End: a.End, LogMs: a.LogTimeMs, ClockMs: a.NowMs})
@@ -74,10 +75,10 @@ type tickKey struct{}
 
 // tickAll proposes an empty entry in each shard, unless one is in flight, and waits for these entries. If one fails,
 // the log time of its shard stays where it is.
-func (t *Topics) tickAll(ctx context.Context, shards []*shard) error {
+func (t *Topics) tickAll(ctx context.Context, shards []*shards.Shard) error {
 	var pending []<-chan struct{}
 	for _, s := range shards {
-		pending = append(pending, s.contents.Watch(tickKey{}, func(ctx context.Context) error {
+		pending = append(pending, s.Contents.Watch(tickKey{}, func(ctx context.Context) error {
 			_, err := t.follow.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick)
 			return err
 		}))

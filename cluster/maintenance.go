@@ -18,6 +18,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/internal/tick"
 	"leat/log"
 )
@@ -36,7 +37,7 @@ const (
 // images, compacts the raft log, expires documents, and monitors the free disk space.
 type maintenance struct {
 	config  MaintenanceConfig
-	shards  *shards
+	shards  *shards.Set
 	peers   *members.Peers
 	router  *router // forwards to the leader
 	disk    *disk.Space
@@ -58,7 +59,7 @@ type MaintenanceConfig struct {
 
 // newMaintenance returns the maintenance of a node. forwarding has to forward commands to other leaders.
 func newMaintenance(
-	config MaintenanceConfig, all *shards, peers *members.Peers, forwarding *router,
+	config MaintenanceConfig, all *shards.Set, peers *members.Peers, forwarding *router,
 	space *disk.Space, backlog *backlog, raftLog *host.RaftLog,
 ) *maintenance {
 	return &maintenance{
@@ -83,15 +84,15 @@ func (m *maintenance) run(ctx context.Context, eachRound func()) error {
 				return err
 			}
 		}
-		for _, s := range m.shards.here() {
-			s.machine.ComputeDigests()
-			s.keys.ForgetDropped(s.store)
+		for _, s := range m.shards.Here() {
+			s.Machine.ComputeDigests()
+			s.Keys.ForgetDropped(s.Store)
 		}
 		eachRound()
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.compact(ctx)
 		} else {
-			for _, s := range m.shards.here() {
+			for _, s := range m.shards.Here() {
 				m.releaseSurplus(ctx, s)
 			}
 		}
@@ -104,11 +105,11 @@ func (m *maintenance) run(ctx context.Context, eachRound func()) error {
 
 // checkpoint writes a checkpoint of every shard that has changed since its last one.
 func (m *maintenance) checkpoint() error {
-	for _, s := range m.shards.here() {
-		if !s.machine.CheckpointDue() || s.store.Closed() {
+	for _, s := range m.shards.Here() {
+		if !s.Machine.CheckpointDue() || s.Store.Closed() {
 			continue
 		}
-		if err := s.machine.Sync(); err != nil && !s.store.Closed() {
+		if err := s.Machine.Sync(); err != nil && !s.Store.Closed() {
 			return fmt.Errorf("make the state durable: %w", err)
 		}
 	}
@@ -117,8 +118,8 @@ func (m *maintenance) checkpoint() error {
 
 // partitionSyncs returns the sum of fsm.Machine.PartitionSyncs.
 func (m *maintenance) partitionSyncs() (total int64) {
-	for _, s := range m.shards.here() {
-		total += s.machine.PartitionSyncs()
+	for _, s := range m.shards.Here() {
+		total += s.Machine.PartitionSyncs()
 	}
 	return total
 }
@@ -126,7 +127,7 @@ func (m *maintenance) partitionSyncs() (total int64) {
 // compact requests a snapshot of every shard from raft, which then removes older entries from its log. For a state
 // machine on disk, such a snapshot has no data: it only records a raft index.
 func (m *maintenance) compact(ctx context.Context) {
-	for _, s := range m.shards.here() {
+	for _, s := range m.shards.Here() {
 		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: m.removable(s)}
 		if option.CompactionIndex == 0 {
 			option.CompactionOverhead = math.MaxUint64 // remove nothing
@@ -136,13 +137,13 @@ func (m *maintenance) compact(ctx context.Context) {
 }
 
 // snapshot requests a snapshot of a shard. Raft rejects that if it has applied no entry since the last request.
-func (m *maintenance) snapshot(ctx context.Context, s *localShard, option dragonboat.SnapshotOption) (rejected bool) {
-	timeout, cancel := context.WithTimeout(ctx, proposeTimeout)
+func (m *maintenance) snapshot(ctx context.Context, s *shards.Local, option dragonboat.SnapshotOption) (rejected bool) {
+	timeout, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
-	_, err := m.host.SyncRequestSnapshot(timeout, s.id, option)
+	_, err := m.host.SyncRequestSnapshot(timeout, s.Id, option)
 	rejected = errors.Is(err, dragonboat.ErrRejected)
 	if err != nil && !rejected && !errors.Is(err, dragonboat.ErrSystemBusy) && ctx.Err() == nil {
-		m.config.Logger.Warn("raft log not compacted", "shard", s.id, "error", err)
+		m.config.Logger.Warn("raft log not compacted", "shard", s.Id, "error", err)
 	}
 	return rejected
 }
@@ -152,10 +153,10 @@ func (m *maintenance) snapshot(ctx context.Context, s *localShard, option dragon
 // once no replica needs them.
 func (m *maintenance) tendPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		for _, s := range m.shards.here() {
-			end := s.payloads.RepairFound(ctx)
-			wasteful := m.raftLog.DB().LastWasteful(s.id, s.replica)
-			if wasteful > end && wasteful <= s.store.Applied() && m.allAnswer(s) && wasteful <= m.needed(s, 0) {
+		for _, s := range m.shards.Here() {
+			end := s.Payloads.RepairFound(ctx)
+			wasteful := m.raftLog.DB().LastWasteful(s.Id, s.Replica)
+			if wasteful > end && wasteful <= s.Store.Applied() && m.allAnswer(s) && wasteful <= m.needed(s, 0) {
 				end = wasteful
 			}
 			if end > 0 && ctx.Err() == nil {
@@ -166,22 +167,22 @@ func (m *maintenance) tendPayloads(ctx context.Context) {
 }
 
 // removeEntries makes one attempt to remove the entries of a shard up to end, which have been applied.
-func (m *maintenance) removeEntries(ctx context.Context, s *localShard, end uint64) {
+func (m *maintenance) removeEntries(ctx context.Context, s *shards.Local, end uint64) {
 	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true} // removes all entries that the snapshot covers
-	if end < s.store.Applied() {
+	if end < s.Store.Applied() {
 		option.CompactionIndex = end
 	}
 	if m.snapshot(ctx, s, option) { // the shard is idle, so the next attempt needs a new entry
-		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+		ctx, cancel := context.WithTimeout(ctx, shards.ConfirmTimeout)
 		defer cancel()
-		_, _ = m.router.call(ctx, s.shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
+		_, _ = m.router.call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
 	}
 }
 
 // allAnswer reports whether the status of all other replicas of a shard is known.
-func (m *maintenance) allAnswer(s *localShard) bool {
+func (m *maintenance) allAnswer(s *shards.Local) bool {
 	isSilent := func(other *members.Remote) bool { return other.Status() == nil }
-	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.id), isSilent)
+	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.Id), isSilent)
 }
 
 // removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
@@ -189,16 +190,16 @@ func (m *maintenance) allAnswer(s *localShard) bool {
 // because they would fill the disk. It also keeps what other nodes need, even absent ones.
 //
 // If the disk is short of space, it keeps no extra entries for a node that lags, and none that all replicas have.
-func (m *maintenance) removable(s *localShard) uint64 {
+func (m *maintenance) removable(s *shards.Local) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
-	if reader, err := m.host.GetLogReader(s.id); err == nil && !m.peers.IsLone() {
+	if reader, err := m.host.GetLogReader(s.Id); err == nil && !m.peers.IsLone() {
 		var last uint64
 		first, last = reader.GetRange()
 		kept = max(least, (max(first, last)-first)/share)
 	}
-	kept = max(1, min(kept, m.raftLog.DB().EntriesWithin(s.id, s.replica, max(leastBytes, m.config.RaftLogBytes))))
-	applied := s.store.Applied()
+	kept = max(1, min(kept, m.raftLog.DB().EntriesWithin(s.Id, s.Replica, max(leastBytes, m.config.RaftLogBytes))))
+	applied := s.Store.Applied()
 	end := applied - min(kept, applied)
 	if m.disk.Lack() == 0 {
 		return min(end, m.needed(s, first), m.neededByAbsent(s, first))
@@ -213,21 +214,21 @@ func (m *maintenance) removable(s *localShard) uint64 {
 //
 // A node that restores a snapshot needs the entries after it. Without them it would need another snapshot, and never
 // catch up with a busy cluster.
-func (m *maintenance) needed(s *localShard, first uint64) uint64 {
-	needed, streamed, restoring := uint64(math.MaxUint64), s.machine.Streamed(), false
+func (m *maintenance) needed(s *shards.Local, first uint64) uint64 {
+	needed, streamed, restoring := uint64(math.MaxUint64), s.Machine.Streamed(), false
 	for _, other := range m.peers.Members().Others {
 		status := other.Status()
 		if status == nil || status.StaysBehind() {
 			continue
 		}
-		if applied, keeps := status.Applied[s.id]; keeps {
+		if applied, keeps := status.Applied[s.Id]; keeps {
 			restoring = restoring || applied < streamed
 			if applied+1 >= first {
 				needed = min(needed, applied)
 			}
 		}
 	}
-	if streamed > 0 && (restoring || !s.machine.ForgetStreamed(streamed)) {
+	if streamed > 0 && (restoring || !s.Machine.ForgetStreamed(streamed)) {
 		needed = min(needed, streamed)
 	}
 	return needed
@@ -237,15 +238,15 @@ func (m *maintenance) needed(s *localShard, first uint64) uint64 {
 // node. Without it, documents would not expire while there are no writes. After the machine has slept, log time has to
 // catch up.
 func (m *maintenance) expire(ctx context.Context) {
-	for range tick.Every(ctx, expireEvery) {
-		for _, s := range m.shards.here() {
-			s.clock.CatchUp()
-			s.clock.Follow(s.store.LogTimeMs()) // a follower's clock tells queries when to ask for the log time
-			if at := s.store.NextExpiryMs(); !s.leads() || at == 0 || at > s.clock.NowMs() {
+	for range tick.Every(ctx, shards.ExpireEvery) {
+		for _, s := range m.shards.Here() {
+			s.Clock.CatchUp()
+			s.Clock.Follow(s.Store.LogTimeMs()) // a follower's clock tells queries when to ask for the log time
+			if at := s.Store.NextExpiryMs(); !s.Leads() || at == 0 || at > s.Clock.NowMs() {
 				continue
 			}
-			if _, err := s.call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil && ctx.Err() == nil {
-				m.config.Logger.Warn("documents not expired in time", "shard", s.id, "error", err)
+			if _, err := s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil && ctx.Err() == nil {
+				m.config.Logger.Warn("documents not expired in time", "shard", s.Id, "error", err)
 			}
 		}
 	}
@@ -256,14 +257,14 @@ func (m *maintenance) expire(ctx context.Context) {
 // read and how much is on disk: about three times the size of the state, for two images and the state log between them.
 func (m *maintenance) saveImages(ctx context.Context) error {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		for _, s := range m.shards.here() {
-			if !s.machine.ImageDue() || !m.disk.HasSpaceForImage(s.machine.NextImageBytes()) {
+		for _, s := range m.shards.Here() {
+			if !s.Machine.ImageDue() || !m.disk.HasSpaceForImage(s.Machine.NextImageBytes()) {
 				continue
 			}
-			switch err := s.machine.SaveImage(ctx.Done()); {
-			case err == nil || ctx.Err() != nil || s.store.Closed():
+			switch err := s.Machine.SaveImage(ctx.Done()); {
+			case err == nil || ctx.Err() != nil || s.Store.Closed():
 			case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
-				m.config.Logger.Warn("no space for an image of the state", "shard", s.id, "error", err)
+				m.config.Logger.Warn("no space for an image of the state", "shard", s.Id, "error", err)
 			default:
 				return fmt.Errorf("make the state durable: %w", err)
 			}
@@ -331,9 +332,9 @@ func (m *maintenance) measured(free, total int64) {
 // removeLateSnapshots removes outdated snapshots periodically, until ctx ends.
 func (m *maintenance) removeLateSnapshots(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		for _, s := range m.shards.here() {
-			if err := host.RemoveLateSnapshots(m.config.FS, m.config.Dir, s.id, s.replica, s.store.Applied()); err != nil {
-				m.config.Logger.Warn("late snapshot not removed", "shard", s.id, "error", err)
+		for _, s := range m.shards.Here() {
+			if err := host.RemoveLateSnapshots(m.config.FS, m.config.Dir, s.Id, s.Replica, s.Store.Applied()); err != nil {
+				m.config.Logger.Warn("late snapshot not removed", "shard", s.Id, "error", err)
 			}
 		}
 	}

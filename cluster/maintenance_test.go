@@ -70,7 +70,7 @@ func testNodeMakesImages(t *testing.T) {
 	size := int64(0)
 	testenv.Eventually(t, "an image is made and a checkpoint names it", func() bool {
 		files, err := filepath.Glob(images)
-		if err != nil || len(files) != 1 || filepath.Ext(files[0]) == ".tmp" || r.shards.findHere(firstDataShard).machine.CheckpointDue() {
+		if err != nil || len(files) != 1 || filepath.Ext(files[0]) == ".tmp" || r.shards.FindHere(firstDataShard).Machine.CheckpointDue() {
 			return false
 		}
 		info, err := os.Stat(files[0])
@@ -81,7 +81,7 @@ func testNodeMakesImages(t *testing.T) {
 	})
 	put(docs)
 	testenv.Eventually(t, "what came after it is in a checkpoint", func() bool {
-		s := r.shards.of(firstDataShard).store.Status()
+		s := r.shards.Of(firstDataShard).Store.Status()
 		return s.Checkpointed == s.Applied
 	})
 	disk.dead.Store(true)
@@ -93,7 +93,7 @@ func testNodeMakesImages(t *testing.T) {
 	if got := again.docs(firstDataShard, "key-"); len(got) != docs+1 {
 		t.Errorf("%d of %d documents after a start", len(got), docs+1)
 	}
-	if replayed := again.shards.findHere(firstDataShard).machine.NextImageBytes() - size; replayed > imageEvery {
+	if replayed := again.shards.FindHere(firstDataShard).Machine.NextImageBytes() - size; replayed > imageEvery {
 		t.Errorf("the start applied %d bytes of the state log", replayed)
 	}
 	if err := again.stop(); err != nil {
@@ -151,7 +151,7 @@ func testMaintenanceBeforeReady(t *testing.T) {
 	n := g.nodes[1]
 	testenv.Eventually(t, "a checkpoint has the new topic, and the disk is measured", func() bool {
 		_, known := n.Topic("later")
-		s := n.shards.meta().store.Status()
+		s := n.shards.Meta().Store.Status()
 		return known && s.Checkpointed == s.Applied && n.Disk().Total > 0
 	})
 	if n.Ready() == nil {
@@ -169,7 +169,7 @@ func testCompactionKeepsNeededEntries(t *testing.T) {
 	g := startLed(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
 	g.createTopic("orders", 1)
 	leader, shard := g.nodes[0], uint64(firstDataShard)
-	machine := leader.shards.findHere(shard).machine
+	machine := leader.shards.FindHere(shard).Machine
 	value := strings.Repeat("x", 64<<10)
 	// write appends more than a compaction keeps otherwise, and returns the first entry in the log after a compaction.
 	write := func() (first uint64) {
@@ -178,7 +178,7 @@ func testCompactionKeepsNeededEntries(t *testing.T) {
 		for range entries {
 			g.append("orders", 0, value)
 		}
-		end := leader.shards.store(shard).Applied()
+		end := leader.shards.Store(shard).Applied()
 		testenv.Eventually(t, "the log was compacted", func() bool {
 			snapshot, err := leader.raftLog.DB().GetSnapshot(shard, leader.ID())
 			must(t, err)
@@ -191,7 +191,7 @@ func testCompactionKeepsNeededEntries(t *testing.T) {
 	}
 
 	release := g.nodes[1].hold(t, shard)
-	applied := g.nodes[1].shards.store(shard).Applied()
+	applied := g.nodes[1].shards.Store(shard).Applied()
 	if first := write(); first > applied+1 {
 		t.Errorf("the log begins with entry %d, and a node has only applied %d", first, applied)
 	}

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -36,7 +37,7 @@ func (g *group) index(name string) int {
 func (g *group) without(shard uint64) (found *running) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "a node keeps no replica", func() bool {
-		i := slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.findHere(shard) == nil })
+		i := slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.FindHere(shard) == nil })
 		if i >= 0 {
 			found = g.nodes[i]
 		}
@@ -68,44 +69,44 @@ func testCallsOutliveTheReplica(t *testing.T) {
 	const id = firstDataShard
 	r := g.without(id)
 	name := r.config.NodeID
-	check := func(when string, old *shard) {
+	check := func(when string, old *shards.Shard) {
 		t.Helper()
 		ctx := within(t, testenv.Patience)
 		_, err := r.Node.Forwarding.Topics.router.call(ctx, old, proposal.CommandHeaderBytes, proposal.EncodeTick)
 		if err != nil && fault.KindOf(err) != fault.Timeout { // a change of leaders may leave the outcome unknown
 			t.Fatalf("%s: a write: %v", when, err)
 		}
-		if _, err := reads.Do(t.Context(), old.contents, reads.DocVersion(0)); err != nil {
+		if _, err := reads.Do(t.Context(), old.Contents, reads.DocVersion(0)); err != nil {
 			t.Fatalf("%s: a read: %v", when, err)
 		}
 	}
-	placeholder := r.shards.of(id)
+	placeholder := r.shards.Of(id)
 	gone := g.voters(id)[0]
 	g.editList(func(l *membership.List) {
 		l.GiveUp(l.Node(gone).ReplicaID, 0)
 		l.GiveUp(l.Node(name).ReplicaID, 0) // in case the call is repeated
 		l.Keep(l.Node(name), 0)
 	})
-	var replica *shard
-	testenv.Eventually(t, "the node has a replica", func() bool { replica = r.shards.of(id); return replica.isHere() })
+	var replica *shards.Shard
+	testenv.Eventually(t, "the node has a replica", func() bool { replica = r.shards.Of(id); return replica.IsHere() })
 	testenv.Succeeds(t, "another node than before leads", func() error {
 		g.do(id, func(n *running) error {
 			_ = n.Transfer(within(t, time.Second), id, r.ID()) // refused until the replica has caught up
 			return nil
 		})
-		if !replica.leads() && r.shards.of(id) == replica {
+		if !replica.Leads() && r.shards.Of(id) == replica {
 			return errors.New("the node does not lead yet")
 		}
 		return nil
 	})
 	check("with a replica", placeholder)
 	g.editList(func(l *membership.List) { l.GiveUp(l.Node(name).ReplicaID, 0) })
-	testenv.Eventually(t, "the replica is replaced", func() bool { return r.shards.of(id) != replica })
+	testenv.Eventually(t, "the replica is replaced", func() bool { return r.shards.Of(id) != replica })
 	check("without the replica", replica)
 
-	unknown := r.shards.of(uint64(len(r.shards.all())) + 1)
+	unknown := r.shards.Of(uint64(len(r.shards.All())) + 1)
 	confirmed := make(chan error, 1)
-	go func() { confirmed <- r.Confirm(within(t, 2*testenv.Patience), unknown.id) }()
+	go func() { confirmed <- r.Confirm(within(t, 2*testenv.Patience), unknown.Id) }()
 	g.add("f")
 	must(t, <-confirmed)
 	check("in a shard that was added later", unknown)
@@ -128,7 +129,7 @@ func testStatusFromEveryNode(t *testing.T) {
 				if s.AtLeader != nil {
 					applied = s.AtLeader.Applied
 				}
-				if s.LeaderID != leader.ID() || applied != leader.shards.store(s.ID).Applied() {
+				if s.LeaderID != leader.ID() || applied != leader.shards.Store(s.ID).Applied() {
 					return fmt.Errorf("node %d sees %+v", r.ID(), s)
 				}
 				for _, m := range all {
@@ -161,10 +162,10 @@ func testShardWithoutMajority(t *testing.T) {
 	other := g.without(lost)
 	testenv.Eventually(t, "all know which shards are down", func() bool {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
-			return r != nil && slices.ContainsFunc(r.shards.data(), func(s *shard) bool {
+			return r != nil && slices.ContainsFunc(r.shards.Data(), func(s *shards.Shard) bool {
 				m := r.peers.Members()
-				return m.Keeps(m.Node(keepers[0]).ReplicaID, s.id) && m.Keeps(m.Node(keepers[1]).ReplicaID, s.id) &&
-					!s.isDown()
+				return m.Keeps(m.Node(keepers[0]).ReplicaID, s.Id) && m.Keeps(m.Node(keepers[1]).ReplicaID, s.Id) &&
+					!s.IsDown()
 			})
 		})
 	})
@@ -190,7 +191,7 @@ func testShardWithoutMajority(t *testing.T) {
 	g.add("f")
 	testenv.Eventually(t, "a new node votes and gets shards", func() bool {
 		added := other.peers.Members().Node("f")
-		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.here()) > 1
+		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.Here()) > 1
 	})
 
 	g.open(second)

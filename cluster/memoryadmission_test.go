@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/cluster/admission"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/memory"
@@ -31,7 +32,7 @@ func putPage(shard uint64, name any) bus.Txn {
 
 // transact repeats a transaction after temporary errors.
 func (r *running) transact(t testing.TB, txn bus.Txn) error {
-	for ctx := within(t, testenv.Patience); ; time.Sleep(retryEvery) {
+	for ctx := within(t, testenv.Patience); ; time.Sleep(shards.RetryEvery) {
 		_, err := r.Forwarding().Transact(ctx, txn)
 		if kind := fault.KindOf(err); kind != fault.Unavailable && kind != fault.Timeout || ctx.Err() != nil {
 			return err
@@ -62,9 +63,9 @@ func (r *running) fillPages(t *testing.T, text string) {
 func (r *running) wantFull(t *testing.T) {
 	t.Helper()
 	var used, shards int64
-	for _, s := range r.shards.data() {
-		must(t, r.Confirm(within(t, testenv.Patience), s.id))
-		used, shards = used+s.store.Memory().Usage[state.Values], shards+1
+	for _, s := range r.shards.Data() {
+		must(t, r.Confirm(within(t, testenv.Patience), s.Id))
+		used, shards = used+s.Store.Memory().Usage[state.Values], shards+1
 	}
 	if used < smallMemory/2-pageMemory || used > smallMemory/2+shards*pageMemory {
 		t.Errorf("the values take %d bytes, want about %d", used, smallMemory/2)
@@ -216,9 +217,9 @@ func TestSmallestReplicaDecides(t *testing.T) {
 				g.restart(2)
 			}
 			var used int64
-			for _, s := range g.nodes[2].shards.data() {
-				testenv.Succeeds(t, "the node has caught up", func() error { return s.reads.Wait(t.Context()) })
-				used += s.store.Memory().Usage[state.Values]
+			for _, s := range g.nodes[2].shards.Data() {
+				testenv.Succeeds(t, "the node has caught up", func() error { return s.Reads.Wait(t.Context()) })
+				used += s.Store.Memory().Usage[state.Values]
 			}
 			// A leader may lag in the other shards, so the bound is not as tight as on a single node.
 			if used < smallMemory/2-pageMemory || used > smallMemory*3/4 {

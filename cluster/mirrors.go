@@ -15,7 +15,7 @@ import (
 // CreateMirror creates a mirrored topic for a source, see bus.SourceTopic. If the source has the topic already, it
 // stays as it is. The error is Conflict "topic_exists" if another kind of topic has the name.
 func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32, policy bus.Retention) error {
-	if have := t.shards.topic(name); have != nil && have.Mirrored {
+	if have := t.shards.Topic(name); have != nil && have.Mirrored {
 		return t.openPartitions(ctx, have)
 	}
 	if err := t.version.require(ctx, feature.KafkaConnectors); err != nil {
@@ -27,7 +27,7 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	c := createCommand(t.newTopic(name, partitions, bus.Murmur2), bus.TopicSettings{Retention: policy})
 	c.Topic.Mirrored = true
 	_, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
-	switch created := t.shards.topic(name); {
+	switch created := t.shards.Topic(name); {
 	case created == nil || err != nil && !existed:
 		return err
 	case !created.Mirrored:
@@ -47,7 +47,7 @@ func (t *Topics) GrowMirror(ctx context.Context, name string, partitions int32) 
 
 // SetMirrorRetention replaces the retention policy of a mirrored topic.
 func (t *Topics) SetMirrorRetention(ctx context.Context, name string, policy bus.Retention) error {
-	topic, err := t.shards.latestTopic(ctx, name)
+	topic, err := t.shards.LatestTopic(ctx, name)
 	if err == nil {
 		err = requireMirror(topic)
 	}
@@ -80,7 +80,7 @@ func (d *Documents) checkMirrored(c *proposal.Txn) error {
 	var written map[string]bool
 	for i := range appends {
 		id := appends[i].Partition
-		topic := d.shards.meta().store.TopicByID(id.Topic)
+		topic := d.shards.Meta().Store.TopicByID(id.Topic)
 		if topic == nil || !topic.Mirrored {
 			continue
 		}

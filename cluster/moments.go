@@ -11,6 +11,7 @@ import (
 	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -28,7 +29,7 @@ const (
 
 // Moments finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
 type Moments struct {
-	shards  *shards
+	shards  *shards.Set
 	peers   *members.Peers
 	follow  *router // forwards to the leader
 	version *clusterVersion
@@ -36,7 +37,7 @@ type Moments struct {
 }
 
 // newMoments returns the Moments of a node. forwarding has to forward commands to other leaders.
-func newMoments(all *shards, peers *members.Peers, forwarding *router, version *clusterVersion) *Moments {
+func newMoments(all *shards.Set, peers *members.Peers, forwarding *router, version *clusterVersion) *Moments {
 	return &Moments{shards: all, peers: peers, follow: forwarding, version: version}
 }
 
@@ -47,7 +48,7 @@ func (m *Moments) HasMoments(context.Context) bool {
 
 // shardEnds is the part of a call of Ends that concerns one shard.
 type shardEnds struct {
-	in     *shard
+	in     *shards.Shard
 	read   reads.Ends
 	into   []*log.Offset // by read.IDs
 	shared bool          // producers may write to one of the partitions, so a transaction may also be in other shards
@@ -74,7 +75,7 @@ func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 		}
 		part.copyTo(&ends)
 		for _, id := range part.found.Trimmed {
-			if t := m.shards.meta().store.TopicByID(id); t != nil && !slices.Contains(ends.Trimmed, t.Name) {
+			if t := m.shards.Meta().Store.TopicByID(id); t != nil && !slices.Contains(ends.Trimmed, t.Name) {
 				ends.Trimmed = append(ends.Trimmed, t.Name)
 			}
 		}
@@ -89,7 +90,7 @@ func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 	}
 	for _, part := range parts {
 		if part.found.DecidedMs < ends.AwaitedMs && (part.shared || atMs != bus.Present) {
-			ends.Awaited = append(ends.Awaited, part.in.id)
+			ends.Awaited = append(ends.Awaited, part.in.Id)
 		}
 	}
 	return ends, nil
@@ -101,7 +102,7 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 	for i := range parts {
 		part := &parts[i]
 		part.read.AtMs = atMs
-		if i == len(parts)-1 || !part.in.contents.IsLacking() {
+		if i == len(parts)-1 || !part.in.Contents.IsLacking() {
 			part.load(ctx)
 		} else {
 			remote.Go(func() { part.load(ctx) })
@@ -110,12 +111,12 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 	remote.Wait()
 }
 
-func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.contents, s.read) }
+func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.Contents, s.read) }
 
 // divide groups the partitions of topics by their shards, and makes room for their offsets in ends.
 func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
 	for _, name := range topics {
-		t := m.shards.topic(name)
+		t := m.shards.Topic(name)
 		if t == nil {
 			return nil, raftfault.UnknownTopic(name)
 		}
@@ -125,12 +126,12 @@ func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (
 		offsets := make([]log.Offset, len(t.Shards))
 		ends.Offsets[name] = offsets
 		for p, shard := range t.Shards {
-			at := slices.IndexFunc(parts, func(part shardEnds) bool { return part.in.id == shard })
+			at := slices.IndexFunc(parts, func(part shardEnds) bool { return part.in.Id == shard })
 			if at < 0 {
-				at, parts = len(parts), append(parts, shardEnds{in: m.shards.of(shard)})
+				at, parts = len(parts), append(parts, shardEnds{in: m.shards.Of(shard)})
 			}
 			part, id := &parts[at], state.PartitionID{Topic: t.ID, Partition: int32(p)}
-			if err := part.in.contents.ExpectPartition(ctx, id); err != nil {
+			if err := part.in.Contents.ExpectPartition(ctx, id); err != nil {
 				return nil, err
 			}
 			part.read.IDs, part.into = append(part.read.IDs, id), append(part.into, &offsets[p])
@@ -146,7 +147,7 @@ func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (
 // explainNotOpen returns the error for a shard that lacks a partition. It names the topic of that partition.
 func (m *Moments) explainNotOpen(topics []string, part *shardEnds) error {
 	for _, id := range part.read.IDs {
-		if t := m.shards.meta().store.TopicByID(id.Topic); t != nil && !part.in.store.HasPartition(id) {
+		if t := m.shards.Meta().Store.TopicByID(id.Topic); t != nil && !part.in.Store.HasPartition(id) {
 			return raftfault.UnknownTopic(t.Name)
 		}
 	}
@@ -162,7 +163,7 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 		ends.Cuts = map[string]bus.CutDoc{}
 	}
 	for i, doc := range s.found.Cuts {
-		cut := bus.CutDoc{Doc: doc, Shard: s.in.id}
+		cut := bus.CutDoc{Doc: doc, Shard: s.in.Id}
 		if i < len(s.found.Bases) {
 			cut.Base = s.found.Bases[i]
 		}
@@ -175,17 +176,17 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 // the shards whose log time has not reached the moment.
 func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{AwaitedMs: atMs}
-	for _, s := range m.shards.data() {
-		if s.isDown() || !m.shards.isOpen(s) {
+	for _, s := range m.shards.Data() {
+		if s.IsDown() || !m.shards.IsOpen(s) {
 			continue
 		}
-		e, err := reads.Do(ctx, s.contents, reads.Ends{})
+		e, err := reads.Do(ctx, s.Contents, reads.Ends{})
 		if err != nil {
 			return ends, err
 		}
 		ends.LogMs = max(ends.LogMs, e.LogMs)
 		if e.LogMs < atMs {
-			ends.Awaited = append(ends.Awaited, s.id)
+			ends.Awaited = append(ends.Awaited, s.Id)
 		}
 	}
 	return ends, nil
@@ -194,9 +195,9 @@ func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 // ClockMs returns the log time that a write would get in a data shard that this node leads. It is 0 if there is none,
 // because the clock of a follower may be far off.
 func (m *Moments) ClockMs() int64 {
-	for _, s := range m.shards.data() {
-		if s.leads() {
-			return s.clock.NowMs()
+	for _, s := range m.shards.Data() {
+		if s.Leads() {
+			return s.Clock.NowMs()
 		}
 	}
 	return 0
@@ -209,10 +210,10 @@ type advance struct{ toMs int64 }
 // moves its log time there, Advance does. seenMs is the log time of another shard, which this one then gets at least.
 // So a shard whose clock is behind does not delay moments.
 func (m *Moments) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
-	s := m.shards.of(shard)
-	return s.contents.Watch(advance{toMs}, func(ctx context.Context) error {
+	s := m.shards.Of(shard)
+	return s.Contents.Watch(advance{toMs}, func(ctx context.Context) error {
 		for ticked := false; ; ticked = true {
-			e, err := reads.Do(ctx, s.contents, reads.Ends{})
+			e, err := reads.Do(ctx, s.Contents, reads.Ends{})
 			if err != nil || e.LogMs >= toMs && ticked {
 				return err
 			}
@@ -221,12 +222,12 @@ func (m *Moments) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 			}
 			nowMs := max(e.LogMs, seenMs)
 			if !ticked {
-				nowMs = max(nowMs, s.clock.NowMs())
+				nowMs = max(nowMs, s.Clock.NowMs())
 			}
 			if err := tick.Sleep(ctx, min(time.Duration(toMs-nowMs)*time.Millisecond, maxAdvancePause)); err != nil {
 				return err
 			}
-			if ticked || s.store.LogTimeMs() >= toMs {
+			if ticked || s.Store.LogTimeMs() >= toMs {
 				return nil
 			}
 			encode := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, min(toMs, seenMs)) }

@@ -194,7 +194,7 @@ func testMovedPartitions(t *testing.T) {
 	}
 	k.check(written)
 	k.restore(older)
-	testenv.Eventually(t, "the old shard has removed them", func() bool { return !r.shards.store(firstDataShard).Moves().HasFenced() })
+	testenv.Eventually(t, "the old shard has removed them", func() bool { return !r.shards.Store(firstDataShard).Moves().HasFenced() })
 	for i := range k.g.nodes {
 		k.g.stop(i)
 		k.g.restart(i)

@@ -112,7 +112,7 @@ func testMovedNamespaces(t *testing.T) {
 	}
 	during := ""
 	clients.Go(func() { // the last of these backups may be of the moment when slots move
-		for during == "" || ctx.Err() == nil && len(r.shards.store(firstDataShard).Moves().Slots()) == 0 {
+		for during == "" || ctx.Err() == nil && len(r.shards.Store(firstDataShard).Moves().Slots()) == 0 {
 			during = r.backUp(t)
 		}
 	})
@@ -158,10 +158,10 @@ func testMovedNamespaces(t *testing.T) {
 func (r *running) awaitOnce(t *testing.T) {
 	t.Helper()
 	testenv.Succeeds(t, "the old shards have removed what has moved", func() error {
-		for _, s := range r.shards.data() {
-			for _, doc := range r.docs(s.id, kv.Prefix) {
-				if name, _, _ := strings.Cut(doc.Key, "\x00"); r.NamespaceShard(name+"\x00") != s.id {
-					return fmt.Errorf("shard %d has %q", s.id, doc.Key)
+		for _, s := range r.shards.Data() {
+			for _, doc := range r.docs(s.Id, kv.Prefix) {
+				if name, _, _ := strings.Cut(doc.Key, "\x00"); r.NamespaceShard(name+"\x00") != s.Id {
+					return fmt.Errorf("shard %d has %q", s.Id, doc.Key)
 				}
 			}
 		}

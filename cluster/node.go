@@ -19,6 +19,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/cluster/transactions"
 	"leat/internal/arrival"
 	"leat/internal/fault"
@@ -47,10 +48,10 @@ type Node struct {
 	host     *dragonboat.NodeHost
 	alone    host.NoTransport // unused in a cluster
 	raftLog  *host.RaftLog
-	shards   *shards
+	shards   *shards.Set
 	peers    *members.Peers
 	disk     *disk.Space
-	buffers  *buffers
+	buffers  *shards.Buffers
 	backups  backups
 
 	obstacles    *control.Obstacles // of this node; the others report theirs in their status
@@ -139,7 +140,7 @@ func (n *Node) Run(ctx context.Context) error {
 	}
 	stop() // also stop the tasks after an error
 	err = errors.Join(err, group.Wait())
-	n.shards.close()
+	n.shards.Close()
 	n.host.Close()
 	n.backups.cuts.ReleaseAll()
 	return disk.Explain(n.config.FS, n.config.Dir, errors.Join(err, n.lock.Close()))
@@ -152,13 +153,13 @@ func (n *Node) tasks() []func(context.Context) {
 	tasks := []func(context.Context){
 		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },
 		func(ctx context.Context) { watchdog.Probe(ctx, c.FS, membership.LockFile(c.Dir), c.Logger) },
-		func(ctx context.Context) { n.shards.health.monitor(ctx, c.Logger) },
+		func(ctx context.Context) { n.shards.Health.Monitor(ctx, c.Logger) },
 		n.maintenance.expire, n.maintenance.watchDisk, n.maintenance.tendPayloads, n.Storage.enforce,
 		func(ctx context.Context) { n.Storage.compact(ctx, c.CheckpointEvery) },
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
 	}
-	for _, s := range n.shards.here() {
-		tasks = append(tasks, func(ctx context.Context) { n.runShard(ctx, s.shard) })
+	for _, s := range n.shards.Here() {
+		tasks = append(tasks, func(ctx context.Context) { n.runShard(ctx, s.Shard) })
 	}
 	if !n.config.clustered() {
 		return tasks
@@ -174,14 +175,14 @@ func (n *Node) tasks() []func(context.Context) {
 }
 
 // runShard proposes the writes and confirms the reads of a replica, until ctx ends or the node gives up the replica.
-func (n *Node) runShard(ctx context.Context, s *shard) {
+func (n *Node) runShard(ctx context.Context, s *shards.Shard) {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
-	running.Go(func() { s.coalescer.Run(ctx, n.config.Depth) })
-	running.Go(func() { s.reads.Run(ctx) })
+	running.Go(func() { s.Coalescer.Run(ctx, n.config.Depth) })
+	running.Go(func() { s.Reads.Run(ctx) })
 	select {
 	case <-ctx.Done():
-	case <-s.replaced:
+	case <-s.Replaced:
 	}
 	stop()
 	running.Wait()
@@ -191,9 +192,9 @@ func (n *Node) runShard(ctx context.Context, s *shard) {
 // for a data shard that has lost its majority, and catches up with that shard when it returns.
 func (n *Node) start(ctx context.Context) error {
 	waiting, failed := errgroup.WithContext(ctx)
-	own := n.shards.here()
+	own := n.shards.Here()
 	for _, s := range own {
-		waiting.Go(func() error { return n.awaitLeader(failed, s.shard) })
+		waiting.Go(func() error { return n.awaitLeader(failed, s.Shard) })
 	}
 	if !n.config.clustered() {
 		if err := waiting.Wait(); err != nil {
@@ -202,13 +203,13 @@ func (n *Node) start(ctx context.Context) error {
 		return n.startAlone(ctx)
 	}
 	for range tick.Every(failed, leaderPoll) {
-		if n.shards.meta().caughtUp.Load() && n.Forwarding.Admin.agreeOnID(failed) {
+		if n.shards.Meta().CaughtUp.Load() && n.Forwarding.Admin.agreeOnID(failed) {
 			n.version.settle(failed)
 			break
 		}
 	}
-	awaited := func(s *localShard) bool {
-		return !s.caughtUp.Load() && !s.store.Closed() && !n.control.LacksMajority(n.peers.List(), s.id)
+	awaited := func(s *shards.Local) bool {
+		return !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(n.peers.List(), s.Id)
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if !slices.ContainsFunc(own, awaited) && failed.Err() == nil {
@@ -225,8 +226,8 @@ func (n *Node) startAlone(ctx context.Context) error {
 	if err := n.Topics.reconcile(ctx); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("finish changes of topics: %w", err)
 	}
-	for _, s := range n.shards.here() {
-		s.reads.Open.Store(ctx.Err() == nil)
+	for _, s := range n.shards.Here() {
+		s.Reads.Open.Store(ctx.Err() == nil)
 	}
 	n.life.ready.Store(ctx.Err() == nil)
 	return nil
@@ -236,21 +237,21 @@ func (n *Node) startAlone(ctx context.Context) error {
 const leaderPoll = 10 * time.Millisecond
 
 // awaitLeader waits until the shard has a leader and this node has caught up with it, or has given up its replica.
-func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
+func (n *Node) awaitLeader(ctx context.Context, s *shards.Shard) error {
 	ticker := time.NewTicker(leaderPoll)
 	defer ticker.Stop()
-	for ctx.Err() == nil && !s.store.Closed() {
-		if s.Leader().id != 0 {
-			err := s.reads.Wait(ctx)
+	for ctx.Err() == nil && !s.Store.Closed() {
+		if s.Leader().Id != 0 {
+			err := s.Reads.Wait(ctx)
 			if err == nil {
-				s.caughtUp.Store(true)
-				s.contents.SetLacking(false)
+				s.CaughtUp.Store(true)
+				s.Contents.SetLacking(false)
 			}
 			if err == nil || fault.KindOf(err) != fault.Unavailable {
 				return err
 			}
 		} else if !n.config.clustered() {
-			n.alone.Campaign(s.id, s.replica)
+			n.alone.Campaign(s.Id, s.Replica)
 		}
 		select {
 		case <-ctx.Done():
@@ -263,11 +264,11 @@ func (n *Node) awaitLeader(ctx context.Context, s *shard) error {
 // reconcileTopics completes changes of topics that were interrupted, by a crash or because their caller stopped
 // waiting. It does so while this node is the leader of the metadata shard.
 func (n *Node) reconcileTopics(ctx context.Context) {
-	meta := n.shards.meta()
+	meta := n.shards.Meta()
 	for ctx.Err() == nil {
 		lead, pause := meta.Leader(), n.config.CompareEvery
 		var err error
-		if lead.id == meta.self {
+		if lead.Id == meta.Self {
 			// reconcile blocks other changes of topics, so it must not wait long for a shard that has just gone down.
 			attempt, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 			if err = n.Forwarding.Topics.reconcile(attempt); err != nil {
@@ -278,7 +279,7 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 		n.obstacles.Report("complete changes of topics", 0, err)
 		select {
 		case <-ctx.Done():
-		case <-lead.changed:
+		case <-lead.Changed:
 		case <-time.After(pause):
 		}
 	}

@@ -22,11 +22,11 @@ func (n *Node) watchOrphans(ctx context.Context) {
 // abortOrphans aborts the transactions that no coordinator is going to end, in the shards that this node leads.
 func (n *Node) abortOrphans(ctx context.Context, minAge time.Duration) error {
 	open := make(map[state.TxnRef][]state.PartitionID)
-	for _, s := range n.shards.data() {
-		if !s.leads() {
+	for _, s := range n.shards.Data() {
+		if !s.Leads() {
 			continue
 		}
-		for txn, partitions := range s.store.OpenTxns(s.clock.NowMs() - minAge.Milliseconds()) {
+		for txn, partitions := range s.Store.OpenTxns(s.Clock.NowMs() - minAge.Milliseconds()) {
 			open[txn] = append(open[txn], partitions...)
 		}
 	}

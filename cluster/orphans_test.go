@@ -20,15 +20,15 @@ func testOrphanedTransaction(t *testing.T) {
 	late := r.beginCoordinated(t, "late")
 	must(t, r.Transactions.EndTransaction(ctx, late, false))
 
-	topic := r.shards.topic("t")
+	topic := r.shards.Topic("t")
 	targets := proposal.TxnTargets(state.PartitionID{Topic: topic.ID}, state.PartitionID{Topic: topic.ID, Partition: 1})
-	s, others := r.shards.of(topic.Shards[0]), proposal.Begin(nil)
+	s, others := r.shards.Of(topic.Shards[0]), proposal.Begin(nil)
 	for id := range int64(state.ActiveProducers) {
 		txn := state.TxnRef{Transactor: bus.Transactor{Producer: id}}
 		others = (&proposal.TxnStep{Txn: txn, Action: proposal.TxnAbort, Targets: targets}).Encode(others)
 	}
-	proposal.SetTime(others, s.clock.NowMs()+1)
-	_, _, err = s.Propose(ctx, s.Leader().term, others, func() {})
+	proposal.SetTime(others, s.Clock.NowMs()+1)
+	_, _, err = s.Propose(ctx, s.Leader().Term, others, func() {})
 	must(t, err)
 
 	orphan := r.beginUncoordinated(t, "t", late.Producer, late.ID)

@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -20,13 +21,13 @@ import (
 //
 // The error is Conflict "topic_exists" if a topic that is not owned has the name.
 func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bus.Topic, error) {
-	if t.shards.topic(name) == nil {
+	if t.shards.Topic(name) == nil {
 		if err := t.CheckPartitions(ctx, 1); err != nil {
 			return bus.Topic{}, err
 		}
 	}
 	// An earlier source of this name may have been deleted a moment ago, during a move.
-	if source, _, _ := strings.Cut(name, "."); len(t.shards.meta().store.SourceTopics(source)) == 0 {
+	if source, _, _ := strings.Cut(name, "."); len(t.shards.Meta().Store.SourceTopics(source)) == 0 {
 		if err := t.dropSourceDocs(ctx, shard, source); err != nil {
 			return bus.Topic{}, err
 		}
@@ -38,7 +39,7 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 		return bus.Topic{}, errNotOfSource(name)
 	}
 	// If this is interrupted, alignCompaction completes it.
-	if created := t.shards.topic(name); err == nil && !existed && created != nil {
+	if created := t.shards.Topic(name); err == nil && !existed && created != nil {
 		err = t.storage.compactNew(ctx, created, 0)
 	}
 	return topic, err
@@ -62,7 +63,7 @@ func (t *Topics) DeleteOwned(ctx context.Context, name string) error {
 // document of its source. For example, a source may have taken the name of a deleted topic to which a sink wrote.
 func (d *Documents) checkOwned(t *bus.Txn) error {
 	for _, trim := range t.Trims {
-		if topic := d.shards.topic(trim.Topic); topic != nil && topic.Owned {
+		if topic := d.shards.Topic(trim.Topic); topic != nil && topic.Owned {
 			return bus.OwnedError(topic.Name, bus.NoTrimming)
 		}
 	}
@@ -71,7 +72,7 @@ func (d *Documents) checkOwned(t *bus.Txn) error {
 		appends = slices.Concat(appends, t.Copy.Appends)
 	}
 	for i := range appends {
-		topic := d.shards.topic(appends[i].Topic)
+		topic := d.shards.Topic(appends[i].Topic)
 		if topic == nil || !topic.Owned {
 			continue
 		}
@@ -98,7 +99,7 @@ func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 	if source == "" || len(t.Puts)+len(c.Appends) == 0 { // the documents that stay behind can be deleted
 		return nil
 	}
-	topics := d.shards.meta().store.SourceTopics(source)
+	topics := d.shards.Meta().Store.SourceTopics(source)
 	if len(topics) == 0 || topics[0].Mirrored { // mirrored partitions move one by one
 		return nil
 	}
@@ -112,15 +113,15 @@ func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 
 // dropStraySources deletes from a shard the documents of the sources that have left it or have no topics. This node
 // has to lead the shard.
-func (t *Topics) dropStraySources(ctx context.Context, s *shard) (err error) {
+func (t *Topics) dropStraySources(ctx context.Context, s *shards.Shard) (err error) {
 	for after := ""; ; {
-		first := s.store.Docs(bus.SourceDocs, after, 1)
+		first := s.Store.Docs(bus.SourceDocs, after, 1)
 		if len(first) == 0 {
 			return err
 		}
 		source, _ := bus.SourceOfDoc(first[0].Key)
 		if t.hasLeft(s, source) {
-			err = errors.Join(err, t.dropSourceDocs(ctx, s.id, source))
+			err = errors.Join(err, t.dropSourceDocs(ctx, s.Id, source))
 		}
 		after = max(first[0].Key, bus.SourcePrefix(source)+"\xff")
 	}
@@ -128,10 +129,10 @@ func (t *Topics) dropStraySources(ctx context.Context, s *shard) (err error) {
 
 // hasLeft reports whether a shard has no use for the documents of a source. A source only moves to newer shards, and
 // its old partitions stay fenced until all nodes know of the move. A source of mirrored topics uses all shards.
-func (t *Topics) hasLeft(s *shard, source string) bool {
-	return !slices.ContainsFunc(t.shards.meta().store.SourceTopics(source), func(topic *state.Topic) bool {
-		return topic.Mirrored || topic.Shards[0] <= s.id ||
-			s.store.Moves().State(state.PartitionID{Topic: topic.ID}) == state.Fenced
+func (t *Topics) hasLeft(s *shards.Shard, source string) bool {
+	return !slices.ContainsFunc(t.shards.Meta().Store.SourceTopics(source), func(topic *state.Topic) bool {
+		return topic.Mirrored || topic.Shards[0] <= s.Id ||
+			s.Store.Moves().State(state.PartitionID{Topic: topic.ID}) == state.Fenced
 	})
 }
 
@@ -143,10 +144,10 @@ func (t *Topics) dropSourceDocs(ctx context.Context, shard uint64, source string
 	if err != nil || len(docs) == 0 {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	// A source has topics before it has documents, so the table is read after them.
-	if err := t.shards.confirm(ctx, bus.MetaShard); err != nil || !t.hasLeft(t.shards.of(shard), source) {
+	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil || !t.hasLeft(t.shards.Of(shard), source) {
 		return err
 	}
 	for _, doc := range docs {

@@ -101,7 +101,7 @@ func testPackedBatchesAreRefused(t *testing.T) {
 	a := bus.Append{Topic: "t", Packed: packedOf("a", "b")}
 	kept := []bool{r.KeepsPacked("t", 0)}
 
-	must(t, proposeCompact(ctx, r.Topics.router, r.shards.of(firstDataShard), state.PartitionID{Topic: topic.ID}, 0, 0))
+	must(t, proposeCompact(ctx, r.Topics.router, r.shards.Of(firstDataShard), state.PartitionID{Topic: topic.ID}, 0, 0))
 	if kept = append(kept, r.KeepsPacked("t", 0)); !slices.Equal(kept, []bool{true, false}) {
 		t.Errorf("batches are kept: %v", kept)
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -21,7 +22,7 @@ import (
 // sends one command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may
 // have had an effect in some partitions, and can be repeated.
 type participants struct {
-	shards  *shards
+	shards  *shards.Set
 	router  *router // forwards to the leader
 	version *clusterVersion
 	host    ParticipantHost
@@ -30,7 +31,7 @@ type participants struct {
 // ParticipantHost is what participants needs from the topics and consumer groups of its node.
 type ParticipantHost interface {
 	// AdmitGroup returns an error if a committed offset for id would exceed the quota of the shard.
-	AdmitGroup(ctx context.Context, s *shard, id state.GroupID) error
+	AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error
 	// AdmitMetadata returns an error if the metadata of a committed offset would exceed the quota of its shard.
 	AdmitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error
 	// FinishCreation opens the partitions of a topic whose creation was interrupted.
@@ -38,7 +39,7 @@ type ParticipantHost interface {
 }
 
 // newParticipants returns the participants of a node. forwarding has to forward commands to other leaders.
-func newParticipants(all *shards, forwarding *router, version *clusterVersion, host ParticipantHost) *participants {
+func newParticipants(all *shards.Set, forwarding *router, version *clusterVersion, host ParticipantHost) *participants {
 	return &participants{shards: all, router: forwarding, version: version, host: host}
 }
 
@@ -72,7 +73,7 @@ func (p *participants) StoreOffsets(
 func (p *participants) admitOffset(
 	ctx context.Context, id state.PartitionID, o *bus.PendingCommit,
 ) (t proposal.TxnTarget, err error) {
-	_, s, err := p.shards.locate(o.Place.Topic, o.Place.Partition)
+	_, s, err := p.shards.Locate(o.Place.Topic, o.Place.Partition)
 	if err != nil {
 		return t, err
 	}
@@ -106,8 +107,8 @@ func (p *participants) Prepare(
 	}
 	for left := slices.Clone(partitions); ; {
 		left = slices.DeleteFunc(left, func(id state.PartitionID) bool {
-			_, shard := p.shards.locateID(id)
-			return skipsDown && shard != 0 && p.shards.of(shard).isDown()
+			_, shard := p.shards.LocateID(id)
+			return skipsDown && shard != 0 && p.shards.Of(shard).IsDown()
 		})
 		attempt, cancel := context.WithTimeout(ctx, prepareTime)
 		step := proposal.TxnStep{Txn: txn, Action: proposal.TxnPrepare, Targets: proposal.TxnTargets(left...)}
@@ -131,10 +132,10 @@ func (p *participants) maySpanShards(partitions []state.PartitionID) bool {
 	if len(partitions) < 2 {
 		return false
 	}
-	_, first := p.shards.locateID(partitions[0])
-	return slices.ContainsFunc(p.shards.data(), p.shards.isFilling) ||
+	_, first := p.shards.LocateID(partitions[0])
+	return slices.ContainsFunc(p.shards.Data(), p.shards.IsFilling) ||
 		slices.ContainsFunc(partitions[1:], func(id state.PartitionID) bool {
-			_, shard := p.shards.locateID(id)
+			_, shard := p.shards.LocateID(id)
 			return shard != first
 		})
 }
@@ -168,7 +169,7 @@ func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (err
 	_, _ = bus.RetryMoving(ctx, func() (none struct{}, again error) { // errs has the errors
 		byShard := make(map[uint64][]int)
 		for _, i := range left {
-			_, shard := p.shards.locateID(step.Targets[i].ID.PartitionID)
+			_, shard := p.shards.LocateID(step.Targets[i].ID.PartitionID)
 			byShard[shard] = append(byShard[shard], i)
 		}
 		var sending sync.WaitGroup
@@ -204,7 +205,7 @@ func (p *participants) runIn(
 	}
 	if slices.Contains(codes, byte(proposal.NotOpen)) {
 		// With an outdated topic table, an end could take a moved partition for deleted and leave it open for ever.
-		err = p.shards.confirm(ctx, bus.MetaShard)
+		err = p.shards.Confirm(ctx, bus.MetaShard)
 	}
 	for n, i := range indexes {
 		switch {
@@ -225,7 +226,7 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
 	encoded := step.Encode(nil)
-	r, err := p.router.do(ctx, p.shards.of(shard), command{
+	r, err := p.router.do(ctx, p.shards.Of(shard), command{
 		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: step.Action.Adds(),
 	})
 	if err != nil {
@@ -236,7 +237,7 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 
 // notOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
 func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
-	switch topic, shard := p.shards.locateID(id); {
+	switch topic, shard := p.shards.LocateID(id); {
 	case topic != nil && shard != in:
 		return raftfault.Moving()
 	case !action.Adds():

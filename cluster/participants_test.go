@@ -29,7 +29,7 @@ func (r *running) asCoordinator() *participants {
 // offset of the group "pending".
 func (r *running) beginUncoordinated(t testing.TB, topic string, producer int64, value string) uncoordinated {
 	t.Helper()
-	ctx, found := within(t, testenv.Patience), r.shards.topic(topic)
+	ctx, found := within(t, testenv.Patience), r.shards.Topic(topic)
 	u := uncoordinated{TxnRef: state.TxnRef{Transactor: bus.Transactor{ID: value, Producer: producer}, Number: 1}, topic: topic}
 	u.StartedMs = time.Now().Add(time.Hour).UnixMilli() // too young for watchOrphans
 	var offsets []bus.PendingCommit
@@ -60,10 +60,10 @@ func (u uncoordinated) end(t testing.TB, r *running, commit bool) {
 // inFiles describes the records in the files of a partition. Hidden ones get a "-", and withheld ones a "?".
 func (r *running) inFiles(t testing.TB, topic string, id state.PartitionID) string {
 	t.Helper()
-	p, s, err := r.shards.partition(topic, id.Partition)
+	p, s, err := r.shards.Partition(topic, id.Partition)
 	must(t, err)
 	var all []string
-	for v, from := s.store.Visibility(id, p), p.First(); from < v.End; {
+	for v, from := s.Store.Visibility(id, p), p.First(); from < v.End; {
 		frames, err := p.Read(from, 1<<20, nil)
 		must(t, err)
 		c := frames.Records(from)
@@ -174,15 +174,15 @@ func testTransactionsInCompactedTopics(t *testing.T) {
 		s.Retention.Cleanup, s.Named[bus.MaxCompactionLag] = bus.CleanupCompact, "1"
 		return nil
 	}))
-	p, s, err := r.shards.partition("t", 0)
+	p, s, err := r.shards.Partition("t", 0)
 	must(t, err)
-	id := state.PartitionID{Topic: r.shards.topic("t").ID}
+	id := state.PartitionID{Topic: r.shards.Topic("t").ID}
 	compactsTo := func(want string) {
 		t.Helper()
 		must(t, p.Seal())
-		must(t, s.local().machine.Sync())
+		must(t, s.Local().Machine.Sync())
 		time.Sleep(10 * time.Millisecond) // the records are then overdue
-		must(t, r.newCompactor().compact(ctx, r.shards.topic("t"), 0))
+		must(t, r.newCompactor().compact(ctx, r.shards.Topic("t"), 0))
 		if got := r.inFiles(t, "t", id); got != want {
 			t.Fatalf("the partition has %q, want %q", got, want)
 		}
@@ -195,9 +195,9 @@ func testTransactionsInCompactedTopics(t *testing.T) {
 	r.beginUncoordinated(t, "t", 3, "c").end(t, r, true)
 	compactsTo("c")
 
-	_, _, kept := r.Node.Admin.Records(s.id)
+	_, _, kept := r.Node.Admin.Records(s.Id)
 	_, _, err = r.DeleteBefore(ctx, "t", 0, p.Next())
-	if _, _, left := r.Node.Admin.Records(s.id); err != nil || kept["t"] != 1 || len(left) > 0 {
+	if _, _, left := r.Node.Admin.Records(s.Id); err != nil || kept["t"] != 1 || len(left) > 0 {
 		t.Errorf("the ranges are %v after compaction, and %v after a deletion: %v", kept, left, err)
 	}
 }

@@ -106,11 +106,11 @@ func (g *payloadTrial) kill(i int) {
 // awaitRepair waits until the raft log of a node has no damage.
 func (g *payloadTrial) awaitRepair(i int) {
 	g.t.Helper()
-	s := g.nodes[i].shards.findHere(firstDataShard)
+	s := g.nodes[i].shards.FindHere(firstDataShard)
 	testenv.Eventually(g.t, "the payload file is repaired", func() bool {
-		g.nodes[i].raftLog.DB().VerifyPayloads(s.id, s.replica, s.store.Applied())
+		g.nodes[i].raftLog.DB().VerifyPayloads(s.Id, s.Replica, s.Store.Applied())
 		_, repaired := g.nodes[i].repairs()
-		return repaired > 0 && len(g.nodes[i].raftLog.DB().Damaged(s.id, s.replica, 0, math.MaxUint64)) == 0
+		return repaired > 0 && len(g.nodes[i].raftLog.DB().Damaged(s.Id, s.Replica, 0, math.MaxUint64)) == 0
 	})
 }
 
@@ -248,11 +248,11 @@ func testStartWaitsForACopy(t *testing.T) {
 	g.kill(1)
 	harmPayload(t, g.configs[1].Dir, record, payloadHarms()["wrong byte"])
 	leader := g.nodes[0]
-	s := leader.shards.findHere(firstDataShard)
-	_, err := s.call(within(t, testenv.Patience), proposal.CommandHeaderBytes, proposal.EncodeTick)
+	s := leader.shards.FindHere(firstDataShard)
+	_, err := s.Call(within(t, testenv.Patience), proposal.CommandHeaderBytes, proposal.EncodeTick)
 	must(t, err)
 	testenv.Eventually(t, "the leader has removed the entries", func() bool {
-		leader.maintenance.removeEntries(t.Context(), s, s.store.Applied())
+		leader.maintenance.removeEntries(t.Context(), s, s.Store.Applied())
 		return len(payloadFiles(filepath.Join(g.configs[0].Dir, "raft"))) == 0
 	})
 	g.stop(0)

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/cluster/shards"
 	"leat/internal/tick"
 	"leat/log"
 	"leat/log/bus"
@@ -95,22 +96,22 @@ func (m *Moments) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 // PinEverywhere is like Pin for all queries. reachedMs is the highest log time that any node had seen when it got the
 // pin. It is not complete if a node is too old or too slow to report that.
 func (m *Moments) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
-	var reached watermark
+	var reached shards.Watermark
 	var unreported atomic.Bool
 	release = m.hold(ctx, bus.Pin{Ms: ms}, func(ctx context.Context, call PinCall, members []uint64) {
-		reached.raise(m.shards.seenLogMs())
+		reached.Raise(m.shards.SeenLogMs())
 		m.callEach(ctx, members, func(ctx context.Context, node string) {
 			var seenMs int64
 			err := m.peers.Network.Call(ctx, node, "PinAndReport", &call, &seenMs)
 			if err == nil {
-				reached.raise(seenMs)
+				reached.Raise(seenMs)
 			} else if ctx.Err() != nil || m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) == nil {
 				unreported.Store(true)
 			}
 		})
 	})
 	if m.peers.IsLone() {
-		reached.raise(m.shards.seenLogMs())
+		reached.Raise(m.shards.SeenLogMs())
 	}
 	return release, reached.Load(), !unreported.Load()
 }
@@ -126,8 +127,8 @@ func (m *Moments) hold(
 	}
 	told := m.concerned(pin)
 	announce(ctx, call, told)
-	held, stop := context.WithTimeout(m.shards.life(), bus.MaxPinTime)
-	m.shards.start(func(ctx context.Context) {
+	held, stop := context.WithTimeout(m.shards.Life(), bus.MaxPinTime)
+	m.shards.Start(func(ctx context.Context) {
 		for tick.Sleep(held, pinRenewal) == nil {
 			told = m.concerned(pin)
 			m.send(ctx, call, told)
@@ -145,7 +146,7 @@ func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
 	for _, other := range m.peers.Members().Others {
 		runs := pin.Queries == nil
 		for _, shard := range pin.Queries {
-			runs = runs || m.shards.of(shard).Leader().id == other.ReplicaID
+			runs = runs || m.shards.Of(shard).Leader().Id == other.ReplicaID
 		}
 		if runs && !m.peers.Hangs(other.ReplicaID) {
 			members = append(members, other.ReplicaID)

@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -22,11 +23,11 @@ func (g *group) placed(shards int, members ...string) {
 	testenv.Eventually(g.t, fmt.Sprintf("%d shards are distributed over %v", shards, members), func() bool {
 		clear(load)
 		r := g.up()
-		if len(r.shards.data()) != shards || slices.ContainsFunc(r.shards.data(), r.shards.isFilling) {
+		if len(r.shards.Data()) != shards || slices.ContainsFunc(r.shards.Data(), r.shards.IsFilling) {
 			return false
 		}
-		for _, s := range r.shards.data() {
-			voters := g.voters(s.id)
+		for _, s := range r.shards.Data() {
+			voters := g.voters(s.Id)
 			if len(voters) != r.peers.Replicas() {
 				return false
 			}
@@ -151,7 +152,7 @@ func testNineMembers(t *testing.T) {
 	}
 	testenv.Eventually(t, "each node leads one shard", func() bool {
 		for _, r := range g.nodes {
-			led := slices.DeleteFunc(slices.Clone(r.shards.data()), func(s *shard) bool { return !s.leads() })
+			led := slices.DeleteFunc(slices.Clone(r.shards.Data()), func(s *shards.Shard) bool { return !s.Leads() })
 			if len(led) != 1 {
 				return false
 			}
@@ -248,8 +249,8 @@ func testNewReplicaAfterAbsence(t *testing.T) {
 	absent := g.add("d")
 	g.settled("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
-	shard := slices.IndexFunc(g.nodes[absent].shards.data(), (*shard).isHere)
-	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.data()[shard].replica
+	shard := slices.IndexFunc(g.nodes[absent].shards.Data(), (*shards.Shard).IsHere)
+	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.Data()[shard].Replica
 	g.stop(absent)
 	testenv.Eventually(t, "the planner cannot choose the member", func() bool {
 		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.Unreachable() == "" })

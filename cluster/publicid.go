@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 
+	"leat/cluster/shards"
 	"leat/internal/feature"
 	"leat/log/bus"
 )
@@ -19,12 +20,12 @@ func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.Identity.C
 // PublicID returns the ID by which clients tell this cluster from others. It is the same on all nodes and never
 // changes. ok is false while a starting node does not know it yet.
 func (a *Admin) PublicID() (id string, ok bool) {
-	own, meta := a.peers.Identity, a.shards.meta()
+	own, meta := a.peers.Identity, a.shards.Meta()
 	if a.peers.IsLone() {
 		return cmp.Or(own.PublicID, sharedID), true
 	}
-	caughtUp := meta.caughtUp.Load() // read before the document, which may arrive in between
-	if d, found := meta.store.Doc(a.publicIDKey()); found {
+	caughtUp := meta.CaughtUp.Load() // read before the document, which may arrive in between
+	if d, found := meta.Store.Doc(a.publicIDKey()); found {
 		return string(d.Value), true
 	}
 	if own.PublicID != "" || own.Joined() && !caughtUp {
@@ -45,7 +46,7 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	if _, ok := a.PublicID(); ok {
 		return true
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	id, key := a.peers.Identity.PublicID, a.publicIDKey()
 	var puts []bus.Doc
@@ -87,7 +88,7 @@ func (a *Admin) Version() feature.Version { return a.version.Active() }
 // while a starting node does not know the first version.
 func (a *Admin) VersionStatus() feature.Status {
 	s := feature.Status{Active: a.Version(), Supported: a.version.supported}
-	if s.Active >= s.Supported || a.shards.health.diskHangs() {
+	if s.Active >= s.Supported || a.shards.Health.DiskHangs() {
 		return s
 	}
 	if _, founded := a.PublicID(); !founded {

@@ -7,6 +7,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
@@ -17,8 +18,8 @@ import (
 const maxLeases = 1_000_000
 
 // leasable returns how many records of a partition can be leased, at most limit, and the shard of the partition.
-func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) (reads.Leases, *shard, error) {
-	return readPartition(ctx, c.shards, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
+func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) (reads.Leases, *shards.Shard, error) {
+	return shards.ReadPartition(ctx, c.shards, g.Topic, g.Partition, func(id state.PartitionID) reads.Leasable {
 		return reads.Leasable{Group: state.GroupID{PartitionID: id, Group: g.Group}, Limit: limit}
 	})
 }
@@ -26,7 +27,7 @@ func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) 
 // Leasable returns how many records of a partition Lease can lease, at most limit, as far as this node knows. If they
 // are fewer, dueMs is the time until the next lease ends, 0 if there is none.
 func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs int64, err error) {
-	a, _, err := c.leasable(c.shards.life(), g, limit)
+	a, _, err := c.leasable(c.shards.Life(), g, limit)
 	return a.Records, a.DueMs, err
 }
 
@@ -41,7 +42,7 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 	if err != nil || ready.Records == 0 {
 		return nil, err
 	}
-	topic, _, err := c.shards.locate(g.Topic, g.Partition)
+	topic, _, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
 		return nil, err
 	}
@@ -55,7 +56,7 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 		return nil, fmt.Errorf("lease records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
 	if r.Code == proposal.NotOpen {
-		return nil, c.shards.notOpen(ctx, topic, g.Partition, s)
+		return nil, c.shards.NotOpen(ctx, topic, g.Partition, s)
 	}
 	w := &wire.Reader{Rest: r.Body}
 	var records []bus.Leased
@@ -73,7 +74,7 @@ func (c *Consumers) EndLeases(ctx context.Context, g bus.GroupOffset, s bus.Sett
 }
 
 func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {
-	topic, shard, err := c.shards.locate(g.Topic, g.Partition)
+	topic, shard, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
 		return 0, err
 	}
@@ -86,7 +87,7 @@ func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.S
 		return 0, fmt.Errorf("settle records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
 	if r.Code == proposal.NotOpen {
-		return 0, c.shards.notOpen(ctx, topic, g.Partition, shard)
+		return 0, c.shards.NotOpen(ctx, topic, g.Partition, shard)
 	}
 	w := &wire.Reader{Rest: r.Body}
 	return int(w.Uint()), w.Err

@@ -99,7 +99,7 @@ func testQueue(t *testing.T) {
 		}
 		q.want("a failed record", q.lease(1, 1), bus.Leased{Offset: 3, Attempt: round + 2})
 		if round == 1 {
-			if err := r.shards.findHere(q.shard()).machine.SaveImage(nil); err != nil {
+			if err := r.shards.FindHere(q.shard()).Machine.SaveImage(nil); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -116,7 +116,7 @@ func testQueue(t *testing.T) {
 	if at, _ := q.r.committed(q.g); at != 5 {
 		t.Errorf("the group has committed %d instead of 5", at)
 	}
-	if n := r.shards.store(q.shard()).LeaseCount(); n != 0 {
+	if n := r.shards.Store(q.shard()).LeaseCount(); n != 0 {
 		t.Errorf("%d records are kept after all were acknowledged", n)
 	}
 }
@@ -200,7 +200,7 @@ func testQueueLeaders(t *testing.T) {
 	shard := q.shard()
 	logTime := func() (ms int64) { // of the node that has applied most
 		for _, n := range g.nodes {
-			ms = max(ms, n.shards.store(shard).LogTimeMs())
+			ms = max(ms, n.shards.Store(shard).LogTimeMs())
 		}
 		return ms
 	}

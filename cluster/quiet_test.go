@@ -19,7 +19,7 @@ func testQuiet(t *testing.T) {
 	ctx := within(t, 60*time.Second)
 	const hour = 3_600_000
 	// Each shard has its own clock, so the topic may be created in the future of its partitions.
-	r.shards.meta().clock.Anchor(clock.now().Add(10 * time.Second).UnixMilli())
+	r.shards.Meta().Clock.Anchor(clock.now().Add(10 * time.Second).UnixMilli())
 	if _, err := r.CreateTopic(ctx, "t", 2); err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"leat/cluster/disk"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/log/bus"
 )
@@ -23,15 +24,15 @@ func (n *Node) Ready() error {
 		return fault.New(fault.Unavailable, "not_ready", "the node is starting, %d raft entries behind%s", behind, missing).
 			With("entries_behind", behind).With("reason", string(bus.CatchingUp))
 	}
-	for _, s := range n.shards.here() {
-		now := n.shards.health.serving(s.shard)
-		if now.OK() && s.id == bus.MetaShard && s.Leader().id == 0 {
+	for _, s := range n.shards.Here() {
+		now := n.shards.Health.Serving(s.Shard)
+		if now.OK() && s.Id == bus.MetaShard && s.Leader().Id == 0 {
 			now.Reason = bus.NoLeader // already during an election
 		}
-		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.shard) {
+		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.Shard) {
 			continue
 		}
-		err := fault.New(fault.Unavailable, "not_ready", "%s%s", now.Describe(s.id), missing).
+		err := fault.New(fault.Unavailable, "not_ready", "%s%s", now.Describe(s.Id), missing).
 			With("reason", string(now.Reason))
 		if behind, known := n.entriesBehind(); known && now.Reason == bus.CatchingUp {
 			return err.With("entries_behind", behind)
@@ -43,8 +44,8 @@ func (n *Node) Ready() error {
 
 // isReadyWithout reports whether the node is ready although a shard has no leader. A replica that has not caught up
 // since the start is waited for as long as a leader can be elected.
-func (n *Node) isReadyWithout(s *shard) bool {
-	return s.id != bus.MetaShard && (!s.isStarting() || n.control.LacksMajority(n.peers.List(), s.id))
+func (n *Node) isReadyWithout(s *shards.Shard) bool {
+	return s.Id != bus.MetaShard && (!s.IsStarting() || n.control.LacksMajority(n.peers.List(), s.Id))
 }
 
 // entriesBehind returns how many raft entries this node is behind in all shards together. known is false while no other
@@ -64,13 +65,13 @@ func (n *Node) entriesBehind() (entries int64, known bool) {
 
 // Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
 // cheap enough for each request.
-func (a *Admin) Serving(shard uint64) bus.Serving { return a.shards.health.serving(a.shards.of(shard)) }
+func (a *Admin) Serving(shard uint64) bus.Serving { return a.shards.Health.Serving(a.shards.Of(shard)) }
 
 // Outages returns Serving for the shards that this node cannot serve.
-func (a *Admin) Outages() map[uint64]bus.Serving { return a.shards.health.outages() }
+func (a *Admin) Outages() map[uint64]bus.Serving { return a.shards.Health.Outages() }
 
 // ServingChanged returns a channel that is closed soon after the reason of Serving has changed for any shard.
-func (a *Admin) ServingChanged() <-chan struct{} { return a.shards.health.Changed() }
+func (a *Admin) ServingChanged() <-chan struct{} { return a.shards.Health.Changed() }
 
 // Watchdog returns the watchdog of the disk, for other parts of the process that write to the data directory.
-func (n *Node) Watchdog() *disk.Watchdog { return &n.shards.health.watchdog }
+func (n *Node) Watchdog() *disk.Watchdog { return &n.shards.Health.Watchdog }

@@ -31,7 +31,7 @@ func testDelayIsLoggedOnce(t *testing.T) {
 	testenv.Eventually(t, "the change waits", func() bool { return log.count(waits) > 0 })
 	g.restart(1)
 	kind(t, g.ended(2), fault.Conflict, "member_removed")
-	if n := log.count(waits); n > 3*len(leader.shards.all()) {
+	if n := log.count(waits); n > 3*len(leader.shards.All()) {
 		t.Errorf("%d lines", n)
 	}
 }

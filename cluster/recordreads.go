@@ -8,6 +8,7 @@ import (
 
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log"
@@ -35,20 +36,20 @@ func (t *Topics) ReadUncommitted(
 }
 
 func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte) (frames log.Frames, err error) {
-	found, s, err := t.shards.locate(topic, partition)
+	found, s, err := t.shards.Locate(topic, partition)
 	if err != nil {
 		return log.Frames{}, err
 	}
 	r.ID = state.PartitionID{Topic: found.ID, Partition: partition}
-	if !s.contents.IsCurrent() || s.contents.MayLack(r.ID) {
+	if !s.Contents.IsCurrent() || s.Contents.MayLack(r.ID) {
 		return t.readElsewhere(topic, partition, r)
 	}
-	p, err := s.partition(found, partition)
+	p, err := s.Partition(found, partition)
 	if err != nil {
 		return log.Frames{}, err
 	}
-	if frames, err = r.Of(s.store, p, buf); err != nil {
-		err = t.shards.explainClosed(topic, s, err)
+	if frames, err = r.Of(s.Store, p, buf); err != nil {
+		err = t.shards.ExplainClosed(topic, s, err)
 		return log.Frames{}, fmt.Errorf("read %s/%d at %d: %w", topic, partition, r.From, err)
 	}
 	return frames, nil
@@ -56,7 +57,7 @@ func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte
 
 // readElsewhere is read at the leader of the partition's shard.
 func (t *Topics) readElsewhere(topic string, p int32, r reads.Records) (log.Frames, error) {
-	stored, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
+	stored, _, err := shards.ReadPartition(t.shards.Life(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
 		r.ID = id
 		return r
 	})
@@ -78,24 +79,24 @@ func (t *Topics) WaitUncommitted(topic string, partition int32, after log.Offset
 }
 
 func (t *Topics) wait(topic string, partition int32, after log.Offset, i reads.Isolation) (<-chan struct{}, error) {
-	found, s, err := t.shards.locate(topic, partition)
+	found, s, err := t.shards.Locate(topic, partition)
 	if err != nil {
 		return nil, err
 	}
 	id := state.PartitionID{Topic: found.ID, Partition: partition}
-	if !s.contents.IsCurrent() {
-		return s.contents.Arrival(id, after, i), nil
+	if !s.Contents.IsCurrent() {
+		return s.Contents.Arrival(id, after, i), nil
 	}
-	p, err := s.partition(found, partition)
+	p, err := s.Partition(found, partition)
 	if err != nil {
 		return nil, err
 	}
-	if s.store.Moves().HasFenced() && t.shards.isFenced(topic, partition) { // the next record is appended in another shard
+	if s.Store.Moves().HasFenced() && t.shards.IsFenced(topic, partition) { // the next record is appended in another shard
 		soon := make(chan struct{})
-		time.AfterFunc(retryEvery, func() { close(soon) })
+		time.AfterFunc(shards.RetryEvery, func() { close(soon) })
 		return soon, nil
 	}
-	return i.Wait(s.store, id, p, after), nil
+	return i.Wait(s.Store, id, p, after), nil
 }
 
 // Lag returns how many records can be read from an offset on, according to the status of a partition.
@@ -105,13 +106,13 @@ func (t *Topics) Lag(topic string, p bus.Partition, from log.Offset) (int64, err
 		return int64(p.Next - from), nil
 	}
 	read := func(id state.PartitionID) reads.Hidden { return reads.Hidden{ID: id, From: from, To: p.Next} }
-	hidden, _, err := readPartition(t.shards.life(), t.shards, topic, p.Partition, read)
+	hidden, _, err := shards.ReadPartition(t.shards.Life(), t.shards, topic, p.Partition, read)
 	return int64(p.Next-from) - hidden, err
 }
 
 // OffsetAtTime returns the offset of the first record whose append time is ms or later, see reads.OffsetAtTime.
 func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
-	offset, _, err := readPartition(t.shards.life(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
+	offset, _, err := shards.ReadPartition(t.shards.Life(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
 		return reads.OffsetAtTime{ID: id, Ms: ms}
 	})
 	return offset, err
@@ -131,10 +132,10 @@ func (t *Topics) UncommittedAtTimestamp(ctx context.Context, topic string, p int
 func (t *Topics) searchTimestamp(
 	ctx context.Context, topic string, p int32, ms int64, i reads.Isolation,
 ) (log.Timestamped, error) {
-	_, _, err := t.shards.locate(topic, p)
+	_, _, err := t.shards.Locate(topic, p)
 	for err == nil && ctx.Err() == nil {
 		var found log.Timestamped
-		found, _, err = readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
+		found, _, err = shards.ReadPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTimestamp {
 			return reads.OffsetAtTimestamp{ID: id, Ms: ms, Isolation: i}
 		})
 		if err == nil && !found.Pending {
@@ -161,12 +162,12 @@ func (t *Topics) searchTimestamp(
 func (t *Topics) Quiet(
 	ctx context.Context, topic string, partition int32, spanMs int64,
 ) (leftMs int64, end log.Offset, err error) {
-	found, s, err := t.shards.locate(topic, partition)
+	found, s, err := t.shards.Locate(topic, partition)
 	if err != nil {
 		return 0, 0, err
 	}
 	silence := func() (a reads.Silent, silentMs int64, err error) {
-		a, _, err = readPartition(ctx, t.shards, topic, partition, func(id state.PartitionID) reads.Silence {
+		a, _, err = shards.ReadPartition(ctx, t.shards, topic, partition, func(id state.PartitionID) reads.Silence {
 			return reads.Silence{ID: id}
 		})
 		if a.Held {

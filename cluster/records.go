@@ -14,6 +14,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/howto"
@@ -32,7 +33,7 @@ func (t *Topics) Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 }
 
 func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error) {
-	topic := t.shards.topic(a.Topic)
+	topic := t.shards.Topic(a.Topic)
 	if topic == nil {
 		return bus.Appended{}, raftfault.UnknownTopic(a.Topic)
 	}
@@ -56,12 +57,12 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 			ID: p.ID, Epoch: p.Epoch, Sequence: p.Sequence, Resumes: p.Resumes, Transactional: p.Transactional,
 		}
 	}
-	s := t.shards.of(topic.Shards[partition])
+	s := t.shards.Of(topic.Shards[partition])
 	var keyed *Keyed
 	if c.Keyed {
 		keyed = &Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
-	if lead := s.Leader(); a.Async && lead.id == s.self && s.store.Moves().State(c.Partition) == state.Settled {
+	if lead := s.Leader(); a.Async && lead.Id == s.Self && s.Store.Moves().State(c.Partition) == state.Settled {
 		err := t.router.submit(ctx, s, lead, command{size: c.SizeBytes(), encode: c.Encode, keyed: keyed, append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
@@ -138,37 +139,37 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 // Producers returns the producers that a partition remembers, sorted by ID. The result may be stale unless the caller
 // has confirmed the shard.
 func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error) {
-	all, _, err := readPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.Producers {
+	all, _, err := shards.ReadPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.Producers {
 		return reads.Producers{ID: id}
 	})
 	return all, err
 }
 
 // Lone reports whether this node runs without a cluster, so that it receives every append.
-func (t *Topics) Lone() bool { return t.shards.isLone() }
+func (t *Topics) Lone() bool { return t.shards.IsLone() }
 
 // KeepsPacked reports whether an append to a partition should be a packed batch. The partition must not be compacted,
 // because compaction would unpack the batch again.
 func (t *Topics) KeepsPacked(topic string, partition int32) bool {
-	found, s, err := t.shards.locate(topic, partition)
+	found, s, err := t.shards.Locate(topic, partition)
 	if err != nil {
 		return false
 	}
-	c, _, _, _ := s.store.Compaction(state.PartitionID{Topic: found.ID, Partition: partition})
+	c, _, _, _ := s.Store.Compaction(state.PartitionID{Topic: found.ID, Partition: partition})
 	return !c.Active()
 }
 
 // finishCreation opens the partitions of a topic after one of them was found not to be open. Either a crash has
 // interrupted the creation of the topic, or it was deleted, and perhaps created again, which this node did not know.
 func (t *Topics) finishCreation(ctx context.Context, name string) error {
-	if _, err := t.shards.latestTopic(ctx, name); err != nil {
+	if _, err := t.shards.LatestTopic(ctx, name); err != nil {
 		return err
 	}
 	if err := t.shared.changes.lock(ctx, allChanges); err != nil {
 		return err
 	}
 	defer t.shared.changes.slots.Release(allChanges)
-	topic := t.shards.topic(name)
+	topic := t.shards.Topic(name)
 	if topic == nil {
 		return raftfault.UnknownTopic(name)
 	}
@@ -183,7 +184,7 @@ func (t *Topics) choosePartition(topic *state.Topic, a *bus.Append) int32 {
 	case len(a.Key) > 0:
 		return t.KeyPartition(a.Key, bus.KeyHash(topic.KeyHash), int32(len(topic.Shards)))
 	case a.IdempotencyKey != "":
-		return int32(hashName(a.IdempotencyKey) % uint64(len(topic.Shards)))
+		return int32(shards.HashName(a.IdempotencyKey) % uint64(len(topic.Shards)))
 	}
 	return t.nextPartition(topic)
 }
@@ -220,15 +221,15 @@ func murmur2(key []byte) uint32 {
 
 // preferLed returns the first partition, from the given one on, of which this node is the leader. If there is none, it
 // returns the first one whose shard is not down, or else the given one.
-func preferLed(s *shards, topic *state.Topic, partition int32) int32 {
+func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
 	count := int32(len(topic.Shards))
 	for i := range count {
-		if next := (partition + i) % count; s.leads(topic.Shards[next]) {
+		if next := (partition + i) % count; s.Leads(topic.Shards[next]) {
 			return next
 		}
 	}
 	for i := range count {
-		if next := (partition + i) % count; !s.of(topic.Shards[next]).isDown() {
+		if next := (partition + i) % count; !s.Of(topic.Shards[next]).IsDown() {
 			return next
 		}
 	}
@@ -249,16 +250,16 @@ func (t *Topics) nextPartition(topic *state.Topic) int32 {
 	if !ok {
 		have, _ = t.shared.turns.LoadOrStore(topic.ID, new(turn))
 	}
-	shardOf := func(partition int32) *shard { return t.shards.of(topic.Shards[partition]) }
+	shardOf := func(partition int32) *shards.Shard { return t.shards.Of(topic.Shards[partition]) }
 	partitions := int32(len(topic.Shards))
 	for last := &have.(*turn).last; ; {
 		old := last.Load()
 		partition := int32(old) % partitions
-		if s := shardOf(partition); s.leads() && s.coalescer.NextBatch() == uint32(old>>32) {
+		if s := shardOf(partition); s.Leads() && s.Coalescer.NextBatch() == uint32(old>>32) {
 			return partition
 		}
 		partition = preferLed(t.shards, topic, (partition+1)%partitions)
-		if last.CompareAndSwap(old, uint64(shardOf(partition).coalescer.NextBatch())<<32|uint64(partition)) {
+		if last.CompareAndSwap(old, uint64(shardOf(partition).Coalescer.NextBatch())<<32|uint64(partition)) {
 			return partition
 		}
 	}
@@ -280,24 +281,24 @@ func (s *topicState) forgetTurns(topics []*state.Topic) {
 
 // Locate returns where a partition is, without asking another node. It returns false if this node does not know it.
 func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
-	_, s, err := t.shards.locate(topic, partition)
+	_, s, err := t.shards.Locate(topic, partition)
 	if err != nil {
 		return bus.Location{}, false
 	}
 	return bus.Location{
-		Shard: s.id, Leader: s.Leader().id, Local: !t.shards.health.diskHangs() && s.contents.IsCurrent(),
-		Offline: s.isDown() && t.shards.meta().Leader().id != 0,
+		Shard: s.Id, Leader: s.Leader().Id, Local: !t.shards.Health.DiskHangs() && s.Contents.IsCurrent(),
+		Offline: s.IsDown() && t.shards.Meta().Leader().Id != 0,
 	}, true
 }
 
 // HasReplica reports whether this node has a replica of a partition, even if that is behind.
 func (t *Topics) HasReplica(topic string, partition int32) bool {
-	_, s, err := t.shards.locate(topic, partition)
-	return err == nil && s.isHere()
+	_, s, err := t.shards.Locate(topic, partition)
+	return err == nil && s.IsHere()
 }
 
 // Distant reports whether the other nodes are so far away that even small appends should overlap.
-func (t *Topics) Distant() bool { return t.shards.isDistant() }
+func (t *Topics) Distant() bool { return t.shards.IsDistant() }
 
 // Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
 // names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
@@ -305,8 +306,8 @@ func (t *Topics) Distant() bool { return t.shards.isDistant() }
 //
 // Admin.Version is up to date afterwards. If ctx has a readscope.Scope, its start counts as that of the call.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
-	ctx = t.shards.together(ctx, readscope.All)
-	if err := t.shards.confirmShard(ctx, bus.MetaShard); err != nil {
+	ctx = t.shards.Together(ctx, readscope.All)
+	if err := t.shards.ConfirmShard(ctx, bus.MetaShard); err != nil {
 		return err
 	}
 	if err := t.version.await(ctx); err != nil {
@@ -314,21 +315,21 @@ func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) er
 	}
 	needed := map[uint64]bool{shard: true}
 	for _, name := range topics {
-		if topic := t.shards.topic(name); topic != nil {
+		if topic := t.shards.Topic(name); topic != nil {
 			for _, id := range topic.Shards {
 				needed[id] = true
 			}
 		}
 	}
 	// The metadata may name a shard that this node has not opened yet.
-	last := uint64(len(t.shards.all()))
+	last := uint64(len(t.shards.All()))
 	for id := range needed {
 		last = max(last, id)
 	}
 	for id := firstDataShard; id <= last; id++ {
-		confirm := t.shards.confirmUnlessDown
+		confirm := t.shards.ConfirmUnlessDown
 		if needed[id] {
-			confirm = t.shards.confirmShard
+			confirm = t.shards.ConfirmShard
 		}
 		if err := confirm(ctx, id); err != nil {
 			return err

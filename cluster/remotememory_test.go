@@ -15,7 +15,7 @@ func testReadsForOthersReleaseMemory(t *testing.T) {
 	g.append("orders", 0, "record")
 	testenv.Succeeds(t, "a follower reads at the leader", func() error {
 		follower := g.nodes[(g.leader(firstDataShard)+1)%3]
-		contents := follower.shards.of(firstDataShard).contents
+		contents := follower.shards.Of(firstDataShard).Contents
 		contents.SetLacking(true)
 		defer contents.SetLacking(false)
 		_, err := follower.Topics.readElsewhere("orders", 0, reads.Records{MaxBytes: 1 << 20})

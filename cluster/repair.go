@@ -12,8 +12,8 @@ import (
 // checkRecords checks the records of all shards in the background, until ctx ends.
 func (n *Node) checkRecords(ctx context.Context) {
 	repair.Check(ctx, func() (all []*repair.Shard) {
-		for _, s := range n.shards.here() {
-			all = append(all, s.repairs)
+		for _, s := range n.shards.Here() {
+			all = append(all, s.Repairs)
 		}
 		return all
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/tick"
 	"leat/log"
@@ -32,7 +33,7 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 	if s.replays == nil || len(topics) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, proposeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	return s.replays(ctx, topics)
 }

@@ -13,6 +13,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/host"
 	"leat/cluster/members"
+	"leat/cluster/shards"
 	"leat/log/bus"
 )
 
@@ -31,10 +32,10 @@ func (n *Node) followMembers(ctx context.Context) {
 		}
 	}
 	polled := func() {
-		for _, s := range n.shards.all() {
-			s.clock.CatchUp()
+		for _, s := range n.shards.All() {
+			s.Clock.CatchUp()
 		}
-		n.shards.updateRoundTrips()
+		n.shards.UpdateRoundTrips()
 		n.comparison.check(ctx)
 	}
 	n.peers.Follow(ctx, open, polled, n.life.Fail)
@@ -43,66 +44,66 @@ func (n *Node) followMembers(ctx context.Context) {
 // keepShards opens the replicas that this node is to keep according to the list, and removes the data of those that
 // were removed from their shards. It starts tasks in running, which end with ctx.
 func (n *Node) keepShards(ctx context.Context, m *members.View, running *sync.WaitGroup) error {
-	for len(n.shards.data()) < n.shards.named+len(m.Shards) {
-		n.shards.add(n.absentShard(bus.MetaShard + uint64(len(n.shards.all()))))
+	for len(n.shards.Data()) < n.shards.Named+len(m.Shards) {
+		n.shards.Add(n.absentShard(bus.MetaShard + uint64(len(n.shards.All()))))
 	}
-	for i, s := range n.shards.data() {
-		replica, keeps := m.ReplicaOf(s.self, i)
+	for i, s := range n.shards.Data() {
+		replica, keeps := m.ReplicaOf(s.Self, i)
 		switch {
-		case s.isHere() && replica != s.replica:
-			if s.leads() {
+		case s.IsHere() && replica != s.Replica:
+			if s.Leads() {
 				continue // another node has to lead first
 			}
-			s.contents.SetLacking(true)
+			s.Contents.SetLacking(true)
 			// Wait until raft has removed the replica. That is certain if raft has closed its state machine, if the
 			// leader says so, or if the list already gives this member a new replica.
-			if !keeps && !s.store.Closed() && !n.peers.HasSettled(s.id, m.Version) {
+			if !keeps && !s.Store.Closed() && !n.peers.HasSettled(s.Id, m.Version) {
 				continue
 			}
-			n.shards.put(n.absentShard(s.id))
-			if err := n.removeReplica(ctx, s.local()); err != nil && ctx.Err() == nil {
-				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
+			n.shards.Put(n.absentShard(s.Id))
+			if err := n.removeReplica(ctx, s.Local()); err != nil && ctx.Err() == nil {
+				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.Id, "error", err)
 			}
-		case keeps && !s.isHere():
-			s, err := n.openShard(&m.List, s.id)
+		case keeps && !s.IsHere():
+			s, err := n.openShard(&m.List, s.Id)
 			if err != nil {
 				return err
 			}
-			s.addedLive = true
-			s.use(n.host)
-			n.shards.put(s)
+			s.AddedLive = true
+			s.Use(n.host)
+			n.shards.Put(s)
 			running.Go(func() { n.runShard(ctx, s) })
 			running.Go(func() {
 				if err := n.awaitLeader(ctx, s); err != nil && ctx.Err() == nil {
-					n.config.Logger.Error("a new replica cannot catch up", "shard", s.id, "error", err)
+					n.config.Logger.Error("a new replica cannot catch up", "shard", s.Id, "error", err)
 				}
 			})
-			if err := n.startShard(s.local(), m.Shards); err != nil {
+			if err := n.startShard(s.Local(), m.Shards); err != nil {
 				return err
 			}
-			n.config.Logger.Info("this node keeps another shard", "shard", s.id)
+			n.config.Logger.Info("this node keeps another shard", "shard", s.Id)
 		}
 	}
 	return nil
 }
 
 // removeReplica removes the data of a replica that raft has removed from its shard.
-func (n *Node) removeReplica(ctx context.Context, s *localShard) error {
+func (n *Node) removeReplica(ctx context.Context, s *shards.Local) error {
 	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 	defer cancel()
-	n.peers.Network.RefuseSnapshots(s.id)
-	if err := n.host.StopReplica(s.id, s.replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
-		return fmt.Errorf("stop the replica of shard %d: %w", s.id, host.RequestError(err))
+	n.peers.Network.RefuseSnapshots(s.Id)
+	if err := n.host.StopReplica(s.Id, s.Replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
+		return fmt.Errorf("stop the replica of shard %d: %w", s.Id, host.RequestError(err))
 	}
-	if err := n.host.SyncRemoveData(ctx, s.id, s.replica); err != nil {
-		return fmt.Errorf("remove the raft log of shard %d: %w", s.id, host.RequestError(err))
+	if err := n.host.SyncRemoveData(ctx, s.Id, s.Replica); err != nil {
+		return fmt.Errorf("remove the raft log of shard %d: %w", s.Id, host.RequestError(err))
 	}
-	s.machine.AfterSnapshots(func() { // a backup may still read the files
-		if err := s.machine.Remove(); err != nil {
-			n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.id, "error", err)
+	s.Machine.AfterSnapshots(func() { // a backup may still read the files
+		if err := s.Machine.Remove(); err != nil {
+			n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.Id, "error", err)
 		}
 	})
-	n.config.Logger.Info("this node has given up a shard", "shard", s.id)
+	n.config.Logger.Info("this node has given up a shard", "shard", s.Id)
 	return nil
 }
 
@@ -113,11 +114,11 @@ func (n *Node) removeLeftovers() error {
 		return err
 	}
 	kept := make(map[string]bool)
-	for _, s := range n.shards.here() {
-		kept[filepath.Base(n.replicaDir(s.id, s.replica))] = true
+	for _, s := range n.shards.Here() {
+		kept[filepath.Base(n.replicaDir(s.Id, s.Replica))] = true
 	}
 	for _, r := range stored {
-		if s := n.shards.findHere(r.ShardID); s != nil && s.replica == r.ReplicaID {
+		if s := n.shards.FindHere(r.ShardID); s != nil && s.Replica == r.ReplicaID {
 			continue
 		}
 		if err := n.host.RemoveData(r.ShardID, r.ReplicaID); err != nil {

@@ -17,11 +17,11 @@ func (a *Admin) Members() []bus.Member {
 			all = append(all, a.describeMember(&m))
 		}
 	}
-	for _, s := range a.shards.all() {
-		lags := a.peers.Lags(now, s.id, s.Leader().id, s.isHere())
+	for _, s := range a.shards.All() {
+		lags := a.peers.Lags(now, s.Id, s.Leader().Id, s.IsHere())
 		for i := range all {
 			if lag, known := lags[all[i].ReplicaID]; known && all[i].Reachable {
-				all[i].Lag[s.id] = lag
+				all[i].Lag[s.Id] = lag
 			}
 		}
 	}
@@ -37,7 +37,7 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 	other := a.peers.Members().Others[m.ReplicaID]
 	if other == nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, a.disk.State(), a.services, a.obstacles.List()
-		out.Unserved = a.shards.health.unserved()
+		out.Unserved = a.shards.Health.Unserved()
 		return out
 	}
 	out.Diverged, out.Unserved = other.DivergedShards(), a.unservedBy(other)
@@ -54,7 +54,7 @@ func (s *service) Stand(_ int, status *members.Status) error {
 		return errNotServing
 	}
 	shards, space, peers := s.node.shards, s.node.disk, s.node.peers
-	if shards.health.diskHangs() {
+	if shards.Health.DiskHangs() {
 		return members.ErrDiskHangs
 	}
 	*status = members.Status{
@@ -69,24 +69,24 @@ func (s *service) Stand(_ int, status *members.Status) error {
 		Memory: s.node.admitter.ReportMemory(), Links: peers.Links.Report(),
 	}
 	status.Memory.Refusing = s.node.intake.lacksMemory()
-	status.Unserved = shards.health.unserved()
+	status.Unserved = shards.Health.Unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
-	for _, shard := range shards.here() {
-		if lead := shard.Leader(); lead.id == shard.self {
-			status.Leads[shard.id], status.Settled[shard.id] = lead.term, s.node.control.Settled(shard.id)
-			status.Sizes[shard.id] = shard.store.Moves().SizeBytes()
-			own := shard.store.Status()
-			status.Led[shard.id] = members.LedShard{
+	for _, shard := range shards.Here() {
+		if lead := shard.Leader(); lead.Id == shard.Self {
+			status.Leads[shard.Id], status.Settled[shard.Id] = lead.Term, s.node.control.Settled(shard.Id)
+			status.Sizes[shard.Id] = shard.Store.Moves().SizeBytes()
+			own := shard.Store.Status()
+			status.Led[shard.Id] = members.LedShard{
 				Checkpointed: own.Checkpointed, DocBytes: own.DocBytes,
-				Lag: peers.Lags(peers.Members(), shard.id, lead.id, true),
+				Lag: peers.Lags(peers.Members(), shard.Id, lead.Id, true),
 			}
 		} else {
-			status.Follows[shard.id] = members.Leader{Member: lead.id, Term: lead.term}
+			status.Follows[shard.Id] = members.Leader{Member: lead.Id, Term: lead.Term}
 		}
-		status.Digests[shard.id], status.Numbers[shard.id] = shard.machine.Digests(), shard.replica
-		if shard.repairs.IsDamaged() {
-			status.Damaged = append(status.Damaged, shard.id)
+		status.Digests[shard.Id], status.Numbers[shard.Id] = shard.Machine.Digests(), shard.Replica
+		if shard.Repairs.IsDamaged() {
+			status.Damaged = append(status.Damaged, shard.Id)
 		}
 	}
 	return nil
@@ -101,8 +101,8 @@ func (a *Admin) unservedBy(other *members.Remote) map[uint64]bus.Reason {
 		return nil
 	}
 	reasons := make(map[uint64]bus.Reason)
-	for _, s := range a.shards.all() {
-		reasons[s.id] = bus.DiskHangs
+	for _, s := range a.shards.All() {
+		reasons[s.Id] = bus.DiskHangs
 	}
 	return reasons
 }

@@ -13,6 +13,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/arrival"
 	"leat/internal/fault"
@@ -22,7 +23,7 @@ var errNoAddress = errors.New("where clients reach the leader is not known yet")
 
 // router sends commands to the leaders of their shards.
 type router struct {
-	shards   *shards
+	shards   *shards.Set
 	peers    *members.Peers
 	admitter *admission.Admitter
 	freezes  *arrival.Freezes
@@ -34,7 +35,7 @@ type router struct {
 // newRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
 // forwarding sends the command there. clock is the wall clock.
 func newRouters(
-	all *shards, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
+	all *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
 ) (direct, forwarding *router) {
 	r := router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
 	direct = new(r)
@@ -61,20 +62,20 @@ type command struct {
 }
 
 // call executes a command that needs no disk space; see do.
-func (r *router) call(ctx context.Context, s *shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+func (r *router) call(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
 	return r.do(ctx, s, command{size: size, encode: encode})
 }
 
 // add executes a command that needs disk space; see do.
-func (r *router) add(ctx context.Context, s *shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+func (r *router) add(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
 	return r.do(ctx, s, command{size: size, encode: encode, grows: true})
 }
 
 // do sends a command to the leader of a shard and waits for the result. If the command certainly had no effect, for
 // example because the shard has no leader, or if it has an idempotency key, do retries until ctx ends.
-func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Result, err error) {
+func (r *router) do(ctx context.Context, s *shards.Shard, c command) (result batch.Result, err error) {
 	var unknown error // the result of an attempt that may have had an effect
-	err = r.shards.retry(ctx, s.id, func(s *shard, _ uint64) (err error) {
+	err = r.shards.Retry(ctx, s.Id, func(s *shards.Shard, _ uint64) (err error) {
 		result, err = r.attempt(ctx, s, c)
 		if c.keyed != nil && fault.CodeOf(err) == raftfault.CodeUnknownOutcome {
 			unknown, err = err, raftfault.NoQuorum(err)
@@ -88,77 +89,77 @@ func (r *router) do(ctx context.Context, s *shard, c command) (result batch.Resu
 }
 
 // attempt sends a command to the present leader of a shard, unless its request is stale.
-func (r *router) attempt(ctx context.Context, s *shard, c command) (batch.Result, error) {
+func (r *router) attempt(ctx context.Context, s *shards.Shard, c command) (batch.Result, error) {
 	lead := s.Leader()
-	if lead.id != s.self && lead.id != 0 {
+	if lead.Id != s.Self && lead.Id != 0 {
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		return batch.Result{}, r.notLeader(lead.id) // also for a stale request: only a client that still waits follows
+		return batch.Result{}, r.notLeader(lead.Id) // also for a stale request: only a client that still waits follows
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
-	if lead.id == 0 {
-		return batch.Result{}, r.peers.ErrNoLeader(s.id)
+	if lead.Id == 0 {
+		return batch.Result{}, r.peers.ErrNoLeader(s.Id)
 	}
-	return r.doHere(ctx, s, lead.term, c)
+	return r.doHere(ctx, s, lead.Term, c)
 }
 
 // doHere executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
 // of disk space or memory, because followers have to store every committed entry. And only it is sure to know all
 // idempotency keys.
-func (r *router) doHere(ctx context.Context, s *shard, term uint64, c command) (batch.Result, error) {
+func (r *router) doHere(ctx context.Context, s *shards.Shard, term uint64, c command) (batch.Result, error) {
 	if c.grows {
-		if err := r.admitter.CheckDisk(ctx, s.id, c.size+c.copies); err != nil {
+		if err := r.admitter.CheckDisk(ctx, s.Id, c.size+c.copies); err != nil {
 			return batch.Result{}, err
 		}
 		growth, err := r.reserveMemory(ctx, s, &c)
 		if err != nil {
 			return batch.Result{}, err
 		}
-		defer s.growing.Release(growth)
+		defer s.Growing.Release(growth)
 	}
 	if err := cmp.Or(checkClient(ctx), r.checkTicket(ctx, c.ticket), admitKey(s, c.keyed)); err != nil {
 		return batch.Result{}, err
 	}
-	done, err := s.callIn(ctx, term, c.size, c.encode)
-	s.contents.Promise(done.Outcome.Index)
+	done, err := s.CallIn(ctx, term, c.size, c.encode)
+	s.Contents.Promise(done.Outcome.Index)
 	return done, err
 }
 
 // submit is like doHere for a command that needs disk space, but does not wait for the result.
-func (r *router) submit(ctx context.Context, s *shard, lead *leadership, c command) error {
+func (r *router) submit(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c command) error {
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return err
 	}
 	if err := admitKey(s, c.keyed); err != nil {
 		return err
 	}
-	if err := r.admitter.CheckDisk(ctx, s.id, c.size); err != nil {
+	if err := r.admitter.CheckDisk(ctx, s.Id, c.size); err != nil {
 		return err
 	}
 	growth, err := r.reserveMemory(ctx, s, &c)
 	if err != nil {
 		return err
 	}
-	defer s.growing.Release(growth) // early, but the queue holds few idempotency keys
+	defer s.Growing.Release(growth) // early, but the queue holds few idempotency keys
 	if err := checkClient(ctx); err != nil {
 		return err
 	}
-	return s.coalescer.Submit(ctx, lead.term, c.size, c.encode)
+	return s.Coalescer.Submit(ctx, lead.Term, c.size, c.encode)
 }
 
 // reserveMemory reserves memory for a command. Unless it fails, the caller has to pass the result to
 // shard.growing.release.
-func (r *router) reserveMemory(ctx context.Context, s *shard, c *command) (fsm.Growth, error) {
+func (r *router) reserveMemory(ctx context.Context, s *shards.Shard, c *command) (fsm.Growth, error) {
 	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
-		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.growing, g) == nil {
+		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growing, g) == nil {
 			return g, nil
 		}
 	}
-	g := c.growth(s.store)
-	return g, r.admitter.Reserve(ctx, s.growing, g)
+	g := c.growth(s.Store)
+	return g, r.admitter.Reserve(ctx, s.Growing, g)
 }
 
 // growth estimates the memory that the command takes in a replica.
@@ -177,12 +178,12 @@ func (c *command) growth(store *fsm.Store) fsm.Growth {
 }
 
 // admitKey returns an error if the shard would forget a recent idempotency key for a new one.
-func admitKey(s *shard, k *Keyed) error {
+func admitKey(s *shards.Shard, k *Keyed) error {
 	if k == nil {
 		return nil
 	}
 	id := state.PartitionID{Topic: k.Topic, Partition: k.Partition}
-	return s.keys.Admit(s.store, s.clock.NowMs(), id, k.Key)
+	return s.Keys.Admit(s.Store, s.Clock.NowMs(), id, k.Key)
 }
 
 // notLeader returns a NotLeader error with the address of the leader.

@@ -50,7 +50,7 @@ func testLeaderThatEnds(t *testing.T) {
 	}
 	over, end := context.WithCancel(t.Context())
 	end()
-	ending.shards.of(firstDataShard).coalescer.Run(over, 0) // which closes it
+	ending.shards.Of(firstDataShard).Coalescer.Run(over, 0) // which closes it
 	write := func(n *running, d time.Duration) error {
 		_, err := n.Forwarding().Append(within(t, d), bus.Append{Topic: "orders", Block: block("x")})
 		return err
@@ -75,7 +75,7 @@ func testHungLeader(t *testing.T) {
 	hung, next, other := g.nodes[0], g.nodes[1], g.nodes[2]
 	_, err := other.AwaitPartition(within(t, testenv.Patience), "orders", 0)
 	must(t, err)
-	queue := hung.shards.of(firstDataShard).coalescer
+	queue := hung.shards.Of(firstDataShard).Coalescer
 	must(t, queue.Hold(t.Context(), 20*time.Second))
 	answers := map[string]chan error{"": make(chan error, 1), "key": make(chan error, 1)}
 	for key, answer := range answers {

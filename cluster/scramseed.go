@@ -22,16 +22,16 @@ const (
 // It returns "" while the version of the cluster lacks feature.ScramSeed. It also does so if the seed
 // cannot be stored, so that clients can log in without a majority.
 func (a *Admin) ScramSeed(ctx context.Context) string {
-	meta := a.shards.meta()
-	if d, found := meta.store.Doc(scramSeedKey); found {
+	meta := a.shards.Meta()
+	if d, found := meta.Store.Doc(scramSeedKey); found {
 		return string(d.Value)
 	}
-	if meta.Leader().id == 0 || !a.Version().Has(feature.ScramSeed) {
+	if meta.Leader().Id == 0 || !a.Version().Has(feature.ScramSeed) {
 		return ""
 	}
 	// The callers are not authenticated yet, so they share one write. After an error the next login tries again.
 	_, _, _ = a.seeding.Do("", func() (any, error) { return nil, a.storeScramSeed(context.WithoutCancel(ctx)) })
-	d, _ := meta.store.Doc(scramSeedKey)
+	d, _ := meta.Store.Doc(scramSeedKey)
 	return string(d.Value)
 }
 
@@ -43,6 +43,6 @@ func (a *Admin) storeScramSeed(ctx context.Context) error {
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: scramSeedKey},
 		Puts: []bus.Doc{{Key: scramSeedKey, Value: []byte(rand.Text())}},
 	}, false)
-	a.shards.settle(ctx, bus.MetaShard)
+	a.shards.Settle(ctx, bus.MetaShard)
 	return err
 }

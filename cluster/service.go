@@ -10,6 +10,7 @@ import (
 	"leat/cluster/payloads"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/shards"
 	"leat/internal/memory"
 )
 
@@ -59,22 +60,22 @@ func (s *service) Transfer(m *Move, refusal *raftfault.Refusal) error {
 
 // Await reports whether this node applies an entry before the timeout. The entry is durable on this node by then.
 func (s *service) Await(p *Place, applied *bool) error {
-	if !s.node.life.serving.Load() || s.node.shards.findHere(p.Shard) == nil {
+	if !s.node.life.serving.Load() || s.node.shards.FindHere(p.Shard) == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	*applied = s.node.shards.store(p.Shard).AwaitApplied(ctx, p.Index)
+	*applied = s.node.shards.Store(p.Shard).AwaitApplied(ctx, p.Index)
 	return nil
 }
 
 // Records returns records to a node whose own copy of them is damaged.
 func (s *service) Records(r *repair.Range, a *repair.Run) error {
-	shard := s.node.shards.findHere(r.Shard)
+	shard := s.node.shards.FindHere(r.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
-	return shard.repairs.Records(r, a)
+	return shard.Repairs.Records(r, a)
 }
 
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
@@ -83,30 +84,30 @@ func (s *service) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
 	}
-	if shard := s.node.shards.findHere(r.Shard); shard != nil {
-		*blocks = shard.payloads.FindHere(r, false)
+	if shard := s.node.shards.FindHere(r.Shard); shard != nil {
+		*blocks = shard.Payloads.FindHere(r, false)
 	}
 	return nil
 }
 
 // Reclaim frees the disk space of trimmed records, for a node that reads the shard at this one.
 func (s *service) Reclaim(id uint64, _ *int) error {
-	shard := s.node.shards.findHere(id)
+	shard := s.node.shards.FindHere(id)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
-	return shard.reclaim()
+	return shard.Reclaim()
 }
 
 // Read reads a shard for a node whose own replica is missing or behind.
-func (s *service) Read(r *reads.Request, a *Contents) error {
-	shard := s.node.shards.findHere(r.Shard)
+func (s *service) Read(r *reads.Request, a *shards.Contents) error {
+	shard := s.node.shards.FindHere(r.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(r.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	shard.serveRead(ctx, r, s.node.config.Memory.Pool(memory.Responses), a)
+	shard.ServeRead(ctx, r, s.node.config.Memory.Pool(memory.Responses), a)
 	return nil
 }
 
@@ -120,13 +121,13 @@ type CutMade struct {
 
 // Cut makes a snapshot of a shard for the backup of another node.
 func (s *service) Cut(p *Place, made *CutMade) error {
-	shard := s.node.shards.findHere(p.Shard)
+	shard := s.node.shards.FindHere(p.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	cut, err := shard.cut(ctx, p.Index)
+	cut, err := shard.Cut(ctx, p.Index)
 	if err != nil {
 		made.Refusal = raftfault.RefusalOf(err)
 		return nil
@@ -156,11 +157,11 @@ func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
 // Keep announces that an operator is making this node the leader of a shard. The node then remains the leader
 // regardless of the priorities.
 func (s *service) Keep(id uint64, _ *int) error {
-	shard := s.node.shards.findHere(id)
+	shard := s.node.shards.FindHere(id)
 	if !s.node.life.serving.Load() || s.node.life.ending.Load() || shard == nil {
 		return errNotServing
 	}
-	shard.pin()
+	shard.Pin()
 	return nil
 }
 
@@ -187,13 +188,13 @@ type Marked struct {
 
 // Mark proposes a mark in a shard whose leader is this node.
 func (s *service) Mark(m *Mark, done *Marked) (err error) {
-	if !s.node.life.serving.Load() || !s.node.shards.leads(m.Shard) {
+	if !s.node.life.serving.Load() || !s.node.shards.Leads(m.Shard) {
 		done.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(m.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	done.Index, err = s.node.shards.of(m.Shard).mark(ctx, time.Duration(m.HoldMs)*time.Millisecond)
+	done.Index, err = s.node.shards.Of(m.Shard).Mark(ctx, time.Duration(m.HoldMs)*time.Millisecond)
 	if err != nil {
 		done.Refusal = raftfault.RefusalOf(err)
 	}
@@ -224,7 +225,7 @@ func (s *service) Pin(c *PinCall, _ *bool) error {
 func (s *service) PinAndReport(c *PinCall, seenMs *int64) error {
 	s.node.Moments.receive(c)
 	if s.node.life.serving.Load() { // otherwise it runs no jobs
-		*seenMs = s.node.shards.seenLogMs()
+		*seenMs = s.node.shards.SeenLogMs()
 	}
 	return nil
 }

@@ -165,7 +165,7 @@ func testDeleteTopicByID(t *testing.T) {
 	if _, err := r.CreateTopic(ctx, "t", 1); err != nil {
 		t.Fatal(err)
 	}
-	answer, err := r.shards.meta().call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopicByID(b, first.ID) })
+	answer, err := r.shards.Meta().Call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopicByID(b, first.ID) })
 	if _, exists := r.Topic("t"); err != nil || answer.Code != proposal.NoTopic || !exists {
 		t.Errorf("the new topic exists: %t; the answer is %v, %v", exists, answer.Code, err)
 	}
@@ -182,12 +182,12 @@ func testTopicChangesAreFinished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meta := r.shards.of(bus.MetaShard)
-	if _, err := meta.call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopic(b, "gone") }); err != nil {
+	meta := r.shards.Of(bus.MetaShard)
+	if _, err := meta.Call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopic(b, "gone") }); err != nil {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"early", "late"} {
-		_, err := meta.call(ctx, 64, func(b []byte) []byte {
+		_, err := meta.Call(ctx, 64, func(b []byte) []byte {
 			return proposal.EncodeCreateTopic(b, state.Topic{Name: name, Shards: []uint64{firstDataShard}})
 		})
 		if err != nil {
@@ -204,7 +204,7 @@ func testTopicChangesAreFinished(t *testing.T) {
 	if _, err := r.Partition("late", 0); err != nil {
 		t.Fatalf("a topic half made is not finished: %v", err)
 	}
-	if slices.Contains(r.shards.data()[0].store.TopicIDs(), gone.ID) {
+	if slices.Contains(r.shards.Data()[0].Store.TopicIDs(), gone.ID) {
 		t.Fatal("a topic half deleted is still there")
 	}
 }
@@ -220,10 +220,10 @@ func testInterruptedDeletionIsFinished(t *testing.T) {
 	orphan := bus.Doc{Key: retentionPrefix + "1000/0", Value: []byte("{}")} // of a topic whose partitions are dropped
 	_, err = r.Transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{orphan}})
 	must(t, err)
-	_, err = r.shards.meta().call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopic(b, "gone") })
+	_, err = r.shards.Meta().Call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopic(b, "gone") })
 	must(t, err)
 	testenv.Eventually(t, "the partitions are gone", func() bool {
-		return !slices.Contains(r.shards.store(firstDataShard).TopicIDs(), gone.ID)
+		return !slices.Contains(r.shards.Store(firstDataShard).TopicIDs(), gone.ID)
 	})
 	testenv.Eventually(t, "the retention policies are gone", func() bool {
 		return len(r.docs(bus.MetaShard, retentionPrefix)) == 0

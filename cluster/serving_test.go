@@ -7,6 +7,7 @@ import (
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -24,9 +25,9 @@ func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 1)
 	behind, leader := g.follower(2), g.nodes[g.leader(2)]
-	leader.shards.findHere(2).pin()
+	leader.shards.FindHere(2).Pin()
 	g.stop(behind)
-	last, released := leader.shards.store(2).Applied()+margin, make(chan struct{})
+	last, released := leader.shards.Store(2).Applied()+margin, make(chan struct{})
 	release := sync.OnceFunc(func() { close(released) })
 	defer release()
 	g.configs[behind].intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
@@ -51,7 +52,7 @@ func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
 	} else {
 		testenv.Succeeds(t, "the node is ready", n.Ready)
 		write()
-		time.Sleep(behindAfter - time.Second)
+		time.Sleep(shards.BehindAfter - time.Second)
 		must(t, n.Ready())
 		time.Sleep(3 * time.Second)
 	}
@@ -67,7 +68,7 @@ func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
 	select {
 	case <-changed:
 		must(t, n.Ready())
-	case <-time.After(downAfter):
+	case <-time.After(shards.DownAfter):
 		t.Fatal("the end of the outage was not announced")
 	}
 }

@@ -43,9 +43,9 @@ func (s *Storage) ChangeSettings(
 // changes that were acknowledged before the call.
 func (s *Storage) settingsOwner(ctx context.Context, topic string, partition int32) (*state.Topic, error) {
 	if topic == "*" {
-		return nil, s.shards.confirm(ctx, bus.MetaShard)
+		return nil, s.shards.Confirm(ctx, bus.MetaShard)
 	}
-	t, err := s.shards.latestTopic(ctx, topic)
+	t, err := s.shards.LatestTopic(ctx, topic)
 	if err == nil && partition != bus.AnyPartition && (partition < 0 || int(partition) >= len(t.Shards)) {
 		return nil, raftfault.UnknownPartition(topic, partition, int32(len(t.Shards)))
 	}
@@ -87,9 +87,9 @@ func (s *Storage) tryChange(
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
 		// beginCompaction continues from where an earlier compaction has ended.
-		reading := s.shards.together(ctx, readscope.Of(t.Shards...))
-		for _, in := range s.shards.ofTopic(t) {
-			if err := s.shards.confirmUnlessDown(reading, in.id); err != nil {
+		reading := s.shards.Together(ctx, readscope.Of(t.Shards...))
+		for _, in := range s.shards.OfTopic(t) {
+			if err := s.shards.ConfirmUnlessDown(reading, in.Id); err != nil {
 				return err
 			}
 		}
@@ -116,7 +116,7 @@ func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 
 // Settings returns the settings that a topic has itself, or for "*" the policy for all topics.
 func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
-	t := s.shards.topic(topic)
+	t := s.shards.Topic(topic)
 	if t == nil && topic != "*" {
 		return bus.TopicSettings{}, raftfault.UnknownTopic(topic)
 	}
@@ -126,7 +126,7 @@ func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
 
 // NamedSettings returns only the field Named of Settings. It is fast enough to be called for every request.
 func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
-	t := s.shards.topic(topic)
+	t := s.shards.Topic(topic)
 	if t == nil {
 		return nil, raftfault.UnknownTopic(topic)
 	}
@@ -143,7 +143,7 @@ func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version 
 		if settings.Named, _, err = readSettingsDoc[bus.NamedSettings](s, key+namedSuffix); err != nil {
 			return settings, 0, err
 		}
-		if now, _ := s.shards.meta().store.Doc(key); now.Version == version {
+		if now, _ := s.shards.Meta().Store.Doc(key); now.Version == version {
 			return settings, version, nil
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version 
 
 // readSettingsDoc decodes a document of the metadata shard. If there is none, it returns zero values.
 func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, err error) {
-	d, ok := s.shards.meta().store.Doc(key)
+	d, ok := s.shards.Meta().Store.Doc(key)
 	if !ok {
 		return value, 0, nil
 	}

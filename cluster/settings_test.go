@@ -108,8 +108,8 @@ func testCompactionBeginsAndEnds(t *testing.T) {
 	check("in a backup", r, 3, false)
 
 	// Release 0.3 changed only the policy when a topic went back to "delete".
-	topic := r.shards.topic("t")
-	id, shard := state.PartitionID{Topic: topic.ID}, r.shards.of(topic.Shards[0])
+	topic := r.shards.Topic("t")
+	id, shard := state.PartitionID{Topic: topic.ID}, r.shards.Of(topic.Shards[0])
 	must(t, proposeCompact(ctx, r.Documents.router, shard, id, 0, 0))
 	testenv.Succeeds(t, "the partition follows the policy", func() error {
 		_, err := r.Append(ctx, bus.Append{Topic: "t", Block: block("no key")})
@@ -150,7 +150,7 @@ func TestCompactionLags(t *testing.T) {
 				_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 				must(t, err)
 			}
-			topic, compactor := n.shards.topic("prices"), n.newCompactor()
+			topic, compactor := n.shards.Topic("prices"), n.newCompactor()
 			recordsAfter := func(d time.Duration) int {
 				clock.advance(d)
 				for range 3 {

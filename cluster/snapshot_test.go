@@ -10,6 +10,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/fsm/fsmtest"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/log/bus"
@@ -61,10 +62,10 @@ func dataWithDoc(t *testing.T, index uint64, doc string, values ...string) *fsm.
 func TestReadersDuringASnapshot(t *testing.T) {
 	t.Parallel()
 	meta, data := metaWithTopic(t), dataWithDoc(t, 6, "old", "a")
-	both := newShards(nil)
-	both.named = 1
-	both.add(both.newLocal(bus.MetaShard, 1, 1, meta, nil, nil, nil))
-	both.add(both.newLocal(2, 1, 1, data, nil, nil, nil))
+	both := shards.NewSet(nil)
+	both.Named = 1
+	both.Add(both.NewLocal(bus.MetaShard, 1, 1, meta, nil, nil, nil))
+	both.Add(both.NewLocal(2, 1, 1, data, nil, nil, nil))
 	n := services{Topics: &Topics{shards: both}, Documents: &Documents{shards: both}}
 	old, err := n.Wait("in", 0, 1)
 	if err != nil {

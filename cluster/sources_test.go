@@ -105,7 +105,7 @@ func (s *fakeSource) stored(t *testing.T, r *running) (position int, shard uint6
 	doc, _ := r.doc(shard, bus.CutKey(s.name))
 	cut, err := bus.DecodeDoc[bus.Cut](doc)
 	must(t, err)
-	for _, topic := range r.shards.meta().store.SourceTopics(s.name) {
+	for _, topic := range r.shards.Meta().Store.SourceTopics(s.name) {
 		p, err := r.Partition(topic.Name, 0)
 		if err != nil || p.Shard != shard || p.Next != cut.Topics[topic.ID].End {
 			t.Errorf("%s: %+v, %v; the cut in shard %d is %+v", topic.Name, p, err, shard, cut)
@@ -157,13 +157,13 @@ func testCompactionStopsAtTheCut(t *testing.T) {
 		own.Retention.DeletionsMs, own.Named[bus.MaxCompactionLag] = 1000, "1"
 		return nil
 	}))
-	id, deletions := state.PartitionID{Topic: r.shards.topic("shop.orders").ID}, map[state.PartitionID]log.Offset{}
+	id, deletions := state.PartitionID{Topic: r.shards.Topic("shop.orders").ID}, map[state.PartitionID]log.Offset{}
 	want := func(what string, wantDeletions log.Offset, values ...string) {
 		t.Helper()
 		for range 4 {
 			clock.advance(time.Minute)
-			in := r.shards.findHere(firstDataShard)
-			must(t, r.compactPartition(ctx, r.shards.topic("shop.orders"), in, id, deletions, new(cutCache)))
+			in := r.shards.FindHere(firstDataShard)
+			must(t, r.compactPartition(ctx, r.shards.Topic("shop.orders"), in, id, deletions, new(cutCache)))
 		}
 		if got, p := r.remaining(t, "shop.orders"); !reflect.DeepEqual(got, values) || p.Deletions != wantDeletions {
 			t.Fatalf("%s: %q with deletions up to %d, want %q and %d", what, got, p.Deletions, values, wantDeletions)
@@ -232,7 +232,7 @@ func testSourceChangesDuringItsMove(t *testing.T) {
 				s.addTable(t, fmt.Sprint(kind, "-", seen[kind]))
 			}
 			// Neither the newest topic nor a position without records may get ahead of the fenced topics.
-			fenced := r.shards.isFenced(s.tables[0], 0)
+			fenced := r.shards.IsFenced(s.tables[0], 0)
 			for _, topics := range [][]string{s.tables[len(s.tables)-1:], nil} {
 				if err := s.write(ctx, s.shard(), topics, keyed("k", "v"), true); (err != nil) != fenced {
 					t.Errorf("source %s is fenced: %t, but writes %q: %v", s.name, fenced, topics, err)

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/shards"
 	"leat/internal/arrival"
 	"leat/internal/fault"
 )
@@ -36,24 +37,24 @@ func checkClient(ctx context.Context) error {
 }
 
 // checkFresh returns an error if a command for a shard with this leader belongs to a stale request.
-func (r *router) checkFresh(ctx context.Context, s *shard, lead *leadership) error {
+func (r *router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.Leadership) error {
 	stamp := arrival.FromContext(ctx)
 	if stamp == nil {
 		return nil
 	}
-	changed := lead.began.After(stamp.At)
+	changed := lead.Began.After(stamp.At)
 	switch stamp.Shard {
 	case 0:
-	case s.id, arrival.EachShard:
+	case s.Id, arrival.EachShard:
 		if changed {
 			return errTermEnded
 		}
 	default:
-		if !r.shards.of(stamp.Shard).hasTermSince(stamp.At) {
+		if !r.shards.Of(stamp.Shard).HasTermSince(stamp.At) {
 			return errTermEnded
 		}
 	}
-	if lead.id == s.self && !changed {
+	if lead.Id == s.Self && !changed {
 		return nil // the leader calls checkClient after admission, which may wait
 	}
 	if stamp.At.Before(r.freezes.Cutoff()) {
@@ -63,7 +64,7 @@ func (r *router) checkFresh(ctx context.Context, s *shard, lead *leadership) err
 }
 
 // stillWanted returns the function that answers the leader about a command that is being forwarded now.
-func (r *router) stillWanted(ctx context.Context, s *shard, lead *leadership) func() bool {
+func (r *router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
 	sent := time.Now()
 	return func() bool {
 		if time.Since(sent) >= lateAfter { // the leader also asks if its clock is wrong

@@ -7,6 +7,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -21,19 +22,19 @@ func testOutdatedLeaderForwardsNothing(t *testing.T) {
 	g.createTopic("orders", 1)
 	_, err := g.nodes[1].LatestPartition(within(t, testenv.Patience), "orders", 0)
 	must(t, err)
-	s := g.nodes[1].shards.of(firstDataShard)
+	s := g.nodes[1].shards.Of(firstDataShard)
 	lead := s.Leader()
 	setLeader := func(id uint64) {
-		g.nodes[1].shards.LeaderUpdated(raftio.LeaderInfo{ShardID: s.id, ReplicaID: s.replica, LeaderID: id, Term: lead.term})
+		g.nodes[1].shards.LeaderUpdated(raftio.LeaderInfo{ShardID: s.Id, ReplicaID: s.Replica, LeaderID: id, Term: lead.Term})
 	}
-	setLeader(s.self)
+	setLeader(s.Self)
 	answer := make(chan error, 1)
 	go func() {
-		_, _, err := s.Propose(within(t, testenv.Patience), lead.term, proposal.EncodeTick(proposal.Begin(nil)), func() {})
+		_, _, err := s.Propose(within(t, testenv.Patience), lead.Term, proposal.EncodeTick(proposal.Begin(nil)), func() {})
 		answer <- err
 	}()
-	time.Sleep(2 * tickMs * time.Millisecond) // raft handles the proposal
-	setLeader(lead.id)
+	time.Sleep(2 * shards.TickMs * time.Millisecond) // raft handles the proposal
+	setLeader(lead.Id)
 	kind(t, <-answer, fault.Unavailable, "no_quorum")
 }
 
@@ -44,11 +45,11 @@ func testWritesOfAnEndedTerm(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	first, second := g.nodes[0], g.nodes[1]
-	queue := first.shards.of(firstDataShard).coalescer
+	queue := first.shards.Of(firstDataShard).Coalescer
 	moveTo := func(n *running) {
 		must(t, first.Forwarding().Transfer(within(t, testenv.Patience), firstDataShard, n.ID()))
 		testenv.Eventually(t, "the first node knows the leader", func() bool {
-			return first.shards.of(firstDataShard).Leader().id == n.ID()
+			return first.shards.Of(firstDataShard).Leader().Id == n.ID()
 		})
 	}
 	var want []string

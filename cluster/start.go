@@ -26,6 +26,7 @@ import (
 	"leat/cluster/peer"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/memory"
 	"leat/log/bus"
@@ -107,14 +108,14 @@ func (n *Node) open(ctx context.Context) error {
 	if err := id.CheckRaftLog(settings); err != nil {
 		return err
 	}
-	n.shards.named = id.DataShards
+	n.shards.Named = id.DataShards
 	list := id.Members(n.config.Members)
 	for range 1 + id.DataShards + len(id.AddedShards()) {
 		s, err := n.nextShard(&list)
 		if err != nil {
 			return err
 		}
-		n.shards.add(s)
+		n.shards.Add(s)
 		if err := n.version.checkStored(); err != nil { // before a data shard is opened
 			return err
 		}
@@ -146,7 +147,7 @@ func (n *Node) connect(ctx context.Context, isNew bool) error {
 	}
 	n.peers.Network.LimitIntake(n.intake)
 	n.peers.Network.UseVersions(n.version)
-	n.peers.Network.OnDroppedProposal(n.shards.noteDropped)
+	n.peers.Network.OnDroppedProposal(n.shards.NoteDropped)
 	if !isNew {
 		return nil
 	}
@@ -186,23 +187,23 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads
 		FS: n.files, SegmentBytes: disk.SegmentBytes(n.config.FS, n.config.Dir),
 		BootID: n.config.BootID, Repairer: repairer, Unpacker: n.config.Unpacker,
 		Throttle: host.CopyRate(n.config.CopyRate).Throttle,
-		Payloads: payloads, Memory: n.config.Memory, ChangeBytes: n.buffers.limit,
+		Payloads: payloads, Memory: n.config.Memory, ChangeBytes: n.buffers.Limit,
 	})
 }
 
 // nextShard returns the shard after the last one, see openShard.
-func (n *Node) nextShard(list *membership.List) (*shard, error) {
-	return n.openShard(list, bus.MetaShard+uint64(len(n.shards.all())))
+func (n *Node) nextShard(list *membership.List) (*shards.Shard, error) {
+	return n.openShard(list, bus.MetaShard+uint64(len(n.shards.All())))
 }
 
 // openShard restores the state of a shard if this node keeps a replica of it. It does not start raft.
-func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
+func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error) {
 	replica, keeps := list.ReplicaIn(n.identity.ReplicaID, id)
 	if !keeps {
 		return n.absentShard(id), nil
 	}
-	repairs := repair.New(n.shards.life(), id, n.copies(), n.config.Logger)
-	stored := payloads.New(n.shards.life(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
+	repairs := repair.New(n.shards.Life(), id, n.copies(), n.config.Logger)
+	stored := payloads.New(n.shards.Life(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
 	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
 	stored.UseStore(m.Store())
@@ -210,15 +211,15 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shard, error) {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
 	clock := batch.NewClock(n.config.Clock, n.peers.AgreedMs, m.Store().LogTimeMs())
-	s := n.shards.newLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
-	s.coalescer.LimitQueue(n.buffers.limit)
+	s := n.shards.NewLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
+	s.Coalescer.LimitQueue(n.buffers.Limit)
 	return s, nil
 }
 
 // absentShard returns a shard of which this node keeps no replica.
-func (n *Node) absentShard(id uint64) *shard {
+func (n *Node) absentShard(id uint64) *shards.Shard {
 	clock := batch.NewClock(n.config.Clock, n.peers.AgreedMs, 0)
-	return n.shards.newAbsent(id, n.identity.ReplicaID, clock)
+	return n.shards.NewAbsent(id, n.identity.ReplicaID, clock)
 }
 
 // dropDamagedFlags removes damaged files of dragonboat's own. It creates them again, with the same contents except for
@@ -262,7 +263,7 @@ func openHost(c dbconfig.NodeHostConfig) (host *dragonboat.NodeHost, err error) 
 func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 	c := dbconfig.NodeHostConfig{
 		NodeHostDir:       filepath.Join(n.config.Dir, "nodehost"),
-		RTTMillisecond:    tickMs,
+		RTTMillisecond:    shards.TickMs,
 		RaftAddress:       n.identity.RaftAddress,
 		RaftEventListener: n.shards,
 		Expert: dbconfig.ExpertConfig{
@@ -299,16 +300,16 @@ func (n *Node) startRaft(ctx context.Context) error {
 			return err
 		}
 	}
-	for _, s := range n.shards.here() {
-		if err := s.payloads.RepairUnapplied(ctx); err != nil {
+	for _, s := range n.shards.Here() {
+		if err := s.Payloads.RepairUnapplied(ctx); err != nil {
 			return err
 		}
-		if err := n.raftLog.DB().RestoreCommit(s.id, s.replica, s.store.Applied()); err != nil {
+		if err := n.raftLog.DB().RestoreCommit(s.Id, s.Replica, s.Store.Applied()); err != nil {
 			return err
 		}
 	}
-	for _, s := range n.shards.here() {
-		s.use(n.host)
+	for _, s := range n.shards.Here() {
+		s.Use(n.host)
 		if err := n.startShard(s, n.identity.AddedShards()); err != nil {
 			return err
 		}
@@ -329,16 +330,16 @@ func (n *Node) noteRaftLog() error {
 // applied entries that the raft log has already removed.
 func (n *Node) checkEnds() error {
 	db := n.raftLog.DB()
-	for _, s := range n.shards.here() {
-		id := s.id
-		applied, last := s.store.Applied(), db.DurableIndex(id, s.replica)
+	for _, s := range n.shards.Here() {
+		id := s.Id
+		applied, last := s.Store.Applied(), db.DurableIndex(id, s.Replica)
 		if last < applied {
 			dir := filepath.Join(n.config.Dir, "raft")
 			return fault.New(fault.Corrupt, "log_truncated",
 				"the raft log in %s ends for shard %d at entry %d, and the shard has applied entry %d",
 				dir, id, last, applied).With("file", dir)
 		}
-		snapshot, err := db.GetSnapshot(id, s.replica)
+		snapshot, err := db.GetSnapshot(id, s.Replica)
 		if err != nil {
 			return err
 		}
@@ -359,31 +360,31 @@ func (n *Node) askOthers(ctx context.Context) error {
 	}
 	db := n.raftLog.DB()
 	ends := make(map[uint64]uint64)
-	for _, s := range n.shards.here() {
-		ends[s.id] = db.DurableIndex(s.id, s.replica)
+	for _, s := range n.shards.Here() {
+		ends[s.Id] = db.DurableIndex(s.Id, s.Replica)
 	}
 	return n.peers.Probe(ctx, endsProbeTimeout, ends)
 }
 
 // startShard starts raft in a shard. added are the shards that were added to the running cluster.
-func (n *Node) startShard(s *localShard, added []membership.Shard) error {
+func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 	create := func(uint64, uint64) sm.IOnDiskStateMachine {
 		if n.config.intercept != nil {
-			return n.config.intercept(s.id, s.machine)
+			return n.config.intercept(s.Id, s.Machine)
 		}
-		return s.machine
+		return s.Machine
 	}
-	first := n.firstReplicas(s.shard, added)
+	first := n.firstReplicas(s.Shard, added)
 	joined := first == nil // the replicas come from a snapshot
-	votes, err := n.votesInSnapshot(s.shard)
+	votes, err := n.votesInSnapshot(s.Shard)
 	if err != nil {
 		return err
 	}
-	heartbeat, election := raftTicks(n.peers.IsLone())
+	heartbeat, election := shards.RaftTicks(n.peers.IsLone())
 	err = n.host.StartOnDiskReplica(first, joined, create, dbconfig.Config{
 		IsNonVoting:        joined && !votes,
-		ReplicaID:          s.replica,
-		ShardID:            s.id,
+		ReplicaID:          s.Replica,
+		ShardID:            s.Id,
 		CheckQuorum:        true,
 		PreVote:            true,
 		ElectionRTT:        election,
@@ -392,22 +393,22 @@ func (n *Node) startShard(s *localShard, added []membership.Shard) error {
 		WaitReady:          true,
 	})
 	if err != nil {
-		return fmt.Errorf("start shard %d: %w", s.id, err)
+		return fmt.Errorf("start shard %d: %w", s.Id, err)
 	}
 	if !n.peers.IsLone() {
-		n.peers.Network.AcceptSnapshots(s.id, s.replica)
+		n.peers.Network.AcceptSnapshots(s.Id, s.Replica)
 	}
 	return nil
 }
 
 // firstReplicas returns the replicas that a shard began with, if this node has one of them. Otherwise it returns nil,
 // and the node learns the replicas from a snapshot.
-func (n *Node) firstReplicas(s *shard, added []membership.Shard) map[uint64]dragonboat.Target {
-	if s.replica != s.self { // the replica was added to the running shard
+func (n *Node) firstReplicas(s *shards.Shard, added []membership.Shard) map[uint64]dragonboat.Target {
+	if s.Replica != s.Self { // the replica was added to the running shard
 		return nil
 	}
 	first := make(map[uint64]dragonboat.Target)
-	if at := n.shards.added(s); at >= 0 {
+	if at := n.shards.Added(s); at >= 0 {
 		for _, r := range added[at].Replicas {
 			first[r.ReplicaID] = r.ID
 		}
@@ -428,11 +429,11 @@ func (n *Node) firstReplicas(s *shard, added []membership.Shard) map[uint64]drag
 
 // votesInSnapshot reports whether this replica is a voter according to the newest snapshot of a shard. Otherwise the
 // entry that makes it a voter has not been applied yet, and raft has to start the replica as non-voting.
-func (n *Node) votesInSnapshot(s *shard) (bool, error) {
-	snapshot, err := n.raftLog.DB().GetSnapshot(s.id, s.replica)
+func (n *Node) votesInSnapshot(s *shards.Shard) (bool, error) {
+	snapshot, err := n.raftLog.DB().GetSnapshot(s.Id, s.Replica)
 	if err != nil {
 		return false, err
 	}
-	_, votes := snapshot.Membership.Addresses[s.replica]
+	_, votes := snapshot.Membership.Addresses[s.Replica]
 	return votes, nil
 }

@@ -17,6 +17,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/memory"
 	"leat/internal/tick"
@@ -30,13 +31,13 @@ const retentionEvery = time.Second
 // Storage deletes old records, according to retention policies and on request.
 type Storage struct {
 	config  StorageConfig
-	shards  *shards // config.Shards
-	replays Replays // may be nil
+	shards  *shards.Set // config.Shards
+	replays Replays     // may be nil
 }
 
 // StorageConfig has what a Storage uses.
 type StorageConfig struct {
-	Shards     *shards
+	Shards     *shards.Set
 	Peers      *members.Peers
 	Router     *router    // changes settings and deletes records; may refuse to forward
 	Forwarding *router    // always forwards to the leader
@@ -68,7 +69,7 @@ func (s *Storage) Retention(topic string) (bus.Retention, error) {
 
 // PartitionRetention is like Retention, but includes the policy of one partition.
 func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retention, error) {
-	t := s.shards.topic(topic)
+	t := s.shards.Topic(topic)
 	if t == nil {
 		return bus.Retention{}, raftfault.UnknownTopic(topic)
 	}
@@ -79,7 +80,7 @@ func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retenti
 func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error) {
 	var docs []bus.Doc
 	for _, key := range []string{retentionKey(nil, 0), retentionKey(t, bus.AnyPartition), retentionKey(t, partition)} {
-		if d, ok := s.shards.meta().store.Doc(key); ok {
+		if d, ok := s.shards.Meta().Store.Doc(key); ok {
 			docs = append(docs, d)
 		}
 	}
@@ -89,7 +90,7 @@ func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error)
 
 // topicsWithPolicies returns the IDs of the topics that have policies of their own.
 func (s *Storage) topicsWithPolicies() (ids []uint64) {
-	for _, d := range s.shards.metaDocs(retentionPrefix) {
+	for _, d := range s.shards.MetaDocs(retentionPrefix) {
 		topic, _, _ := strings.Cut(d.Key[len(retentionPrefix):], "/")
 		if id, err := strconv.ParseUint(topic, 10, 64); err == nil { // not "*"
 			ids = append(ids, id)
@@ -102,7 +103,7 @@ func (s *Storage) topicsWithPolicies() (ids []uint64) {
 func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
 	own := retentionPrefix + strconv.FormatUint(topic, 10)
 	txn := bus.Txn{Shard: bus.MetaShard}
-	for _, d := range s.shards.metaDocs(own) {
+	for _, d := range s.shards.MetaDocs(own) {
 		if d.Key == own || strings.HasPrefix(d.Key, own+"/") {
 			txn.Deletes = append(txn.Deletes, d.Key)
 		}
@@ -118,7 +119,7 @@ func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
 func (s *Storage) enforce(ctx context.Context) {
 	trimmer := s.newTrimmer()
 	for range tick.Every(ctx, retentionEvery) {
-		if len(s.shards.meta().store.Docs(retentionPrefix, "", 1)) == 0 {
+		if len(s.shards.Meta().Store.Docs(retentionPrefix, "", 1)) == 0 {
 			continue
 		}
 		if err := trimmer.trimAll(ctx); err != nil && ctx.Err() == nil {
@@ -139,16 +140,16 @@ func (s *Storage) newTrimmer() *trimmer { return &trimmer{storage: s, lulls: mak
 // trimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
 func (t *trimmer) trimAll(ctx context.Context) error {
 	s := t.storage
-	if !slices.ContainsFunc(s.shards.data(), (*shard).leads) {
+	if !slices.ContainsFunc(s.shards.Data(), (*shards.Shard).Leads) {
 		return nil
 	}
-	if err := s.shards.confirm(ctx, bus.MetaShard); err != nil {
+	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
 	due, err := s.dueTrims(ctx, t.lulls)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
-		_, failed := s.config.Router.call(ctx, s.shards.of(shard), 64+32*len(trims), c.Encode)
+		_, failed := s.config.Router.call(ctx, s.shards.Of(shard), 64+32*len(trims), c.Encode)
 		err = cmp.Or(err, failed)
 	}
 	return err
@@ -168,15 +169,15 @@ type lull struct {
 func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
-	meta := s.shards.meta().store
+	meta := s.shards.Meta().Store
 	metaApplied, topics := meta.Applied(), meta.Topics()
 	// The policies are read after the topics, because a topic may be created with one.
-	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.metaDocs(retentionPrefix)) })
-	for _, in := range s.shards.data() {
-		next := lull{applied: in.store.Applied(), metaApplied: metaApplied}
-		last, ok := lulls[in.id]
-		if !in.leads() || ok && last.applied == next.applied && last.metaApplied == metaApplied &&
-			in.clock.NowMs() < last.untilMs {
+	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.MetaDocs(retentionPrefix)) })
+	for _, in := range s.shards.Data() {
+		next := lull{applied: in.Store.Applied(), metaApplied: metaApplied}
+		last, ok := lulls[in.Id]
+		if !in.Leads() || ok && last.applied == next.applied && last.metaApplied == metaApplied &&
+			in.Clock.NowMs() < last.untilMs {
 			continue
 		}
 		trims, untilMs, failed := dueTrims(in, topics, all())
@@ -184,10 +185,10 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 		if len(trims) == 0 && failed == nil {
 			next.untilMs = untilMs
 		}
-		lulls[in.id] = next
+		lulls[in.Id] = next
 		for _, trim := range trims {
 			if t := meta.TopicByID(trim.ID.Topic); t != nil {
-				due[in.id], names[t.ID] = append(due[in.id], trim), t.Name
+				due[in.Id], names[t.ID] = append(due[in.Id], trim), t.Name
 			}
 		}
 	}
@@ -203,15 +204,15 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 
 // dueTrims returns the trims that the policies require in the partitions of a shard, and the log time at which the
 // first of the remaining records expires.
-func dueTrims(s *shard, topics []*state.Topic, all policies) (trims []state.Trim, expiryMs int64, err error) {
+func dueTrims(s *shards.Shard, topics []*state.Topic, all policies) (trims []state.Trim, expiryMs int64, err error) {
 	expiryMs = math.MaxInt64
 	for _, t := range topics {
-		if t.Internal || t.Owned || !slices.Contains(t.Shards, s.id) {
+		if t.Internal || t.Owned || !slices.Contains(t.Shards, s.Id) {
 			continue
 		}
 		own := all.of(t.ID)
 		for partition, shard := range t.Shards {
-			if shard != s.id {
+			if shard != s.Id {
 				continue
 			}
 			trim, ownMs, failed := dueTrim(s, state.PartitionID{Topic: t.ID, Partition: int32(partition)}, &own)
@@ -225,13 +226,13 @@ func dueTrims(s *shard, topics []*state.Topic, all policies) (trims []state.Trim
 }
 
 // dueTrim is like dueTrims, for one partition. The First of the trim is 0 if there is nothing to delete.
-func dueTrim(s *shard, id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
+func dueTrim(s *shards.Shard, id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
 	trim.ID = id
 	policy, err := own.of(id.Partition)
 	if err != nil || policy == (bus.Retention{}) || !policy.Cleanup.Deletes() {
 		return trim, math.MaxInt64, err
 	}
-	p, _ := s.store.Partition(id)
+	p, _ := s.Store.Partition(id)
 	if p == nil {
 		return trim, 0, nil // it is being opened or restored, and may have expired records then
 	}
@@ -245,10 +246,10 @@ func dueTrim(s *shard, id state.PartitionID, own *topicPolicies) (trim state.Tri
 
 // firstKept returns the first offset that a policy keeps in a partition of the shard, and the log time until which its
 // TTL removes no further record.
-func firstKept(s *shard, p *log.Partition, policy bus.Retention) (first log.Offset, expiryMs int64, err error) {
+func firstKept(s *shards.Shard, p *log.Partition, policy bus.Retention) (first log.Offset, expiryMs int64, err error) {
 	first, expiryMs = p.First(), math.MaxInt64
 	if policy.TTLMs > 0 {
-		young, youngMs, err := p.FirstAtTime(s.clock.NowMs() - policy.TTLMs)
+		young, youngMs, err := p.FirstAtTime(s.Clock.NowMs() - policy.TTLMs)
 		if err != nil {
 			return 0, 0, err
 		}
@@ -267,18 +268,18 @@ func firstKept(s *shard, p *log.Partition, policy bus.Retention) (first log.Offs
 // Due returns the first offset that a policy keeps in a partition, according to the log time of its shard. If the
 // policy keeps all records, that is the partition's first offset. This node has to be the leader of the shard.
 func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.Offset, error) {
-	p, shard, err := s.shards.partition(topic, partition)
+	p, shard, err := s.shards.Partition(topic, partition)
 	if err != nil {
 		return 0, err
 	}
 	first, _, err := firstKept(shard, p, policy)
-	return first, s.shards.explainClosed(topic, shard, err)
+	return first, s.shards.ExplainClosed(topic, shard, err)
 }
 
 // Reclaim frees the disk space of the trimmed records of a shard on this node, if it keeps a replica.
 func (s *Storage) Reclaim(shard uint64) error {
-	if local := s.shards.findHere(shard); local != nil {
-		return local.reclaim()
+	if local := s.shards.FindHere(shard); local != nil {
+		return local.Reclaim()
 	}
 	return nil
 }
@@ -286,12 +287,12 @@ func (s *Storage) Reclaim(shard uint64) error {
 // reclaimWhereRead frees the disk space of trimmed records in the replica that answers the reads of this node: its own
 // or the leader's. The other replicas follow at their next checkpoint.
 func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
-	in := s.shards.of(id)
-	if in.contents.IsCurrent() || s.config.Peers.IsLone() {
+	in := s.shards.Of(id)
+	if in.Contents.IsCurrent() || s.config.Peers.IsLone() {
 		return s.Reclaim(id)
 	}
 	// The records are deleted even if the call fails, for example because the leader runs an older release.
-	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().id), "Reclaim", id, new(int))
+	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().Id), "Reclaim", id, new(int))
 	return nil
 }
 
@@ -312,7 +313,7 @@ func (s *Storage) deleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
 	// The transaction deletes no record beyond the end that this node knows.
-	old, err := s.shards.latestStatus(ctx, topic, partition)
+	old, err := s.shards.LatestStatus(ctx, topic, partition)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -330,7 +331,7 @@ func (s *Storage) deleteBefore(
 			return 0, 0, err
 		}
 	}
-	left, err := s.shards.status(topic, partition)
+	left, err := s.shards.Status(topic, partition)
 	return done.Trimmed[0], max(0, old.Bytes-left.Bytes), err
 }
 

@@ -17,6 +17,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/arrival"
 	"leat/internal/fault"
@@ -32,7 +33,7 @@ const internalPrefix = "$"
 type Topics struct {
 	router    *router
 	follow    *router // always forwards to the leader, as changes also affect shards of other leaders
-	shards    *shards
+	shards    *shards.Set
 	storage   *Storage
 	version   *clusterVersion
 	admitter  *admission.Admitter
@@ -70,7 +71,7 @@ var errTopicsBusy = errors.New("another change of topics waits for its shard")
 
 // Topic returns a topic by name.
 func (t *Topics) Topic(name string) (bus.Topic, bool) {
-	found := t.shards.topic(name)
+	found := t.shards.Topic(name)
 	if found == nil {
 		return bus.Topic{}, false
 	}
@@ -79,7 +80,7 @@ func (t *Topics) Topic(name string) (bus.Topic, bool) {
 
 // TopicByID returns a topic by its ID.
 func (t *Topics) TopicByID(id uint64) (bus.Topic, bool) {
-	found := t.shards.meta().store.TopicByID(id)
+	found := t.shards.Meta().Store.TopicByID(id)
 	if found == nil {
 		return bus.Topic{}, false
 	}
@@ -96,7 +97,7 @@ func busTopic(t *state.Topic) bus.Topic {
 // ListTopics returns all topics except internal ones, sorted by name.
 func (t *Topics) ListTopics() []bus.Topic {
 	var list []bus.Topic
-	for _, topic := range t.shards.meta().store.Topics() {
+	for _, topic := range t.shards.Meta().Store.Topics() {
 		if !topic.Internal {
 			list = append(list, busTopic(topic))
 		}
@@ -107,7 +108,7 @@ func (t *Topics) ListTopics() []bus.Topic {
 // InternalTopics returns the shard of each internal topic, by name.
 func (t *Topics) InternalTopics() map[string]uint64 {
 	shards := make(map[string]uint64)
-	for _, topic := range t.shards.meta().store.Topics() {
+	for _, topic := range t.shards.Meta().Store.Topics() {
 		if topic.Internal {
 			shards[topic.Name] = topic.Shards[0]
 		}
@@ -137,7 +138,7 @@ func (t *Topics) CreateHashedTopic(
 func (t *Topics) createOpen(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
-	if t.shards.topic(name) == nil {
+	if t.shards.Topic(name) == nil {
 		if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 			return bus.Topic{}, err
 		}
@@ -152,11 +153,11 @@ func (t *Topics) newTopic(name string, partitions int32, hash bus.KeyHash) state
 
 // placement distributes the partitions of a topic over the data shards.
 func (t *Topics) placement(name string, partitions int32) []uint64 {
-	data := t.shards.usableShards()
-	first := int(hashName(name) % uint64(len(data)))
+	data := t.shards.UsableShards()
+	first := int(shards.HashName(name) % uint64(len(data)))
 	shards := make([]uint64, partitions)
 	for i := range shards {
-		shards[i] = data[(first+i)%len(data)].id
+		shards[i] = data[(first+i)%len(data)].Id
 	}
 	return shards
 }
@@ -186,7 +187,7 @@ func (t *Topics) grow(
 		return fail(err)
 	}
 	defer t.shared.changes.slots.Release(allChanges)
-	topic, err := t.shards.latestTopic(ctx, name)
+	topic, err := t.shards.LatestTopic(ctx, name)
 	if err != nil {
 		return bus.Topic{}, err
 	}
@@ -205,14 +206,14 @@ func (t *Topics) grow(
 			return fail(err)
 		}
 	}
-	answer, err := t.router.add(ctx, t.shards.meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
+	answer, err := t.router.add(ctx, t.shards.Meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
 		return proposal.EncodeGrowTopic(dst, name, shards)
 	})
 	if err != nil {
 		return fail(err)
 	}
 	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
-	topic = t.shards.topic(name)
+	topic = t.shards.Topic(name)
 	if answer.Code == proposal.NoTopic || topic == nil {
 		return bus.Topic{}, raftfault.UnknownTopic(name)
 	}
@@ -233,19 +234,19 @@ func (t *Topics) grow(
 // CheckPartitions returns an error if the additional partitions would exceed Config.MaxPartitions, or the memory of a
 // node.
 func (t *Topics) CheckPartitions(ctx context.Context, more int) error {
-	return t.shards.withinQuota(ctx, bus.MetaShard, func() error {
+	return t.shards.WithinQuota(ctx, bus.MetaShard, func() error {
 		have := 0
-		for _, topic := range t.shards.meta().store.Topics() {
+		for _, topic := range t.shards.Meta().Store.Topics() {
 			have += len(topic.Shards)
 		}
 		if have+more > t.config.MaxPartitions {
 			return fault.New(fault.Exhausted, "quota_exceeded",
 				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
 		}
-		meta, growth := t.shards.meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
-		err := t.admitter.Reserve(ctx, meta.growing, growth)
+		meta, growth := t.shards.Meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
+		err := t.admitter.Reserve(ctx, meta.Growing, growth)
 		if err == nil {
-			meta.growing.Release(growth)
+			meta.Growing.Release(growth)
 		}
 		return err
 	})
@@ -281,7 +282,7 @@ func (t *Topics) proposeTopic(
 		return fail(err)
 	}
 	defer t.shared.changes.slots.Release(oneCreation)
-	answer, err := t.router.add(ctx, t.shards.meta(), size, encode)
+	answer, err := t.router.add(ctx, t.shards.Meta(), size, encode)
 	if err != nil {
 		return fail(err)
 	}
@@ -292,7 +293,7 @@ func (t *Topics) proposeTopic(
 		return bus.Topic{}, true, fault.New(fault.Conflict, "topic_exists",
 			"Topic %q exists with %d partitions, not %d", name, partitions, len(shards))
 	}
-	topic := t.shards.topic(name)
+	topic := t.shards.Topic(name)
 	switch {
 	case topic == nil && ctx.Err() != nil: // created through another node, but not applied here yet
 		return fail(raftfault.UnknownOutcome(context.Cause(ctx)))
@@ -312,13 +313,13 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 	for p, shard := range topic.Shards {
 		byShard[shard] = append(byShard[shard], int32(p))
 	}
-	for _, shard := range t.shards.ofTopic(topic) {
-		if shard.isDown() {
+	for _, shard := range t.shards.OfTopic(topic) {
+		if shard.IsDown() {
 			continue
 		}
-		partitions := byShard[shard.id]
+		partitions := byShard[shard.Id]
 		last := state.PartitionID{Topic: topic.ID, Partition: partitions[len(partitions)-1]}
-		if _, err := reads.Do(ctx, shard.contents, reads.Partition{ID: last}); err == nil {
+		if _, err := reads.Do(ctx, shard.Contents, reads.Partition{ID: last}); err == nil {
 			continue
 		}
 		_, err := t.follow.call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
@@ -377,14 +378,14 @@ func (t *Topics) deleteWith(
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
 	defer t.shared.changes.slots.Release(allChanges)
-	topic, err := t.shards.latestTopic(ctx, name)
+	topic, err := t.shards.LatestTopic(ctx, name)
 	if err == nil {
 		err = check(topic)
 	}
 	if err != nil {
 		return err
 	}
-	answer, err := t.router.call(ctx, t.shards.meta(), len(name)+32, encode)
+	answer, err := t.router.call(ctx, t.shards.Meta(), len(name)+32, encode)
 	if err != nil {
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
@@ -393,9 +394,9 @@ func (t *Topics) deleteWith(
 	}
 	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
 	r := &wire.Reader{Rest: answer.Body}
-	id, shards := r.Uint(), t.shards.data()
+	id, shards := r.Uint(), t.shards.Data()
 	if topic.ID == id {
-		shards = t.shards.ofTopic(topic)
+		shards = t.shards.OfTopic(topic)
 	}
 	if err := t.drop(ctx, id, shards); err != nil {
 		return fmt.Errorf("delete topic %q: %w", name, err)
@@ -408,9 +409,9 @@ func (t *Topics) deleteWith(
 
 // drop removes the remains of a topic that has been deleted from the table: its partitions in the given shards, even if
 // this node does not know them yet, and its retention policies. It leaves a shard that is down to dropStrays.
-func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shard) error {
+func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shards.Shard) error {
 	for _, s := range shards {
-		if s.isDown() {
+		if s.IsDown() {
 			continue
 		}
 		_, err := t.follow.call(ctx, s, 16, func(dst []byte) []byte {
@@ -433,11 +434,11 @@ func (t *Topics) reconcile(ctx context.Context) error {
 	// Read the table after the policies: a topic is added to the table before it has any, so a topic that has some but
 	// is not in the table was deleted.
 	limited := t.storage.topicsWithPolicies()
-	if err := t.shards.confirm(ctx, bus.MetaShard); err != nil {
+	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
 	}
 	known := make(map[uint64]bool)
-	for _, topic := range t.shards.meta().store.Topics() {
+	for _, topic := range t.shards.Meta().Store.Topics() {
 		known[topic.ID] = true
 		if err := t.openPartitions(ctx, topic); err != nil {
 			return err
@@ -457,18 +458,18 @@ func (t *Topics) reconcile(ctx context.Context) error {
 // Partition returns the status of a partition on this node. The error is also NotFound "unknown_topic" if this node
 // does not know the partition yet.
 func (t *Topics) Partition(topic string, partition int32) (bus.Partition, error) {
-	return t.shards.status(topic, partition)
+	return t.shards.Status(topic, partition)
 }
 
 // AwaitPartition is Partition, but if this node does not know the partition, it first waits for everything that was
 // acknowledged before the call. After that "unknown_topic" and "invalid_partition" are certain.
 func (t *Topics) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	return t.shards.awaitStatus(ctx, topic, partition)
+	return t.shards.AwaitStatus(ctx, topic, partition)
 }
 
 // LatestPartition is like AwaitPartition, but the status includes everything that was acknowledged before the call.
 func (t *Topics) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	return t.shards.latestStatus(ctx, topic, partition)
+	return t.shards.LatestStatus(ctx, topic, partition)
 }
 
 // CreateTopicWith creates a topic together with its settings, so that no client or crash finds it without them. If the
@@ -476,7 +477,7 @@ func (t *Topics) LatestPartition(ctx context.Context, topic string, partition in
 func (t *Topics) CreateTopicWith(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash, settings bus.TopicSettings,
 ) (bus.Topic, error) {
-	if t.shards.topic(name) != nil {
+	if t.shards.Topic(name) != nil {
 		return bus.Topic{}, errTopicExists(name)
 	}
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
@@ -490,7 +491,7 @@ func (t *Topics) CreateTopicWith(
 	if existed {
 		return bus.Topic{}, errTopicExists(name)
 	}
-	if created := t.shards.topic(name); created != nil {
+	if created := t.shards.Topic(name); created != nil {
 		err = t.storage.compactNew(ctx, created, 0)
 	}
 	return topic, err

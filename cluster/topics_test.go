@@ -24,10 +24,10 @@ func startLed(t *testing.T, change ...func(*Config)) *group {
 	for _, shard := range []uint64{bus.MetaShard, firstDataShard} {
 		// Another node may win the first election. The nodes learn one by one that it has handed over.
 		testenv.Eventually(t, "all nodes know that the first one leads", func() bool {
-			first := g.nodes[0].shards.of(shard).Leader()
+			first := g.nodes[0].shards.Of(shard).Leader()
 			return !slices.ContainsFunc(g.nodes, func(r *running) bool {
-				known := r.shards.of(shard).Leader()
-				return known.id != g.nodes[0].ID() || known.term != first.term
+				known := r.shards.Of(shard).Leader()
+				return known.Id != g.nodes[0].ID() || known.Term != first.Term
 			})
 		})
 	}
@@ -89,8 +89,8 @@ func TestNewTopicElsewhere(t *testing.T) { virtual(t, testNewTopicElsewhere) }
 func testNewTopicElsewhere(t *testing.T) {
 	g := startLed(t)
 	behind := g.nodes[1]
-	for _, s := range behind.shards.all() {
-		id := s.id
+	for _, s := range behind.shards.All() {
+		id := s.Id
 		name := fmt.Sprint("topic-", id)
 		release := behind.hold(t, id)
 		g.createTopic(name, 2)
@@ -164,7 +164,7 @@ func testTopicMadeAgain(t *testing.T) {
 		}
 	}
 	g.wantValues(0, "orders", 0, []string{"new"})
-	topic := g.nodes[0].shards.topic("orders")
+	topic := g.nodes[0].shards.Topic("orders")
 	if policy, err := g.nodes[0].PartitionRetention(topic.Name, 0); err != nil || policy.MaxBytes != 1<<20 || len(topic.Shards) != 2 {
 		t.Errorf("the topic has %d partitions and the policy %+v, %v", len(topic.Shards), policy, err)
 	}
@@ -188,7 +188,7 @@ func testDeletedEverywhere(t *testing.T) {
 	for i, n := range g.nodes {
 		testenv.Eventually(t, fmt.Sprintf("node %d has dropped its partitions", i), func() bool {
 			must(t, n.Barrier(within(t, testenv.Patience), bus.MetaShard))
-			return !slices.Contains(n.shards.of(firstDataShard).store.TopicIDs(), made.ID)
+			return !slices.Contains(n.shards.Of(firstDataShard).Store.TopicIDs(), made.ID)
 		})
 	}
 }

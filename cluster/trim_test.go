@@ -13,6 +13,7 @@ import (
 	"leat/cluster/fsm/fsmtest"
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
+	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/log"
 	"leat/log/bus"
@@ -109,11 +110,11 @@ func TestRetentionInALull(t *testing.T) {
 }
 
 // leading returns the metadata shard and a data shard, both led by this node.
-func leading(clock *batch.Clock, meta, data *fsm.Machine) *shards {
-	both := newShards(nil)
+func leading(clock *batch.Clock, meta, data *fsm.Machine) *shards.Set {
+	both := shards.NewSet(nil)
 	for i, m := range []*fsm.Machine{meta, data} {
 		id := bus.MetaShard + uint64(i)
-		both.add(both.newLocal(id, 1, 1, m, clock, nil, nil))
+		both.Add(both.NewLocal(id, 1, 1, m, clock, nil, nil))
 		both.LeaderUpdated(raftio.LeaderInfo{ShardID: id, ReplicaID: 1, LeaderID: 1, Term: 1})
 	}
 	return both

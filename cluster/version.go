@@ -11,6 +11,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/tick"
@@ -40,7 +41,7 @@ const (
 // A node without a cluster has the version of its program, and stores none.
 type clusterVersion struct {
 	peers     *members.Peers
-	shards    *shards
+	shards    *shards.Set
 	obstacles *control.Obstacles
 	supported feature.Version // by this node
 	known     atomic.Uint32
@@ -49,7 +50,7 @@ type clusterVersion struct {
 
 // newClusterVersion returns the tracker of a node whose program supports the versions up to supported.
 func newClusterVersion(
-	supported feature.Version, clustered bool, peers *members.Peers, all *shards, obstacles *control.Obstacles,
+	supported feature.Version, clustered bool, peers *members.Peers, all *shards.Set, obstacles *control.Obstacles,
 ) *clusterVersion {
 	v := &clusterVersion{supported: supported, peers: peers, shards: all, obstacles: obstacles}
 	v.settled = make(chan struct{})
@@ -83,7 +84,7 @@ func (v *clusterVersion) firstDoc() bus.Doc {
 
 // Active returns the version as far as this node knows it.
 func (v *clusterVersion) Active() feature.Version {
-	if feature.Version(v.known.Load()) < v.supported && !v.shards.health.diskHangs() {
+	if feature.Version(v.known.Load()) < v.supported && !v.shards.Health.DiskHangs() {
 		v.learn(v.stored())
 	}
 	return feature.Version(v.known.Load())
@@ -91,8 +92,8 @@ func (v *clusterVersion) Active() feature.Version {
 
 // stored returns the version in this node's replica of the metadata, 0 if there is none or the shard is not open yet.
 func (v *clusterVersion) stored() feature.Version {
-	if meta := v.shards.find(bus.MetaShard); meta != nil {
-		if d, _ := meta.store.Doc(versionKey); len(d.Value) == 1 {
+	if meta := v.shards.Find(bus.MetaShard); meta != nil {
+		if d, _ := meta.Store.Doc(versionKey); len(d.Value) == 1 {
 			return feature.Version(d.Value[0])
 		}
 	}
@@ -119,7 +120,7 @@ func (v *clusterVersion) await(ctx context.Context) error {
 	case <-v.settled:
 		return nil
 	case <-ctx.Done():
-	case <-v.shards.life().Done():
+	case <-v.shards.Life().Done():
 	}
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
@@ -132,7 +133,7 @@ func (v *clusterVersion) confirmed(ctx context.Context, f feature.Feature) (feat
 	if err := v.await(ctx); err != nil {
 		return 0, err
 	}
-	err := v.shards.confirmShard(ctx, bus.MetaShard)
+	err := v.shards.ConfirmShard(ctx, bus.MetaShard)
 	return v.Active(), err
 }
 
@@ -179,7 +180,7 @@ func (v *clusterVersion) settle(ctx context.Context) {
 func (v *clusterVersion) run(ctx context.Context, meta Metadata, logger *slog.Logger) {
 	for range tick.Every(ctx, members.PollEvery) {
 		var err error
-		if next, complete := v.common(); complete && next > v.stored() && v.shards.meta().leads() {
+		if next, complete := v.common(); complete && next > v.stored() && v.shards.Meta().Leads() {
 			err = v.raise(ctx, meta, logger)
 		}
 		v.obstacles.Report("raise the version of the cluster", 0, err)

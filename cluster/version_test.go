@@ -220,7 +220,7 @@ func testVersionIsAwaited(t *testing.T) {
 		g.nodes[i].life.ending.Store(true) // it answers no polls, so the founders cannot agree on a version
 	}
 	a := g.nodes[0]
-	must(t, a.shards.confirmShard(within(t, testenv.Patience), bus.MetaShard))
+	must(t, a.shards.ConfirmShard(within(t, testenv.Patience), bus.MetaShard))
 	kind(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
 	kind(t, a.Topics.Barrier(within(t, time.Second), bus.MetaShard), fault.Unavailable, "no_quorum")
 	for i := range 2 {

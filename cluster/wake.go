@@ -27,13 +27,13 @@ type wakeCall struct {
 // leader. It returns when the leader has received it, or when ctx ends. The call continues after ctx ends, and
 // equal hints share one call.
 func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration) {
-	s := l.shards.find(shard)
-	if s == nil || s.leads() || l.peers.IsLone() {
+	s := l.shards.Find(shard)
+	if s == nil || s.Leads() || l.peers.IsLone() {
 		return
 	}
-	if leader := s.Leader().id; !l.peers.Hangs(leader) {
+	if leader := s.Leader().Id; !l.peers.Hangs(leader) {
 		hint := Wake{id, watch.Milliseconds()}
-		delivered := s.contents.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
+		delivered := s.Contents.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
 			return l.peers.Network.Call(ctx, l.peers.Name(leader), "Wake", &hint, new(bool))
 		})
 		select {

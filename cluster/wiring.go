@@ -11,6 +11,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/shards"
 	"leat/cluster/transactions"
 	"leat/internal/arrival"
 	"leat/internal/feature"
@@ -27,14 +28,14 @@ func newNode(c *Config, lock io.Closer) *Node {
 		Settings: c.settings(), URL: c.URL, Listener: c.RaftListener, Dialer: c.Dialer, Credentials: c.Credentials,
 		Replicas: c.Replicas, Clock: c.Clock, Logger: c.Logger,
 	}, n.identity)
-	n.shards = newShards(n.peers)
+	n.shards = shards.NewSet(n.peers)
 	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
 	n.raftLog = host.NewRaftLog(c.Dir, n.files, disk.SegmentBytes(c.FS, c.Dir), c.clustered())
 	n.version = newClusterVersion(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
-	n.shards.version = n.version.Active
+	n.shards.Version = n.version.Active
 
 	unwritten := newBacklog(n.shards, n.raftLog, n.disk, time.Now)
-	n.buffers = newBuffers(c.Memory, n.shards, n.raftLog)
+	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
 	n.intake = newIntake(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
 	direct, forwarding := newRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)

@@ -1,4 +1,4 @@
-package cluster
+package shards
 
 import (
 	"math/rand/v2"
@@ -31,5 +31,5 @@ func (s *sessions) noteDropped(id uint64) { s.slot(id).Store(id) }
 // wasDropped reports whether a proposal has certainly not reached any raft log.
 func (s *sessions) wasDropped(id uint64) bool { return s.slot(id).Load() == id }
 
-// noteDropped records that the network has dropped the proposal with a client ID, instead of forwarding it.
-func (s *shards) noteDropped(shard, clientID uint64) { s.of(shard).sessions.noteDropped(clientID) }
+// NoteDropped records that the network has dropped the proposal with a client ID, instead of forwarding it.
+func (s *Set) NoteDropped(shard, clientID uint64) { s.Of(shard).sessions.noteDropped(clientID) }

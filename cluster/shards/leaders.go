@@ -1,4 +1,4 @@
-package cluster
+package shards
 
 import (
 	"github.com/lni/dragonboat/v4/raftio"
@@ -10,17 +10,17 @@ import (
 // overrule corrects the leaders that raft has reported, because raft reports nothing while it waits for the disk. This
 // node stops leading a shard once another member claims a later term. While abstains is true it leads none, and takes
 // the leaders from the polls.
-func (all *shards) overrule(abstains bool) {
+func (all *Set) overrule(abstains bool) {
 	all.peers.Network.Abstain(abstains)
-	for _, s := range all.here() {
-		if s.overrule(abstains, all.peers.ClaimedLeader(s.id)) {
+	for _, s := range all.Here() {
+		if s.overrule(abstains, all.peers.ClaimedLeader(s.Id)) {
 			all.announceMove()
 		}
 	}
 }
 
 // overrule is shards.overrule for one shard. It reports whether the leader has changed.
-func (s *shard) overrule(abstains bool, claim members.Leader) bool {
+func (s *Shard) overrule(abstains bool, claim members.Leader) bool {
 	if !s.leading.TryLock() { // its holder may be waiting for the store; the next round tries again
 		return false
 	}
@@ -28,21 +28,21 @@ func (s *shard) overrule(abstains bool, claim members.Leader) bool {
 	old, resumes := s.Leader(), s.abstains && !abstains
 	s.abstains = abstains
 	switch {
-	case abstains, old.id == s.self && claim.Term > old.term:
-		return s.changeLeader(claim.Member, max(claim.Term, old.term))
-	case resumes && s.reported.Term >= old.term:
+	case abstains, old.Id == s.Self && claim.Term > old.Term:
+		return s.changeLeader(claim.Member, max(claim.Term, old.Term))
+	case resumes && s.reported.Term >= old.Term:
 		return s.changeLeader(s.reported.Member, s.reported.Term)
 	}
 	return false
 }
 
 // LeaderUpdated records the leader of a shard.
-func (all *shards) LeaderUpdated(info raftio.LeaderInfo) {
-	s := all.find(info.ShardID)
-	if s == nil || s.replica != info.ReplicaID {
+func (all *Set) LeaderUpdated(info raftio.LeaderInfo) {
+	s := all.Find(info.ShardID)
+	if s == nil || s.Replica != info.ReplicaID {
 		return
 	}
-	if info.LeaderID == 0 && s.contents.IsLacking() && !s.leads() {
+	if info.LeaderID == 0 && s.Contents.IsLacking() && !s.Leads() {
 		return // a replica outside the group is not told who leads it, see hearOfLeader
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
@@ -51,18 +51,18 @@ func (all *shards) LeaderUpdated(info raftio.LeaderInfo) {
 }
 
 // announceMove wakes the callers of LeadersChanged.
-func (all *shards) announceMove() { close(*all.moved.Swap(new(make(chan struct{})))) }
+func (all *Set) announceMove() { close(*all.moved.Swap(new(make(chan struct{})))) }
 
-// leadersChanged returns a channel that is closed at the next change of a shard's leader.
-func (all *shards) leadersChanged() <-chan struct{} { return *all.moved.Load() }
+// LeadersChanged returns a channel that is closed at the next change of a shard's leader.
+func (all *Set) LeadersChanged() <-chan struct{} { return *all.moved.Load() }
 
 // HearOfLeaders implements LocalShards.
-func (all *shards) HearOfLeaders(member uint64, status *members.Status) {
-	for _, s := range all.all() {
+func (all *Set) HearOfLeaders(member uint64, status *members.Status) {
+	for _, s := range all.All() {
 		var leader members.Leader
 		if status != nil {
-			leader = status.Follows[s.id]
-			if term, leads := status.Leads[s.id]; leads {
+			leader = status.Follows[s.Id]
+			if term, leads := status.Leads[s.Id]; leads {
 				leader = members.Leader{Member: member, Term: term}
 			}
 		}

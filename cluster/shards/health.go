@@ -1,4 +1,4 @@
-package cluster
+package shards
 
 import (
 	"sync/atomic"
@@ -11,8 +11,8 @@ import (
 // health answers whether this node can serve a shard. It only loads atomic values, because a goroutine that waits for
 // the disk may hold any lock of a store. What takes time to find out comes from the healthMonitor.
 type health struct {
-	shards   *shards
-	watchdog disk.Watchdog
+	shards   *Set
+	Watchdog disk.Watchdog
 	started  time.Time
 	changed  atomic.Pointer[chan struct{}] // closed when the monitor sees another reason for a shard
 }
@@ -31,23 +31,23 @@ func (h *shardHealth) unreached() bus.Reason {
 	return bus.NoLeader
 }
 
-func newHealth(all *shards) *health {
+func newHealth(all *Set) *health {
 	h := &health{shards: all, started: time.Now()}
 	h.changed.Store(new(make(chan struct{})))
 	return h
 }
 
-func (h *health) diskHangs() bool { return h.watchdog.Hang() != nil }
+func (h *health) DiskHangs() bool { return h.Watchdog.Hang() != nil }
 
-// serving returns whether this node can serve a shard. An election is too short to count: requests wait for it.
-func (h *health) serving(s *shard) bus.Serving {
+// Serving returns whether this node can serve a shard. An election is too short to count: requests wait for it.
+func (h *health) Serving(s *Shard) bus.Serving {
 	var now bus.Serving
-	hang, outage, lead := h.watchdog.Hang(), s.health.outage.Load(), s.Leader()
-	starting := s.isStarting()
+	hang, outage, lead := h.Watchdog.Hang(), s.health.outage.Load(), s.Leader()
+	starting := s.IsStarting()
 	switch {
 	case hang != nil:
 		now = bus.Serving{Reason: bus.DiskHangs, Since: hang.Since}
-	case s.isDown():
+	case s.IsDown():
 		now = bus.Serving{Reason: s.health.unreached(), Since: lead.since.Add(-electionTimeout)}
 	case outage != nil:
 		now = *outage
@@ -65,32 +65,32 @@ func (h *health) serving(s *shard) bus.Serving {
 	return now
 }
 
-// isStarting reports whether the node has started with a replica of the shard, and has not caught up with it since.
-func (s *shard) isStarting() bool { return s.isHere() && !s.addedLive && !s.caughtUp.Load() }
+// IsStarting reports whether the node has started with a replica of the shard, and has not caught up with it since.
+func (s *Shard) IsStarting() bool { return s.IsHere() && !s.AddedLive && !s.CaughtUp.Load() }
 
-// isUnreached reports whether it is known that no leader of a shard answers this node, although raft may name one.
-func (h *health) isUnreached(s *shard) bool {
-	reason := h.serving(s).Reason
+// IsUnreached reports whether it is known that no leader of a shard answers this node, although raft may name one.
+func (h *health) IsUnreached(s *Shard) bool {
+	reason := h.Serving(s).Reason
 	return reason == bus.CutOff || reason == bus.NoLeader
 }
 
-// outages returns the shards that this node cannot serve. On a healthy node it allocates nothing.
-func (h *health) outages() (outages map[uint64]bus.Serving) {
-	for _, s := range h.shards.all() {
-		if now := h.serving(s); !now.OK() {
+// Outages returns the shards that this node cannot serve. On a healthy node it allocates nothing.
+func (h *health) Outages() (outages map[uint64]bus.Serving) {
+	for _, s := range h.shards.All() {
+		if now := h.Serving(s); !now.OK() {
 			if outages == nil {
 				outages = make(map[uint64]bus.Serving)
 			}
-			outages[s.id] = now
+			outages[s.Id] = now
 		}
 	}
 	return outages
 }
 
-// unserved returns the reasons of the outages.
-func (h *health) unserved() map[uint64]bus.Reason {
+// Unserved returns the reasons of the outages.
+func (h *health) Unserved() map[uint64]bus.Reason {
 	reasons := make(map[uint64]bus.Reason)
-	for id, outage := range h.outages() {
+	for id, outage := range h.Outages() {
 		reasons[id] = outage.Reason
 	}
 	return reasons

@@ -1,4 +1,4 @@
-package cluster
+package shards
 
 import (
 	"context"
@@ -16,8 +16,8 @@ const (
 	// observeEvery is the interval of the healthMonitor. It measures time by counting its rounds, so a node that was
 	// frozen or starved does not blame the others.
 	observeEvery = 250 * time.Millisecond
-	// behindAfter is how long a replica may lack an entry that its leader has applied.
-	behindAfter = 15 * time.Second
+	// BehindAfter is how long a replica may lack an entry that its leader has applied.
+	BehindAfter = 15 * time.Second
 	// pollAge is how old the last status of a node is, at most, when a poll of it fails.
 	pollAge = 3 * members.PollEvery
 )
@@ -36,7 +36,7 @@ type healthMonitor struct {
 
 // observation is the monitor's memory of a shard. The durations say how long a condition has held.
 type observation struct {
-	shard     *shard
+	shard     *Shard
 	announced bus.Serving
 	warned    bool
 
@@ -56,8 +56,8 @@ func lasting(before time.Duration, holds bool) time.Duration {
 	return before + observeEvery
 }
 
-// monitor keeps the health of the shards up to date until ctx ends.
-func (h *health) monitor(ctx context.Context, logger *slog.Logger) {
+// Monitor keeps the health of the shards up to date until ctx ends.
+func (h *health) Monitor(ctx context.Context, logger *slog.Logger) {
 	m := &healthMonitor{health: h, peers: h.shards.peers, logger: logger}
 	m.run(ctx)
 }
@@ -69,13 +69,13 @@ func (m *healthMonitor) run(ctx context.Context) {
 	for range tick.Every(ctx, observeEvery) {
 		clustered := !m.peers.IsLone()
 		if clustered {
-			m.health.shards.overrule(m.health.diskHangs())
+			m.health.shards.overrule(m.health.DiskHangs())
 		}
-		for _, s := range m.health.shards.all() {
-			o := all[s.id]
+		for _, s := range m.health.shards.All() {
+			o := all[s.Id]
 			if o == nil {
 				o = &observation{announced: bus.Serving{Reason: bus.CatchingUp}}
-				all[s.id] = o
+				all[s.Id] = o
 			}
 			o.shard = s
 			if clustered {
@@ -91,9 +91,9 @@ func (m *healthMonitor) run(ctx context.Context) {
 func (m *healthMonitor) observeOthers(o *observation) {
 	s, members := o.shard, m.peers.Members()
 	served := false
-	for _, other := range members.OthersIn(s.id) {
-		if status := other.Status(); status != nil && status.Unserved[s.id] == "" {
-			served = served || status.Leads[s.id] != 0 || status.Follows[s.id].Member != 0
+	for _, other := range members.OthersIn(s.Id) {
+		if status := other.Status(); status != nil && status.Unserved[s.Id] == "" {
+			served = served || status.Leads[s.Id] != 0 || status.Follows[s.Id].Member != 0
 		}
 	}
 	o.ledElsewhere = lasting(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
@@ -110,19 +110,19 @@ func (m *healthMonitor) observeOthers(o *observation) {
 // observeReplica begins and ends the outages of this node's replica.
 func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	s := o.shard
-	if s.contents.IsLacking() { // reads go to the leader, which the polls keep track of
+	if s.Contents.IsLacking() { // reads go to the leader, which the polls keep track of
 		s.health.outage.Store(nil)
 		return
 	}
-	leader, confirmed := s.Leader().id, o.confirmed.Swap(false)
+	leader, confirmed := s.Leader().Id, o.confirmed.Swap(false)
 	status := m.peers.Status(leader)
-	silent := leader != 0 && leader != s.self && status == nil
+	silent := leader != 0 && leader != s.Self && status == nil
 	o.unanswered = lasting(o.unanswered, silent && !confirmed)
-	o.lacking = lasting(o.lacking, s.store.Applied() < o.target && leader != 0)
+	o.lacking = lasting(o.lacking, s.Store.Applied() < o.target && leader != 0)
 	if o.lacking == 0 && status != nil {
-		o.target = status.Applied[s.id]
+		o.target = status.Applied[s.Id]
 	}
-	now := m.health.serving(s)
+	now := m.health.Serving(s)
 	begin := func(reason bus.Reason, ago time.Duration) {
 		if now.OK() {
 			now.Since = time.Now().Add(-ago)
@@ -130,12 +130,12 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 		s.health.outage.Store(&bus.Serving{Reason: reason, Since: now.Since})
 	}
 	switch {
-	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.isDown():
+	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.IsDown():
 		begin(bus.CatchingUp, 0) // shows once the fault has ended, because the others may have gone on meanwhile
 		return
-	case o.unanswered > downAfter:
+	case o.unanswered > DownAfter:
 		begin(s.health.unreached(), o.unanswered+pollAge)
-	case s.store.Restoring(), o.lacking > behindAfter:
+	case s.Store.Restoring(), o.lacking > BehindAfter:
 		begin(bus.CatchingUp, o.lacking+pollAge)
 	case confirmed:
 		s.health.outage.Store(nil)
@@ -145,7 +145,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	if leader != 0 && (silent || s.health.outage.Load() != nil) && !o.probing.Swap(true) {
 		m.probes.Go(func() {
 			defer o.probing.Store(false)
-			o.confirmed.Store(s.reads.Wait(ctx) == nil)
+			o.confirmed.Store(s.Reads.Wait(ctx) == nil)
 		})
 	}
 }
@@ -153,7 +153,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 // announce signals ServingChanged and logs when the shard's reason changes. It does not log an ordinary start,
 // nor a hanging disk, which the watchdog logs once for all shards.
 func (m *healthMonitor) announce(o *observation) {
-	id, was, now := o.shard.id, o.announced, m.health.serving(o.shard)
+	id, was, now := o.shard.Id, o.announced, m.health.Serving(o.shard)
 	o.announced = now
 	if now.Reason == was.Reason {
 		return

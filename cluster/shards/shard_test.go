@@ -1,4 +1,4 @@
-package cluster
+package shards
 
 import "testing"
 
@@ -6,15 +6,15 @@ import "testing"
 // until another node is elected.
 func TestPinned(t *testing.T) {
 	t.Parallel()
-	s := &shard{self: 3}
-	s.leader.Store(&leadership{changed: make(chan struct{})})
+	s := &Shard{Self: 3}
+	s.leader.Store(&Leadership{Changed: make(chan struct{})})
 	s.pinned.Store(7)
 	s.setLeader(1, 7)
-	if !s.isPinned() {
+	if !s.IsPinned() {
 		t.Error("the leader at the time of the choice ends it")
 	}
 	s.setLeader(2, 8)
-	if s.isPinned() {
+	if s.IsPinned() {
 		t.Error("the choice outlasts the election of another node")
 	}
 }

@@ -1,4 +1,4 @@
-package cluster
+package shards
 
 import (
 	"context"
@@ -9,27 +9,27 @@ import (
 	"leat/log/bus"
 )
 
-// isLone reports whether the node has no cluster, so that confirmations cost nothing.
-func (s *shards) isLone() bool { return s.peers == nil || s.peers.IsLone() }
+// IsLone reports whether the node has no cluster, so that confirmations cost nothing.
+func (s *Set) IsLone() bool { return s.peers == nil || s.peers.IsLone() }
 
-// together returns a context in which some shards are confirmed in parallel, and only once.
-func (s *shards) together(ctx context.Context, expected readscope.Shards) context.Context {
-	if s.isLone() {
+// Together returns a context in which some shards are confirmed in parallel, and only once.
+func (s *Set) Together(ctx context.Context, expected readscope.Shards) context.Context {
+	if s.IsLone() {
 		return ctx
 	}
 	return readscope.With(ctx, expected)
 }
 
 // confirmInScope is like shard.confirmOnce, but shares the confirmation within the readscope.Scope of ctx.
-func (s *shards) confirmInScope(ctx context.Context, in *shard) error {
-	if s.isLone() {
+func (s *Set) confirmInScope(ctx context.Context, in *Shard) error {
+	if s.IsLone() {
 		return in.confirmOnce(ctx)
 	}
 	scope := readscope.FromContext(ctx)
 	if scope == nil {
 		return in.confirmOnce(ctx)
 	}
-	err := scope.Confirm(ctx, scopeNode{s}, in.id)
+	err := scope.Confirm(ctx, scopeNode{s}, in.Id)
 	if err != nil && ctx.Err() != nil && fault.As(err) == nil {
 		return raftfault.NoQuorum(err)
 	}
@@ -37,12 +37,12 @@ func (s *shards) confirmInScope(ctx context.Context, in *shard) error {
 }
 
 // scopeNode implements readscope.Node.
-type scopeNode struct{ shards *shards }
+type scopeNode struct{ shards *Set }
 
 func (n scopeNode) Available() (ids []uint64) {
-	for _, s := range n.shards.all() {
-		if s.Leader().id != 0 {
-			ids = append(ids, s.id)
+	for _, s := range n.shards.All() {
+		if s.Leader().Id != 0 {
+			ids = append(ids, s.Id)
 		}
 	}
 	return ids
@@ -54,17 +54,17 @@ func (n scopeNode) Revision(shard uint64) uint64 {
 	if shard == bus.MetaShard {
 		return 0
 	}
-	return n.shards.meta().store.Applied()
+	return n.shards.Meta().Store.Applied()
 }
 
 func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
-	return n.shards.of(shard).confirmOnce(ctx)
+	return n.shards.Of(shard).confirmOnce(ctx)
 }
 
 // Start reports every failure as NoQuorum, so that a caller that needs the shard makes an attempt of its own.
 func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
 	started := n.shards.scope.Start(func(life context.Context) {
-		ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+		ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 		defer cancel()
 		defer context.AfterFunc(life, cancel)()
 		err := n.Confirm(ctx, shard)

@@ -1,0 +1,165 @@
+package shards
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/reads"
+	"leat/cluster/state"
+	"leat/internal/arrival"
+	"leat/internal/fault"
+	"leat/internal/readscope"
+	"leat/log/bus"
+)
+
+// Retry calls try with a shard and its leader until try returns nil or an error other than NoQuorum, or ctx ends.
+// NoQuorum means that the request was certainly not executed. Between two attempts, retry waits for RetryEvery or until
+// the leader changes. It does not retry a request that has waited in a freeze, or whose client has left.
+//
+// The shard is looked up for each attempt, because it is replaced when this node gets a replica or gives one up.
+func (s *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader uint64) error) error {
+	for {
+		in := s.Of(id)
+		lead := in.Leader()
+		err := try(in, lead.Id)
+		if err == nil {
+			return nil
+		}
+		f := fault.As(err)
+		if f != nil && f.Code == raftfault.CodeShuttingDown && in.Contents.IsLacking() {
+			err = raftfault.NoQuorum(raftfault.ErrReplicaRemoved) // only the replica has stopped, not the node
+		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || raftfault.IsStale(err) {
+			return err
+		}
+		arrival.NoteDelay(ctx)
+		select {
+		case <-ctx.Done():
+			return err
+		case <-lead.Changed:
+		case <-time.After(RetryEvery):
+		}
+	}
+}
+
+// ConfirmShard waits until reads on this node include everything that was acknowledged in a shard before the call. It
+// retries until ctx ends, unless the error is permanent.
+//
+// Here and in the functions below, the start of the readscope.Scope of ctx, if it has one, counts as that of the call.
+func (s *Set) ConfirmShard(ctx context.Context, id uint64) error {
+	return s.Retry(ctx, id, func(in *Shard, _ uint64) error { return s.confirmInScope(ctx, in) })
+}
+
+// ConfirmUnlessDown is like ConfirmShard, but gives up without an error if the shard is down.
+func (s *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
+	return s.Retry(ctx, id, func(in *Shard, _ uint64) error {
+		if in.IsDown() {
+			return nil
+		}
+		return s.confirmInScope(ctx, in)
+	})
+}
+
+// Confirm is like ConfirmShard. If partitions have moved out of the shard, it also confirms the metadata and the shards
+// to which they may have moved, because the caller may not have known of the move.
+func (s *Set) Confirm(ctx context.Context, id uint64) error {
+	ctx = s.withTargets(ctx, id)
+	err := s.ConfirmShard(ctx, id)
+	if err != nil || !s.Of(id).Contents.HasFenced() {
+		return err
+	}
+	if err := s.ConfirmShard(ctx, bus.MetaShard); err != nil {
+		return err
+	}
+	for _, target := range s.after(id) {
+		err := s.Retry(ctx, target.Id, func(in *Shard, _ uint64) error {
+			if in.IsDown() && !s.mayHaveMoved(ctx, id, in.Id) {
+				return nil
+			}
+			return s.confirmInScope(ctx, in)
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// withTargets returns a context in which a shard with fenced partitions is confirmed together with the metadata and the
+// targets of its moves.
+func (s *Set) withTargets(ctx context.Context, id uint64) context.Context {
+	if s.IsLone() || !s.Of(id).Contents.HasFenced() {
+		return ctx
+	}
+	expected := readscope.Of(bus.MetaShard)
+	for _, target := range s.after(id) {
+		expected |= readscope.Of(target.Id)
+	}
+	return s.Together(ctx, expected)
+}
+
+// after returns the shards to which partitions can move from a shard: those that were added later.
+func (s *Set) after(id uint64) []*Shard {
+	return slices.DeleteFunc(slices.Clone(s.Data()[s.Named:]), func(other *Shard) bool { return other.Id <= id })
+}
+
+// mayHaveMoved reports whether one shard still has a copy of a partition that the topic table places in another one. It
+// returns true if the first shard cannot be read.
+func (s *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
+	var placed []state.PartitionID
+	for _, t := range s.Meta().Store.Topics() {
+		for partition, shard := range t.Shards {
+			if shard == to {
+				placed = append(placed, state.PartitionID{Topic: t.ID, Partition: int32(partition)})
+			}
+		}
+	}
+	copies, err := reads.Do(ctx, s.Of(from).Contents, reads.Leaving{IDs: placed})
+	return err != nil || len(copies) > 0
+}
+
+// Settle is like confirm, for reads that are allowed without a quorum: it does not wait for a shard without a leader.
+func (s *Set) Settle(ctx context.Context, id uint64) {
+	ctx = s.withTargets(ctx, id)
+	try := func(id uint64) {
+		_ = s.Retry(ctx, id, func(in *Shard, leader uint64) error { // after an error, the read may be stale
+			if leader == 0 || s.Health.IsUnreached(in) {
+				return nil
+			}
+			return s.confirmInScope(ctx, in)
+		})
+	}
+	try(id)
+	if s.Of(id).Contents.HasFenced() {
+		try(bus.MetaShard)
+		for _, target := range s.after(id) {
+			try(target.Id)
+		}
+	}
+}
+
+// WithinQuota returns the result of check, which compares the state of a shard with a limit. Before it refuses a write,
+// it waits for what was acknowledged before and calls check again, because another node may have just made room.
+func (s *Set) WithinQuota(ctx context.Context, id uint64, check func() error) error {
+	if err := check(); fault.KindOf(err) != fault.Exhausted {
+		return err
+	}
+	if err := s.ConfirmUnlessDown(ctx, id); err != nil {
+		return err
+	}
+	return check()
+}
+
+// ConfirmAll confirms several shards at once.
+func (s *Set) ConfirmAll(ctx context.Context, all []*Shard) error {
+	ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
+	defer cancel()
+	var confirming errgroup.Group
+	for _, one := range all {
+		confirming.Go(func() error { return s.ConfirmShard(ctx, one.Id) })
+	}
+	return confirming.Wait()
+}

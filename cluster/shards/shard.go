@@ -1,0 +1,331 @@
+package shards
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/lni/dragonboat/v4"
+
+	"leat/cluster/admission"
+	"leat/cluster/batch"
+	"leat/cluster/fsm"
+	"leat/cluster/host"
+	"leat/cluster/internal/raftfault"
+	"leat/cluster/members"
+	"leat/cluster/payloads"
+	"leat/cluster/proposal"
+	"leat/cluster/reads"
+	"leat/cluster/repair"
+	"leat/internal/fault"
+	"leat/log/bus"
+)
+
+// Shard is this node's part of a raft group. It is replaced when the node gets a replica or gives one up, so a caller
+// that waits has to look it up again by its id. See shards.retry.
+type Shard struct {
+	Id   uint64
+	Self uint64 // number of this node among the members
+	// Replica is the number of this node's replica in raft. If the node keeps none, replica is 0, and only id, self,
+	// leader, clock, health and contents are used.
+	Replica   uint64
+	leader    atomic.Pointer[Leadership]
+	leading   sync.Mutex     // held while leader is replaced
+	reported  members.Leader // by raft; guarded by leading
+	abstains  bool           // see Leaders.overrule; guarded by leading
+	pinned    atomic.Uint64  // raft term in which pin was called, 0 = another node has been elected since then
+	Compared  atomic.Uint64  // latest raft index at which the state was equal to that of a majority
+	host      *dragonboat.NodeHost
+	sessions  sessions
+	kept      *Local     // see local
+	Store     *fsm.Store // of the replica; closed and empty if this node keeps none
+	Coalescer *batch.Coalescer
+	Reads     *batch.ReadGate
+	Clock     *batch.Clock
+	Keys      fsm.KeyQuota
+	Growing   *admission.GrowthInFlight
+
+	Contents *reads.Reader
+	CaughtUp atomic.Bool   // this node has caught up with the shard since its start
+	Replaced chan struct{} // closed when another value stands for the shard, see shards.put
+	health   shardHealth
+	// AddedLive is true for a replica that was added to the running node. The leader answers until it has caught up.
+	AddedLive bool
+}
+
+// Leadership is the last known leader of a shard.
+type Leadership struct {
+	Id, Term uint64        // the number of a member, 0 = no leader is known
+	since    time.Time     // when id was last changed
+	Began    time.Time     // when id or term was last changed
+	Changed  chan struct{} // closed when the leader changes
+}
+
+// DownAfter is how long a shard has to be without a leader to count as down. An election takes at most 1.5 s, and a
+// node without a replica learns of the result at its next poll.
+const DownAfter = 3 * time.Second
+
+// newShard returns a shard without a leader. earlier is the reader of the shard that it replaces, or nil.
+func (all *Set) newShard(
+	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, earlier *reads.Reader,
+) *Shard {
+	s := &Shard{Id: id, Self: self, Replica: replica, Store: store, Clock: clock, Replaced: make(chan struct{})}
+	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
+		return all.readRemote(ctx, id, r)
+	}
+	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: all.places, Added: all.Added(s) >= 0}
+	s.Contents = reads.NewReader(all.scope, own, leader, earlier)
+	s.leader.Store(&Leadership{since: time.Now(), Changed: make(chan struct{})})
+	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
+	s.Growing = admission.NewGrowthInFlight(id)
+	s.Reads = batch.NewReadGate(s.ReadIndex)
+	s.Contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
+	return s
+}
+
+// NewAbsent returns a shard of which this node keeps no replica. Pass it to add or put.
+func (all *Set) NewAbsent(id, self uint64, clock *batch.Clock) *Shard {
+	return all.newShard(id, self, 0, fsm.EmptyStore(), clock, all.readerOf(id))
+}
+
+// NewLocal returns a shard with the open state machine of a replica. Pass it to add or put.
+func (all *Set) NewLocal(
+	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloads.Files,
+) *Shard {
+	s := all.newShard(id, self, replica, m.Store(), clock, all.readerOf(id))
+	s.kept = &Local{Shard: s, Machine: m, Repairs: repairs, Payloads: stored}
+	return s
+}
+
+// readerOf returns the reader of a shard, nil if this node does not know the shard yet.
+func (all *Set) readerOf(id uint64) *reads.Reader {
+	if s := all.Find(id); s != nil {
+		return s.Contents
+	}
+	return nil
+}
+
+// Use sets the node host, before raft starts.
+func (s *Shard) Use(host *dragonboat.NodeHost) {
+	s.host = host
+	s.sessions.begin()
+}
+
+// Leader returns the last known leader. The caller must not change the result.
+func (s *Shard) Leader() *Leadership { return s.leader.Load() }
+
+// IsPinned reports whether an operator has chosen this node as the leader, see Local.pin.
+func (s *Shard) IsPinned() bool { return s.pinned.Load() != 0 }
+
+// Leads reports whether this node is the leader of the shard.
+func (s *Shard) Leads() bool { return s.Leader().Id == s.Self }
+
+// Pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It is
+// also called shortly before the node becomes the leader. It asks raft for the term, because s.leader may be outdated.
+func (s *Local) Pin() {
+	_, term, _, _ := s.host.GetLeaderID(s.Id) // an error means that the node is stopping
+	s.pinned.Store(max(term, 1))
+}
+
+// IsHere reports whether this node keeps a replica of the shard.
+func (s *Shard) IsHere() bool { return s.kept != nil }
+
+// IsDown reports whether the shard has had no leader for longer than an election takes. Work that spans several shards
+// skips such a shard instead of waiting for it.
+func (s *Shard) IsDown() bool {
+	lead := s.Leader()
+	return lead.Id == 0 && time.Since(lead.since) > DownAfter
+}
+
+// setLeader records the leader that raft reports, and returns whether it has changed.
+func (s *Shard) setLeader(id, term uint64) bool {
+	s.leading.Lock()
+	defer s.leading.Unlock()
+	s.reported = members.Leader{Member: id, Term: term}
+	if s.abstains && id == s.Self {
+		id = 0
+	}
+	return s.changeLeader(id, term)
+}
+
+// hearOfLeader records what another node says about the leader, which is 0 if it knows none. It only has an effect
+// while raft does not tell this node: it has no replica, or one that is not a member of the raft group.
+//
+// Two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft can
+// make this node the leader.
+func (s *Shard) hearOfLeader(from, leader, term uint64) {
+	if !s.Contents.IsLacking() || leader == s.Self {
+		return
+	}
+	s.leading.Lock()
+	defer s.leading.Unlock()
+	old := s.Leader()
+	claims, resigns := leader == from && term >= old.Term, old.Id == from && leader != from
+	if old.Id != s.Self && (claims || resigns) {
+		s.changeLeader(leader, max(term, old.Term))
+	}
+}
+
+// changeLeader replaces the leader and returns whether it differs from the old one. The caller holds s.leading.
+func (s *Shard) changeLeader(id, term uint64) bool {
+	old := s.Leader()
+	if old.Id == id && old.Term == term {
+		return false
+	}
+	if id == s.Self {
+		s.Clock.Anchor(s.Store.LogTimeMs())
+	}
+	if id != 0 && id != s.Self && term > s.pinned.Load() {
+		s.pinned.Store(0)
+	}
+	next := &Leadership{Id: id, Term: term, since: old.since, Began: time.Now(), Changed: make(chan struct{})}
+	if id != old.Id {
+		next.since = next.Began
+	}
+	s.leader.Store(next)
+	close(old.Changed)
+	return true
+}
+
+// Propose implements batch.Proposer. It waits until this node has applied the entry. If the leader changes meanwhile,
+// it continues to wait for OutcomeTimeout, because the next leader usually has the entry and commits it at once.
+//
+// s.leader may be outdated. Raft then forwards the entry to the new leader, but the network drops it.
+func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func()) (uint64, []byte, error) {
+	lead := s.Leader()
+	if lead.Id != s.Self || lead.Term != term {
+		return 0, nil, raftfault.NoQuorum(raftfault.ErrNotLeading)
+	}
+	session := s.sessions.next(s.Id)
+	request, err := s.host.Propose(session, p, ProposeTimeout)
+	if err != nil {
+		return 0, nil, host.RequestError(err)
+	}
+	defer request.Release()
+	ordered()
+	changed, over := lead.Changed, (<-chan time.Time)(nil)
+	for {
+		select {
+		case result := <-request.ResultC():
+			if err := host.ResultError(&result); err != nil {
+				return 0, nil, err
+			}
+			r := result.GetResult()
+			return r.Value, r.Data, nil
+		case <-changed:
+			changed, over = nil, time.After(OutcomeTimeout)
+		case <-over:
+			if s.sessions.wasDropped(session.ClientID) {
+				return 0, nil, raftfault.NoQuorum(raftfault.ErrNotLeading)
+			}
+			return 0, nil, raftfault.UnknownOutcome(raftfault.ErrNotLeading)
+		case <-ctx.Done():
+			return 0, nil, raftfault.UnknownOutcome(context.Cause(ctx))
+		}
+	}
+}
+
+// Call submits one command for the present term and waits for its result.
+func (s *Shard) Call(ctx context.Context, size int, encode func([]byte) []byte) (batch.Result, error) {
+	return s.CallIn(ctx, s.Leader().Term, size, encode)
+}
+
+// CallIn is like call, for a command that must not be proposed in any other term.
+func (s *Shard) CallIn(ctx context.Context, term uint64, size int, encode func([]byte) []byte) (batch.Result, error) {
+	r, err := s.Coalescer.Call(ctx, term, size, encode)
+	switch {
+	case err != nil:
+	case r.Code == proposal.Unreadable:
+		err = fault.New(fault.Internal, "internal", "shard %d does not understand the command", s.Id)
+	case r.Code == proposal.Postponed:
+		err = fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "shard %d is copying many other records", s.Id)
+	case r.Code == proposal.Moving:
+		err = raftfault.Moving()
+	}
+	return r, err
+}
+
+// confirmOnce makes one attempt to wait until reads on this node include everything that was acknowledged in the shard
+// before the call.
+func (s *Shard) confirmOnce(ctx context.Context) error {
+	if s.IsBehind() {
+		if err := s.Contents.Confirm(ctx); err == nil || s.Contents.IsLacking() {
+			return err
+		}
+	}
+	err := s.Reads.Wait(ctx)
+	if err == nil {
+		s.Contents.Promise(s.Store.Applied()) // also if this node gives up its replica before the read
+	}
+	return err
+}
+
+// IsBehind reports whether the replica of this node may lack many entries, so that reads go to other nodes. The
+// metadata is always read locally.
+func (s *Shard) IsBehind() bool {
+	return s.Id != bus.MetaShard && (!s.CaughtUp.Load() || s.Store.Restoring() || s.Contents.IsLacking())
+}
+
+// ReadIndex makes one raft ReadIndex request. It returns nil once this node has applied everything that was
+// acknowledged before the call.
+func (s *Shard) ReadIndex(ctx context.Context) error {
+	s.expireOverdue(ctx)
+	lead := s.Leader()
+	request, err := s.host.ReadIndex(s.Id, ConfirmTimeout)
+	if err != nil {
+		return host.RequestError(err)
+	}
+	select {
+	case result := <-request.ResultC():
+		defer request.Release()
+		if result.Completed() {
+			return nil
+		}
+		return raftfault.NoQuorum(raftfault.ErrNoConfirmation)
+	case <-lead.Changed:
+		return raftfault.NoQuorum(raftfault.ErrNoConfirmation)
+	case <-ctx.Done():
+		return raftfault.NoQuorum(context.Cause(ctx))
+	}
+}
+
+// expireOverdue expires the documents for which maintenance is late, as it is right after a start: a read must not
+// return what expired while the node was stopped. Reads go on if this fails, because a full disk stops only writes.
+func (s *Shard) expireOverdue(ctx context.Context) {
+	if at := s.Store.NextExpiryMs(); at == 0 || !s.Leads() || at+maxExpiryDelay.Milliseconds() > s.Clock.NowMs() {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, ConfirmTimeout)
+	defer stop()
+	_, _ = s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick)
+}
+
+// Mark proposes a mark, an empty entry, in a shard whose leader is this node, and returns its raft index. If hold is
+// positive, the shard stops proposing other entries before the mark, until the next mark without hold or until that
+// time is over.
+func (s *Shard) Mark(ctx context.Context, hold time.Duration) (uint64, error) {
+	if hold > 0 {
+		if err := s.Coalescer.Hold(ctx, hold); err != nil {
+			return 0, err
+		}
+	} else {
+		defer s.Coalescer.Release()
+	}
+	p := proposal.EncodeTick(proposal.Begin(nil))
+	proposal.SetTime(p, s.Clock.NowMs())
+	index, _, err := s.Propose(ctx, s.Leader().Term, p, func() {})
+	return index, err
+}
+
+// HasTermSince reports whether the leader and the term of the shard have not changed since a time. The leader also asks
+// raft, because s.leader is updated with a delay.
+func (s *Shard) HasTermSince(t time.Time) bool {
+	lead := s.Leader()
+	if lead.Id == s.Self {
+		if _, term, _, err := s.host.GetLeaderID(s.Id); err != nil || term > lead.Term {
+			return false
+		}
+	}
+	return !lead.Began.After(t)
+}

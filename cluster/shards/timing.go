@@ -1,0 +1,53 @@
+package shards
+
+import (
+	"context"
+	"time"
+)
+
+// The raft timing. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5 s
+// in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node
+// campaigns as soon as it starts. Every tick wakes all shards, also of an idle node.
+const (
+	TickMs         = 50
+	heartbeatTicks = 2
+	electionTicks  = 15
+
+	singleHeartbeatTicks = 1
+	singleElectionTicks  = 3
+)
+
+// RaftTicks returns the heartbeat interval and the election timeout in ticks, for a node with or without a cluster.
+func RaftTicks(isLone bool) (heartbeat, election uint64) {
+	if isLone {
+		return singleHeartbeatTicks, singleElectionTicks
+	}
+	return heartbeatTicks, electionTicks
+}
+
+// electionTimeout is the longest time for which raft keeps a leader that it does not hear from.
+const electionTimeout = 2 * electionTicks * TickMs * time.Millisecond
+
+const (
+	// ExpireEvery is the interval at which maintenance expires documents. maxExpiryDelay is how long after its expiry,
+	// by the leader's clock, a document may still be read at the leader.
+	ExpireEvery    = 50 * time.Millisecond
+	maxExpiryDelay = 4 * ExpireEvery
+	// ProposeTimeout is the time after which a proposal without a result no longer counts as in flight. Callers usually
+	// stop waiting earlier because their context ends.
+	ProposeTimeout = 30 * time.Second
+	// ConfirmTimeout is the time after which a confirmation for reads is requested again.
+	ConfirmTimeout = 2 * time.Second
+	// OutcomeTimeout is how long to wait for the result of a proposal after this node has lost the leadership.
+	OutcomeTimeout = 500 * time.Millisecond
+	// RetryEvery is the interval between retries of a request while nothing changes.
+	RetryEvery = 10 * time.Millisecond
+)
+
+// TimeoutMs returns the timeout for a call to another node: the time until the deadline of ctx.
+func TimeoutMs(ctx context.Context) int64 {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline).Milliseconds()
+	}
+	return ProposeTimeout.Milliseconds()
+}
