@@ -15,6 +15,7 @@ import (
 	"leat/cluster/repair"
 	"leat/cluster/shards"
 	"leat/cluster/state"
+	"leat/cluster/version"
 	"leat/internal/links"
 	"leat/log/bus"
 )
@@ -24,7 +25,7 @@ type Admin struct {
 	router    *router
 	shards    *shards.Set
 	peers     *members.Peers
-	version   *clusterVersion
+	version   *version.Tracker
 	admitter  *admission.Admitter
 	obstacles *control.Obstacles
 	disk      *disk.Space

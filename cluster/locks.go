@@ -16,6 +16,7 @@ import (
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/transactions"
+	"leat/cluster/version"
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/tick"
@@ -44,7 +45,7 @@ type Locks struct {
 	topics       LockedTopics
 	shards       *shards.Set
 	router       *router // forwards to the leader
-	version      *clusterVersion
+	version      *version.Tracker
 	participants *participants
 	coordinator  *transactions.Coordinator
 }
@@ -58,7 +59,7 @@ type LockedTopics interface {
 
 // newLocks returns the Locks of a node. forwarding has to forward commands to other leaders.
 func newLocks(
-	topics LockedTopics, all *shards.Set, forwarding *router, version *clusterVersion,
+	topics LockedTopics, all *shards.Set, forwarding *router, version *version.Tracker,
 	participants *participants, coordinator *transactions.Coordinator,
 ) *Locks {
 	return &Locks{
@@ -70,7 +71,7 @@ func newLocks(
 // CheckLocks returns Unavailable "not_ready" while the version of the cluster lacks locks and the expectations of a
 // bus.Txn.
 func (l *Locks) CheckLocks(ctx context.Context) error {
-	return l.version.require(ctx, feature.StatementLocks)
+	return l.version.Require(ctx, feature.StatementLocks)
 }
 
 // Lock locks some partitions of a topic. The error is bus.CodePartitionLocked if other locks have not ended in time.

@@ -18,7 +18,7 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	if have := t.shards.Topic(name); have != nil && have.Mirrored {
 		return t.openPartitions(ctx, have)
 	}
-	if err := t.version.require(ctx, feature.KafkaConnectors); err != nil {
+	if err := t.version.Require(ctx, feature.KafkaConnectors); err != nil {
 		return err
 	}
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {

@@ -13,6 +13,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/shards"
 	"leat/cluster/state"
+	"leat/cluster/version"
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/tick"
@@ -32,12 +33,12 @@ type Moments struct {
 	shards  *shards.Set
 	peers   *members.Peers
 	follow  *router // forwards to the leader
-	version *clusterVersion
+	version *version.Tracker
 	pins    pinTable
 }
 
 // newMoments returns the Moments of a node. forwarding has to forward commands to other leaders.
-func newMoments(all *shards.Set, peers *members.Peers, forwarding *router, version *clusterVersion) *Moments {
+func newMoments(all *shards.Set, peers *members.Peers, forwarding *router, version *version.Tracker) *Moments {
 	return &Moments{shards: all, peers: peers, follow: forwarding, version: version}
 }
 

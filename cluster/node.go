@@ -21,6 +21,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
+	"leat/cluster/version"
 	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/tick"
@@ -55,7 +56,7 @@ type Node struct {
 	backups  backups
 
 	obstacles    *control.Obstacles // of this node; the others report theirs in their status
-	version      *clusterVersion
+	version      *version.Tracker
 	admitter     *admission.Admitter
 	intake       *intake
 	participants *participants
@@ -167,7 +168,7 @@ func (n *Node) tasks() []func(context.Context) {
 	return append(tasks,
 		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
-		func(ctx context.Context) { n.version.run(ctx, versionMetadata{n.Admin}, c.Logger) },
+		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin}, c.Logger) },
 		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
 		func(ctx context.Context) { n.comparison.run(ctx, c.CompareEvery) },
 		n.maintenance.removeLateSnapshots, n.Freezes.Run,
@@ -204,7 +205,7 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if n.shards.Meta().CaughtUp.Load() && n.Forwarding.Admin.agreeOnID(failed) {
-			n.version.settle(failed)
+			n.version.Settle(failed)
 			break
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/shards"
 	"leat/cluster/state"
+	"leat/cluster/version"
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/log/bus"
@@ -24,7 +25,7 @@ import (
 type participants struct {
 	shards  *shards.Set
 	router  *router // forwards to the leader
-	version *clusterVersion
+	version *version.Tracker
 	host    ParticipantHost
 }
 
@@ -39,7 +40,7 @@ type ParticipantHost interface {
 }
 
 // newParticipants returns the participants of a node. forwarding has to forward commands to other leaders.
-func newParticipants(all *shards.Set, forwarding *router, version *clusterVersion, host ParticipantHost) *participants {
+func newParticipants(all *shards.Set, forwarding *router, version *version.Tracker, host ParticipantHost) *participants {
 	return &participants{shards: all, router: forwarding, version: version, host: host}
 }
 
@@ -101,7 +102,7 @@ func (p *participants) Prepare(
 	if !p.maySpanShards(partitions) {
 		return 0, nil
 	}
-	version, err := p.version.confirmed(ctx, feature.Moments)
+	version, err := p.version.Confirmed(ctx, feature.Moments)
 	if err != nil || !version.Has(feature.Moments) {
 		return 0, err
 	}

@@ -56,7 +56,7 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	case 2*proposing <= len(a.peers.Identity.Founders):
 		return false
 	default:
-		puts = append(puts, a.version.firstDoc())
+		puts = append(puts, a.version.FirstDoc())
 	}
 	// This fails if another node was first. After any other error the caller tries again.
 	_, _ = a.documents.transact(ctx, bus.Txn{
@@ -87,7 +87,7 @@ func (a *Admin) Version() feature.Version { return a.version.Active() }
 // VersionStatus returns the version of the cluster, and the members that hold it back. It returns the zero value
 // while a starting node does not know the first version.
 func (a *Admin) VersionStatus() feature.Status {
-	s := feature.Status{Active: a.Version(), Supported: a.version.supported}
+	s := feature.Status{Active: a.Version(), Supported: a.version.Supported}
 	if s.Active >= s.Supported || a.shards.Health.DiskHangs() {
 		return s
 	}

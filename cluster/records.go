@@ -310,7 +310,7 @@ func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) er
 	if err := t.shards.ConfirmShard(ctx, bus.MetaShard); err != nil {
 		return err
 	}
-	if err := t.version.await(ctx); err != nil {
+	if err := t.version.Await(ctx); err != nil {
 		return err
 	}
 	needed := map[uint64]bool{shard: true}

@@ -61,7 +61,7 @@ func (s *service) Stand(_ int, status *members.Status) error {
 		Applied: shards.Applied(), Digests: make(map[uint64][]fsm.Digest),
 		WallMs: s.node.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
-		Commands: s.node.version.supported, ClusterVersion: s.node.version.Active(),
+		Commands: s.node.version.Supported, ClusterVersion: s.node.version.Active(),
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
 		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
 		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard), Backups: s.node.backups.inProgress(),

@@ -102,7 +102,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := n.version.checkOthers(ctx, endsProbeTimeout); err != nil {
+	if err := n.version.CheckOthers(ctx, endsProbeTimeout); err != nil {
 		return err
 	}
 	if err := id.CheckRaftLog(settings); err != nil {
@@ -116,7 +116,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 		n.shards.Add(s)
-		if err := n.version.checkStored(); err != nil { // before a data shard is opened
+		if err := n.version.CheckStored(); err != nil { // before a data shard is opened
 			return err
 		}
 	}
@@ -141,7 +141,7 @@ func (n *Node) connect(ctx context.Context, isNew bool) error {
 	if n.config.clustered() {
 		reads.Register()
 	}
-	err := n.peers.Connect(n.shards, n.version, n.version.supported, &service{n}, n.life.Fail)
+	err := n.peers.Connect(n.shards, n.version, n.version.Supported, &service{n}, n.life.Fail)
 	if err != nil || n.peers.IsLone() {
 		return err
 	}

@@ -19,6 +19,7 @@ import (
 	"leat/cluster/reads"
 	"leat/cluster/shards"
 	"leat/cluster/state"
+	"leat/cluster/version"
 	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -35,7 +36,7 @@ type Topics struct {
 	follow    *router // always forwards to the leader, as changes also affect shards of other leaders
 	shards    *shards.Set
 	storage   *Storage
-	version   *clusterVersion
+	version   *version.Tracker
 	admitter  *admission.Admitter
 	obstacles *control.Obstacles
 	config    *Config
@@ -357,7 +358,7 @@ func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
 	case topic.Owned:
 		return bus.OwnedError(topic.Name, bus.NoDeletion)
 	}
-	if err := t.version.require(ctx, feature.TopicIDs); err != nil {
+	if err := t.version.Require(ctx, feature.TopicIDs); err != nil {
 		return fmt.Errorf("delete topic %q: %w", topic.Name, err)
 	}
 	return t.deleteWith(ctx, topic.Name, func(*state.Topic) error { return nil }, func(dst []byte) []byte {

@@ -10,6 +10,7 @@ import (
 
 	"leat/cluster/members"
 	"leat/cluster/peer"
+	"leat/cluster/version"
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/testenv"
@@ -75,11 +76,11 @@ func (g *group) wantHeldBack(want string) {
 // storeVersion overwrites the stored version, and waits until the running nodes have applied that.
 func (g *group) storeVersion(v feature.Version) {
 	g.do(bus.MetaShard, func(n *running) error {
-		_, err := n.Transact(within(g.t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{versionDoc(v)}})
+		_, err := n.Transact(within(g.t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{version.VersionDoc(v)}})
 		return err
 	})
 	for _, n := range g.nodes {
-		testenv.Eventually(g.t, "the version is applied", func() bool { return n == nil || n.version.stored() == v })
+		testenv.Eventually(g.t, "the version is applied", func() bool { return n == nil || n.version.Stored() == v })
 	}
 }
 
@@ -201,7 +202,7 @@ func testNewNodesLearnTheVersion(t *testing.T) {
 			t.Errorf("node %d starts with version %s", i, got)
 		}
 		n.awaitReady(t)
-		if got := n.version.stored(); got != feature.V07 {
+		if got := n.version.Stored(); got != feature.V07 {
 			t.Errorf("node %d has stored version %s", i, got)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
+	"leat/cluster/version"
 	"leat/internal/arrival"
 	"leat/internal/feature"
 	"leat/log"
@@ -31,7 +32,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.shards = shards.NewSet(n.peers)
 	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
 	n.raftLog = host.NewRaftLog(c.Dir, n.files, disk.SegmentBytes(c.FS, c.Dir), c.clustered())
-	n.version = newClusterVersion(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
+	n.version = version.NewTracker(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
 	n.shards.Version = n.version.Active
 
 	unwritten := newBacklog(n.shards, n.raftLog, n.disk, time.Now)

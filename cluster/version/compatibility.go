@@ -1,4 +1,4 @@
-package cluster
+package version
 
 import (
 	"context"
@@ -15,10 +15,10 @@ import (
 // other nodes therefore refuse all its connections, including the probe that it sends before it starts raft.
 
 // Note implements peer.Versions.
-func (v *clusterVersion) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
+func (v *Tracker) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
 
 // Vet implements peer.Versions. Releases up to 0.5 have the same hello, so only their status tells them apart.
-func (v *clusterVersion) Vet(ctx context.Context, hello peer.Hello, mayCall bool) error {
+func (v *Tracker) Vet(ctx context.Context, hello peer.Hello, mayCall bool) error {
 	supported, exact := hello.Supported()
 	release := supported.String()
 	if !exact {
@@ -42,7 +42,7 @@ func (v *clusterVersion) Vet(ctx context.Context, hello peer.Hello, mayCall bool
 }
 
 // CheckStatus notes the versions in the status of a member. It returns an error if that member is too old.
-func (v *clusterVersion) CheckStatus(other *members.Remote, status *members.Status) error {
+func (v *Tracker) CheckStatus(other *members.Remote, status *members.Status) error {
 	v.learn(status.ClusterVersion)
 	before := feature.Version(other.Supported.Swap(uint32(status.Commands)))
 	if status.Commands >= v.Active() {
@@ -58,7 +58,7 @@ func (v *clusterVersion) CheckStatus(other *members.Remote, status *members.Stat
 func taskWorkWith(node string) string { return fmt.Sprintf("work with node %q", node) }
 
 // refuse returns the error for a node whose release is too old, and shows it in the status of the cluster.
-func (v *clusterVersion) refuse(node, release string) error {
+func (v *Tracker) refuse(node, release string) error {
 	active := v.Active()
 	err := fault.New(fault.Conflict, peer.CodeOldRelease,
 		"node %q runs release %s, and the version of the cluster is %s: start it with release %[3]s or later",
@@ -66,16 +66,16 @@ func (v *clusterVersion) refuse(node, release string) error {
 	if active == feature.Oldest {
 		err = fault.New(fault.Conflict, peer.CodeOldRelease,
 			"node %q runs release %s, which cannot work beside release %s: stop all nodes and then start them with the "+
-				"new release, or first upgrade all nodes to %s, one at a time", node, release, v.supported, active)
+				"new release, or first upgrade all nodes to %s, one at a time", node, release, v.Supported, active)
 	}
 	v.obstacles.Report(taskWorkWith(node), 0, err)
 	return err
 }
 
-// checkOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
+// CheckOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
 // node calls it before it changes its data, so that it can return to that release. If another member tells of a later
 // version, the old node is a stray one, and is no reason not to start.
-func (v *clusterVersion) checkOthers(ctx context.Context, timeout time.Duration) error {
+func (v *Tracker) CheckOthers(ctx context.Context, timeout time.Duration) error {
 	if v.peers.IsLone() {
 		return nil
 	}

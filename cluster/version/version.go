@@ -1,4 +1,6 @@
-package cluster
+// Package version tracks the version of the cluster, which decides the features that its nodes may use. It raises the
+// version when all members support a newer one, and refuses nodes whose release is too old.
+package version
 
 import (
 	"context"
@@ -28,7 +30,7 @@ const (
 	raisePoll = 10 * time.Millisecond
 )
 
-// clusterVersion tracks and raises the version of the cluster. It is safe for concurrent use.
+// Tracker tracks and raises the version of the cluster. It is safe for concurrent use.
 //
 // Invariants:
 //
@@ -39,20 +41,20 @@ const (
 //     use the features. It has no connection with a node that supports less, see versioncheck.go.
 //
 // A node without a cluster has the version of its program, and stores none.
-type clusterVersion struct {
+type Tracker struct {
 	peers     *members.Peers
 	shards    *shards.Set
 	obstacles *control.Obstacles
-	supported feature.Version // by this node
+	Supported feature.Version // by this node
 	known     atomic.Uint32
 	settled   chan struct{} // closed once known is at least the version that the cluster had when the node started
 }
 
-// newClusterVersion returns the tracker of a node whose program supports the versions up to supported.
-func newClusterVersion(
+// NewTracker returns the tracker of a node whose program supports the versions up to supported.
+func NewTracker(
 	supported feature.Version, clustered bool, peers *members.Peers, all *shards.Set, obstacles *control.Obstacles,
-) *clusterVersion {
-	v := &clusterVersion{supported: supported, peers: peers, shards: all, obstacles: obstacles}
+) *Tracker {
+	v := &Tracker{Supported: supported, peers: peers, shards: all, obstacles: obstacles}
 	v.settled = make(chan struct{})
 	v.known.Store(uint32(feature.Oldest))
 	if !clustered {
@@ -73,25 +75,25 @@ type Metadata interface {
 }
 
 // Refresh implements Versions.
-func (v *clusterVersion) Refresh() { v.learn(v.stored()) }
+func (v *Tracker) Refresh() { v.learn(v.Stored()) }
 
-// firstDoc returns the document with the first version of a new cluster: the highest that all reachable founders
+// FirstDoc returns the document with the first version of a new cluster: the highest that all reachable founders
 // support, but not less than that of a restored backup.
-func (v *clusterVersion) firstDoc() bus.Doc {
+func (v *Tracker) FirstDoc() bus.Doc {
 	first, _ := v.common()
-	return versionDoc(max(first, v.Active()))
+	return VersionDoc(max(first, v.Active()))
 }
 
 // Active returns the version as far as this node knows it.
-func (v *clusterVersion) Active() feature.Version {
-	if feature.Version(v.known.Load()) < v.supported && !v.shards.Health.DiskHangs() {
-		v.learn(v.stored())
+func (v *Tracker) Active() feature.Version {
+	if feature.Version(v.known.Load()) < v.Supported && !v.shards.Health.DiskHangs() {
+		v.learn(v.Stored())
 	}
 	return feature.Version(v.known.Load())
 }
 
-// stored returns the version in this node's replica of the metadata, 0 if there is none or the shard is not open yet.
-func (v *clusterVersion) stored() feature.Version {
+// Stored returns the version in this node's replica of the metadata, 0 if there is none or the shard is not open yet.
+func (v *Tracker) Stored() feature.Version {
 	if meta := v.shards.Find(bus.MetaShard); meta != nil {
 		if d, _ := meta.Store.Doc(versionKey); len(d.Value) == 1 {
 			return feature.Version(d.Value[0])
@@ -100,10 +102,10 @@ func (v *clusterVersion) stored() feature.Version {
 	return 0
 }
 
-func versionDoc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Value: []byte{byte(v)}} }
+func VersionDoc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Value: []byte{byte(v)}} }
 
 // learn notes a committed version, and disconnects the nodes that do not support it.
-func (v *clusterVersion) learn(committed feature.Version) {
+func (v *Tracker) learn(committed feature.Version) {
 	for known := v.known.Load(); known < uint32(committed); known = v.known.Load() {
 		if v.known.CompareAndSwap(known, uint32(committed)) {
 			v.peers.Network.DropOlder(committed)
@@ -111,9 +113,9 @@ func (v *clusterVersion) learn(committed feature.Version) {
 	}
 }
 
-// await waits until Active is not too low merely because the node or the cluster has just started.
-func (v *clusterVersion) await(ctx context.Context) error {
-	if v.Active() >= v.supported {
+// Await waits until Active is not too low merely because the node or the cluster has just started.
+func (v *Tracker) Await(ctx context.Context) error {
+	if v.Active() >= v.Supported {
 		return nil
 	}
 	select {
@@ -125,21 +127,21 @@ func (v *clusterVersion) await(ctx context.Context) error {
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
 
-// confirmed returns a version that lacks f only if the cluster lacked it at the time of the call.
-func (v *clusterVersion) confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
+// Confirmed returns a version that lacks f only if the cluster lacked it at the time of the call.
+func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
 	if active := v.Active(); active.Has(f) {
 		return active, nil
 	}
-	if err := v.await(ctx); err != nil {
+	if err := v.Await(ctx); err != nil {
 		return 0, err
 	}
 	err := v.shards.ConfirmShard(ctx, bus.MetaShard)
 	return v.Active(), err
 }
 
-// require returns Unavailable "not_ready" if the cluster lacks f, and another error if that cannot be found out.
-func (v *clusterVersion) require(ctx context.Context, f feature.Feature) error {
-	active, err := v.confirmed(ctx, f)
+// Require returns Unavailable "not_ready" if the cluster lacks f, and another error if that cannot be found out.
+func (v *Tracker) Require(ctx context.Context, f feature.Feature) error {
+	active, err := v.Confirmed(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -147,8 +149,8 @@ func (v *clusterVersion) require(ctx context.Context, f feature.Feature) error {
 }
 
 // common returns the highest version that this node and all reachable members support, and whether all are reachable.
-func (v *clusterVersion) common() (lowest feature.Version, complete bool) {
-	lowest, complete = v.supported, true
+func (v *Tracker) common() (lowest feature.Version, complete bool) {
+	lowest, complete = v.Supported, true
 	for _, other := range v.peers.Members().EveryOther {
 		if status := other.Status(); status != nil {
 			lowest = min(lowest, status.Commands)
@@ -159,11 +161,11 @@ func (v *clusterVersion) common() (lowest feature.Version, complete bool) {
 	return lowest, complete
 }
 
-// settle ends the waits in await. The node has to have caught up with the metadata, and to know the ID of the cluster.
+// Settle ends the waits in await. The node has to have caught up with the metadata, and to know the ID of the cluster.
 // If it is the last member to be upgraded, it first waits for the raise, so the upgrade is complete when it is ready.
-func (v *clusterVersion) settle(ctx context.Context) {
+func (v *Tracker) Settle(ctx context.Context) {
 	defer close(v.settled)
-	if v.Active() >= v.supported {
+	if v.Active() >= v.Supported {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
@@ -176,11 +178,11 @@ func (v *clusterVersion) settle(ctx context.Context) {
 	}
 }
 
-// run raises the version whenever this node leads the metadata shard and all members support more, until ctx ends.
-func (v *clusterVersion) run(ctx context.Context, meta Metadata, logger *slog.Logger) {
+// Run raises the version whenever this node leads the metadata shard and all members support more, until ctx ends.
+func (v *Tracker) Run(ctx context.Context, meta Metadata, logger *slog.Logger) {
 	for range tick.Every(ctx, members.PollEvery) {
 		var err error
-		if next, complete := v.common(); complete && next > v.stored() && v.shards.Meta().Leads() {
+		if next, complete := v.common(); complete && next > v.Stored() && v.shards.Meta().Leads() {
 			err = v.raise(ctx, meta, logger)
 		}
 		v.obstacles.Report("raise the version of the cluster", 0, err)
@@ -188,7 +190,7 @@ func (v *clusterVersion) run(ctx context.Context, meta Metadata, logger *slog.Lo
 }
 
 // raise makes one attempt to store the highest version that all members support.
-func (v *clusterVersion) raise(ctx context.Context, meta Metadata, logger *slog.Logger) error {
+func (v *Tracker) raise(ctx context.Context, meta Metadata, logger *slog.Logger) error {
 	if !meta.IsFounded() {
 		return nil
 	}
@@ -200,12 +202,12 @@ func (v *clusterVersion) raise(ctx context.Context, meta Metadata, logger *slog.
 	}
 	v.peers.AskAll(ctx) // a member may have been rolled back since the last poll
 	next, complete := v.common()
-	if !complete || next <= v.stored() {
+	if !complete || next <= v.Stored() {
 		return nil
 	}
 	err = meta.Transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: membership.DocumentKey, Version: listVersion},
-		Puts: []bus.Doc{versionDoc(next)},
+		Puts: []bus.Doc{VersionDoc(next)},
 	})
 	if err == nil {
 		logger.Info("the version of the cluster was raised", "version", next.String())
@@ -213,11 +215,11 @@ func (v *clusterVersion) raise(ctx context.Context, meta Metadata, logger *slog.
 	return err
 }
 
-// checkStored returns an error if the data of this node has a version that the program does not support.
-func (v *clusterVersion) checkStored() error {
-	if stored := v.stored(); stored > v.supported {
+// CheckStored returns an error if the data of this node has a version that the program does not support.
+func (v *Tracker) CheckStored() error {
+	if stored := v.Stored(); stored > v.Supported {
 		return fault.New(fault.Unsupported, "unknown_format", "the data is of a cluster whose version is %s, and this "+
-			"program is release %s: start the node with the release of the cluster", stored, v.supported)
+			"program is release %s: start the node with the release of the cluster", stored, v.Supported)
 	}
 	return nil
 }
