@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/fsm"
+	"leat/cluster/intake"
 	"leat/cluster/peer"
 	"leat/cluster/shards"
 	"leat/log"
@@ -17,7 +18,7 @@ import (
 
 // testBacklog is a backlog whose disk only the test measures. Its replicas are not run by raft.
 type testBacklog struct {
-	*backlog
+	*intake.Backlog
 	t     *testing.T
 	dir   string
 	files *smallDisk
@@ -28,7 +29,7 @@ type testBacklog struct {
 // newTestBacklog returns a testBacklog that has measured an empty disk. It uses the raft log of a running node.
 func newTestBacklog(t *testing.T, r *running, capacity int64) *testBacklog {
 	c := &testBacklog{t: t, dir: t.TempDir(), files: newSmallDisk(capacity)}
-	c.backlog = newBacklog(r.shards, r.raftLog, &c.disk, func() time.Time { return c.clock })
+	c.Backlog = intake.NewBacklog(r.shards, r.raftLog, &c.disk, func() time.Time { return c.clock })
 	c.freeMiB()
 	return c
 }
@@ -36,7 +37,7 @@ func newTestBacklog(t *testing.T, r *running, capacity int64) *testBacklog {
 // freeMiB measures the disk, and returns the free space rounded to MiB.
 func (c *testBacklog) freeMiB() int64 {
 	c.t.Helper()
-	if err := c.measure(c.files, c.dir, c.disk.Set); err != nil {
+	if err := c.Measure(c.files, c.dir, c.disk.Set); err != nil {
 		c.t.Fatal(err)
 	}
 	return (c.disk.State().Free + 1<<19) >> 20
@@ -61,7 +62,7 @@ func (c *testBacklog) replica(name string) *shards.Local {
 
 // completes reports whether the last chunk of a snapshot is admitted. It has no data.
 func (c *testBacklog) completes(s *shards.Local, index uint64, size int64) bool {
-	return c.admitChunk(s, peer.Chunk{Index: index, Offset: size, Last: true}, size)
+	return c.AdmitChunk(s, peer.Chunk{Index: index, Offset: size, Last: true}, size)
 }
 
 // watchedReader calls a function before each Read.
@@ -129,7 +130,7 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 	runVirtual(t, "chunks count before they are measured", func(t *testing.T) {
 		c := newTestBacklog(t, start(t, Config{Dir: t.TempDir()}), 40<<20)
 		s, chunk := c.replica("only"), peer.Chunk{Index: 1, Bytes: 2 << 20}
-		for c.admitChunk(s, chunk, chunk.Offset+chunk.Bytes) {
+		for c.AdmitChunk(s, chunk, chunk.Offset+chunk.Bytes) {
 			chunk.Offset += chunk.Bytes
 		}
 		if chunk.Offset != 16<<20 { // twice as much leaves 8 MiB, and a quarter of the reserve is 6

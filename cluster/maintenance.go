@@ -16,6 +16,7 @@ import (
 
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/shards"
@@ -41,7 +42,7 @@ type maintenance struct {
 	peers   *members.Peers
 	router  *router // forwards to the leader
 	disk    *disk.Space
-	backlog *backlog
+	backlog *intake.Backlog
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // set once raft runs
 }
@@ -60,7 +61,7 @@ type MaintenanceConfig struct {
 // newMaintenance returns the maintenance of a node. forwarding has to forward commands to other leaders.
 func newMaintenance(
 	config MaintenanceConfig, all *shards.Set, peers *members.Peers, forwarding *router,
-	space *disk.Space, backlog *backlog, raftLog *host.RaftLog,
+	space *disk.Space, backlog *intake.Backlog, raftLog *host.RaftLog,
 ) *maintenance {
 	return &maintenance{
 		config: config, shards: all, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,
@@ -313,7 +314,7 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 
 // measureDisk measures the free disk space once.
 func (m *maintenance) measureDisk(files disk.StatFS) error {
-	return m.backlog.measure(files, m.config.Dir, m.measured)
+	return m.backlog.Measure(files, m.config.Dir, m.measured)
 }
 
 // measured records a measurement, and logs when the node starts or stops refusing writes.

@@ -17,6 +17,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/shards"
@@ -58,7 +59,7 @@ type Node struct {
 	obstacles    *control.Obstacles // of this node; the others report theirs in their status
 	version      *version.Tracker
 	admitter     *admission.Admitter
-	intake       *intake
+	intake       *intake.Gate
 	participants *participants
 	control      *control.Controller
 	comparison   *comparison

@@ -65,10 +65,10 @@ func (s *service) Stand(_ int, status *members.Status) error {
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
 		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
 		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard), Backups: s.node.backups.inProgress(),
-		Refusing: s.node.intake.isRefusing(), ProposesID: peers.Identity.PublicID != "",
+		Refusing: s.node.intake.IsRefusing(), ProposesID: peers.Identity.PublicID != "",
 		Memory: s.node.admitter.ReportMemory(), Links: peers.Links.Report(),
 	}
-	status.Memory.Refusing = s.node.intake.lacksMemory()
+	status.Memory.Refusing = s.node.intake.LacksMemory()
 	status.Unserved = shards.Health.Unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)

@@ -9,6 +9,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/host"
+	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/shards"
@@ -35,9 +36,9 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.version = version.NewTracker(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
 	n.shards.Version = n.version.Active
 
-	unwritten := newBacklog(n.shards, n.raftLog, n.disk, time.Now)
+	unwritten := intake.NewBacklog(n.shards, n.raftLog, n.disk, time.Now)
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
-	n.intake = newIntake(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
+	n.intake = intake.New(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
 	direct, forwarding := newRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
 

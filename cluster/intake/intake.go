@@ -1,4 +1,6 @@
-package cluster
+// Package intake decides whether a follower has the disk space and the memory for the raft entries and snapshots that
+// other nodes send it. A follower that refuses them falls behind, but keeps serving.
+package intake
 
 import (
 	"context"
@@ -19,25 +21,25 @@ import (
 	"leat/log/bus"
 )
 
-// intake decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
-type intake struct {
+// Gate decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
+type Gate struct {
 	peers     *members.Peers
 	shards    *shards.Set
 	disk      *disk.Space
 	memory    *memory.Budget
 	obstacles *control.Obstacles
-	backlog   *backlog
+	backlog   *Backlog
 	buffers   *shards.Buffers
 	dropping  atomic.Bool               // the last entries were refused
 	refused   atomic.Pointer[time.Time] // when entries or a snapshot were last refused
 	outgrown  atomic.Pointer[time.Time] // the same for lack of memory
 }
 
-// newIntake returns the intake of a node.
-func newIntake(
-	peers *members.Peers, backlog *backlog, buffers *shards.Buffers, budget *memory.Budget, obstacles *control.Obstacles,
-) *intake {
-	return &intake{
+// New returns the intake of a node.
+func New(
+	peers *members.Peers, backlog *Backlog, buffers *shards.Buffers, budget *memory.Budget, obstacles *control.Obstacles,
+) *Gate {
+	return &Gate{
 		peers: peers, shards: backlog.shards, disk: backlog.disk, memory: budget, obstacles: obstacles,
 		backlog: backlog, buffers: buffers,
 	}
@@ -57,16 +59,16 @@ const (
 	taskHold    = "hold its replica"
 )
 
-// isRefusing reports whether this node has recently refused entries or a snapshot for lack of space.
-func (i *intake) isRefusing() bool { return isRecentRefusal(i.refused.Load()) }
+// IsRefusing reports whether this node has recently refused entries or a snapshot for lack of space.
+func (i *Gate) IsRefusing() bool { return isRecentRefusal(i.refused.Load()) }
 
-// lacksMemory reports whether this node has recently refused entries or a snapshot for lack of memory.
-func (i *intake) lacksMemory() bool { return isRecentRefusal(i.outgrown.Load()) }
+// LacksMemory reports whether this node has recently refused entries or a snapshot for lack of memory.
+func (i *Gate) LacksMemory() bool { return isRecentRefusal(i.outgrown.Load()) }
 
 func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) < refusalLife }
 
 // refuse records a refusal and returns its reason.
-func (i *intake) refuse(task string, shard uint64) error {
+func (i *Gate) refuse(task string, shard uint64) error {
 	i.refused.Store(new(time.Now()))
 	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
 		i.disk.State().Free>>20)
@@ -76,7 +78,7 @@ func (i *intake) refuse(task string, shard uint64) error {
 
 // checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
 // metadata is always accepted, because the node needs it to give up replicas.
-func (i *intake) checkMemory(s *shards.Shard) error {
+func (i *Gate) checkMemory(s *shards.Shard) error {
 	if s.Id == bus.MetaShard {
 		return nil
 	}
@@ -91,7 +93,7 @@ func (i *intake) checkMemory(s *shards.Shard) error {
 }
 
 // HasMemory implements peer.Intake.
-func (i *intake) HasMemory(shard, committed uint64, bytes int) bool {
+func (i *Gate) HasMemory(shard, committed uint64, bytes int) bool {
 	s := i.shards.FindHere(shard)
 	if s == nil {
 		return true // raft drops them
@@ -105,7 +107,7 @@ func (i *intake) HasMemory(shard, committed uint64, bytes int) bool {
 }
 
 // Entries implements peer.Intake.
-func (i *intake) Entries(bytes int, urgent bool) bool {
+func (i *Gate) Entries(bytes int, urgent bool) bool {
 	if !i.disk.Receive(bytes, urgent) {
 		i.dropping.Store(true)
 		_ = i.refuse(taskCatchUp, 0) // the entries are dropped without an answer
@@ -120,7 +122,7 @@ func (i *intake) Entries(bytes int, urgent bool) bool {
 
 // Snapshot implements peer.Intake. A snapshot is first stored as a file. Then the old contents of the replica are
 // deleted, and the file is unpacked.
-func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
+func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	shard := chunk.Shard
 	s := i.shards.FindHere(shard)
 	if s == nil {
@@ -132,7 +134,7 @@ func (i *intake) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	}
 	err := i.checkMemory(s.Shard)
 	if err == nil {
-		if i.backlog.admitChunk(s, chunk, size) {
+		if i.backlog.AdmitChunk(s, chunk, size) {
 			i.obstacles.Report(taskCopy, shard, nil)
 			return nil
 		}
@@ -148,7 +150,7 @@ const maxStatePercent = 80
 
 // checkReplicaFits returns an error if this node cannot hold the state that the leader of a shard has reported. Before
 // the first report, it checks the present state.
-func (i *intake) checkReplicaFits(s *shards.Shard) error {
+func (i *Gate) checkReplicaFits(s *shards.Shard) error {
 	total, needed := i.memory.Total(), int64(0)
 	if status := i.peers.Status(s.Leader().Id); status != nil {
 		if status.Memory == nil {

@@ -1,4 +1,4 @@
-package cluster
+package intake
 
 import (
 	"slices"
@@ -15,9 +15,9 @@ import (
 // former leader, for example.
 const claimLife = 10 * time.Second
 
-// backlog is what this node has accepted and has yet to write: raft entries that are not applied, and snapshots that
+// Backlog is what this node has accepted and has yet to write: raft entries that are not applied, and snapshots that
 // are not unpacked. The node can no longer refuse them, so the space that they will take does not count as free.
-type backlog struct {
+type Backlog struct {
 	shards  *shards.Set
 	raftLog *host.RaftLog
 	disk    *disk.Space
@@ -27,9 +27,9 @@ type backlog struct {
 	claims []claim
 }
 
-// newBacklog returns an empty backlog. now is the clock by which claims expire.
-func newBacklog(all *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *backlog {
-	return &backlog{shards: all, raftLog: raftLog, disk: space, now: now}
+// NewBacklog returns an empty backlog. now is the clock by which claims expire.
+func NewBacklog(all *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *Backlog {
+	return &Backlog{shards: all, raftLog: raftLog, disk: space, now: now}
 }
 
 // claim is the space for unpacking a snapshot whose file is complete.
@@ -41,11 +41,11 @@ type claim struct {
 	made   time.Time
 }
 
-// admitChunk reports whether there is space for the rest of a snapshot of size bytes, and for unpacking it.
+// AdmitChunk reports whether there is space for the rest of a snapshot of size bytes, and for unpacking it.
 //
 // Until its last chunk, a snapshot can be refused if something else needs the space. So the space for unpacking it is
 // only claimed with that chunk.
-func (b *backlog) admitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool {
+func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool {
 	growth := max(0, size-s.Machine.ReplaceableBytes())
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -65,12 +65,12 @@ func (b *backlog) admitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	return true
 }
 
-// measure measures the disk, and calls record with the bytes that are free once the backlog has been written. It reads
+// Measure measures the disk, and calls record with the bytes that are free once the backlog has been written. It reads
 // the backlog first, so that bytes that are written meanwhile are counted twice instead of being missed.
 //
 // While a replica deletes its contents to make way for a snapshot, it is unknown how much of the free space that
 // snapshot needs. Then measure does nothing, and the last measurement remains in force.
-func (b *backlog) measure(files disk.StatFS, dir string, record func(free, total int64)) error {
+func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total int64)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.claims = slices.DeleteFunc(b.claims, b.isOver)
@@ -96,7 +96,7 @@ func (b *backlog) measure(files disk.StatFS, dir string, record func(free, total
 }
 
 // isOver reports whether the snapshot of a claim has been unpacked, or never will be.
-func (b *backlog) isOver(c claim) bool {
+func (b *Backlog) isOver(c claim) bool {
 	s := c.shard
 	applied := s.Store.Applied()
 	switch {
