@@ -13,6 +13,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/version"
@@ -22,7 +23,7 @@ import (
 
 // Admin reports the status of a node and its cluster, and changes the members and the leaders.
 type Admin struct {
-	router    *router
+	router    *routing.Router
 	shards    *shards.Set
 	peers     *members.Peers
 	version   *version.Tracker

@@ -141,7 +141,7 @@ func testLogTimesAfterFailover(t *testing.T) {
 	check("at first")
 	g.do(firstDataShard, func(n *running) error { // as if the clocks had been an hour ahead until now
 		ahead := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, promised+time.Hour.Milliseconds()) }
-		_, err := n.Topics.follow.call(within(t, 10*time.Second), n.shards.Of(firstDataShard), 32, ahead)
+		_, err := n.Topics.follow.Call(within(t, 10*time.Second), n.shards.Of(firstDataShard), 32, ahead)
 		return err
 	})
 	check("after the jump")

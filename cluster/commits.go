@@ -108,7 +108,7 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 		if err != nil {
 			return none, err
 		}
-		r, err := c.router.call(ctx, s, len(g.Group)+64, func(dst []byte) []byte {
+		r, err := c.router.Call(ctx, s, len(g.Group)+64, func(dst []byte) []byte {
 			return proposal.EncodeDeleteCommit(dst, groupID(topic, g))
 		})
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -246,16 +247,16 @@ func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 }
 
 func proposeCompaction(
-	ctx context.Context, r *router, shard *shards.Shard, id state.PartitionID, through, deletions log.Offset,
+	ctx context.Context, r *routing.Router, shard *shards.Shard, id state.PartitionID, through, deletions log.Offset,
 ) error {
-	_, err := r.call(ctx, shard, 64, func(dst []byte) []byte {
+	_, err := r.Call(ctx, shard, 64, func(dst []byte) []byte {
 		return proposal.EncodeCompact(dst, id, through, deletions)
 	})
 	return err
 }
 
-func proposeEndOfCompaction(ctx context.Context, r *router, shard *shards.Shard, id state.PartitionID) error {
-	_, err := r.call(ctx, shard, 32, func(dst []byte) []byte { return proposal.EncodeEndCompaction(dst, id) })
+func proposeEndOfCompaction(ctx context.Context, r *routing.Router, shard *shards.Shard, id state.PartitionID) error {
+	_, err := r.Call(ctx, shard, 32, func(dst []byte) []byte { return proposal.EncodeEndCompaction(dst, id) })
 	return err
 }
 

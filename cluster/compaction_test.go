@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -198,7 +199,7 @@ func testCompactionThreshold(t *testing.T) {
 }
 
 // proposeCompact sets the compaction offsets of a partition, as the leader of its shard does.
-func proposeCompact(ctx context.Context, r *router, s *shards.Shard, id state.PartitionID, through, deletions log.Offset) error {
-	_, err := r.call(ctx, s, 64, func(dst []byte) []byte { return proposal.EncodeCompact(dst, id, through, deletions) })
+func proposeCompact(ctx context.Context, r *routing.Router, s *shards.Shard, id state.PartitionID, through, deletions log.Offset) error {
+	_, err := r.Call(ctx, s, 64, func(dst []byte) []byte { return proposal.EncodeCompact(dst, id, through, deletions) })
 	return err
 }

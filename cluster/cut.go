@@ -11,6 +11,7 @@ import (
 
 	"leat/cluster/backup"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/internal/fault"
 	"leat/internal/tick"
@@ -134,7 +135,7 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shards.Shard, marks
 func (b *backupRun) cutElsewhere(ctx context.Context, s *shards.Shard, index uint64) (backup.Cut, error) {
 	node, network := b.peers.Name(s.Leader().Id), b.peers.Network
 	var made CutMade
-	place := Place{Shard: s.Id, Index: index, TimeoutMs: shards.TimeoutMs(ctx)}
+	place := routing.Place{Shard: s.Id, Index: index, TimeoutMs: shards.TimeoutMs(ctx)}
 	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
 		return nil, raftfault.NoQuorum(err)
 	}

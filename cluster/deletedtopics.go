@@ -55,7 +55,7 @@ func (t *Topics) dropDeletedIn(ctx context.Context, s *shards.Shard) error {
 		return err
 	}
 	for _, id := range unknown(ids) {
-		if _, err := t.follow.call(ctx, s, 16, func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }); err != nil {
+		if _, err := t.follow.Call(ctx, s, 16, func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }); err != nil {
 			return err
 		}
 	}

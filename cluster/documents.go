@@ -10,6 +10,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/split"
 	"leat/cluster/state"
@@ -22,7 +23,7 @@ import (
 // Documents reads and writes the documents of the shards. Reads only fail if this node has to ask another one, because
 // its own replica lacks something that a client may have seen.
 type Documents struct {
-	router *router
+	router *routing.Router
 	shards *shards.Set
 }
 
@@ -164,11 +165,11 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	if err != nil {
 		return bus.TxnResult{}, err
 	}
-	request := command{size: size, encode: c.Encode, grows: grows, txn: &c}
+	request := routing.Command{Size: size, Encode: c.Encode, Grows: grows, Txn: &c}
 	if t.Copy != nil {
-		request.copies = t.Copy.Bytes
+		request.Copies = t.Copy.Bytes
 	}
-	r, err := d.router.do(ctx, s, request)
+	r, err := d.router.Do(ctx, s, request)
 	if err != nil {
 		return bus.TxnResult{}, fmt.Errorf("transaction in shard %d: %w", t.Shard, err)
 	}

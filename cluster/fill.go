@@ -9,6 +9,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/split"
 	"leat/internal/tick"
@@ -23,7 +24,7 @@ const lookupGrace = 500 * time.Millisecond
 // control.Mover.
 type Filler struct {
 	admin    *Admin // forwards to the leaders
-	direct   *router
+	direct   *routing.Router
 	copyRate int64 // Config.CopyRate
 	queries  split.Queries
 	progress split.Progress
@@ -36,7 +37,7 @@ func (f *Filler) MoveQueries(queries split.Queries) { f.queries = queries }
 func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Context) error) error {
 	a := f.admin
 	to := a.shards.Of(shard)
-	ctx, stop := f.direct.whileLeads(ctx, to, to.Self) // after that, another node continues
+	ctx, stop := f.direct.WhileLeads(ctx, to, to.Self) // after that, another node continues
 	defer stop()
 	for _, id := range []uint64{bus.MetaShard, shard} {
 		if err := a.shards.Confirm(ctx, id); err != nil {
@@ -62,7 +63,7 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 		// A node that is not reachable now has to catch up in all shards before it serves clients again.
 		waiting, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 		defer cancel()
-		if missing := f.admin.router.awaitReachable(waiting, f.admin.shards.Meta()); len(missing) > 0 {
+		if missing := f.admin.router.AwaitReachable(waiting, f.admin.shards.Meta()); len(missing) > 0 {
 			return fmt.Errorf("nodes %v do not know of the move yet", missing)
 		}
 		return tick.Sleep(ctx, lookupGrace)
@@ -81,7 +82,7 @@ func (f *Filler) cluster(led uint64) *split.Cluster {
 // continues.
 type splitShards struct {
 	admin  *Admin
-	direct *router
+	direct *routing.Router
 	led    uint64
 }
 
@@ -100,7 +101,7 @@ func (s splitShards) Call(
 	if to.IsDown() {
 		return 0, s.admin.peers.ErrNoLeader(shard)
 	}
-	r, err := router.do(ctx, to, command{size: size, encode: encode, grows: grows})
+	r, err := router.Do(ctx, to, routing.Command{Size: size, Encode: encode, Grows: grows})
 	if err == nil && grows {
 		s.admin.obstacles.Report(control.TaskFill, 0, nil) // the copy proceeds, and may take long
 	}
@@ -114,7 +115,7 @@ func (s splitShards) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 }
 
 func (s splitShards) Settle(ctx context.Context, shard uint64) {
-	s.admin.router.awaitReachable(ctx, s.admin.shards.Of(shard))
+	s.admin.router.AwaitReachable(ctx, s.admin.shards.Of(shard))
 }
 
 func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.Of(shard).IsDown() }

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -21,7 +22,7 @@ import (
 // Consumers has the offsets of consumer groups, and the leases of work queues.
 type Consumers struct {
 	topics *Topics
-	router *router
+	router *routing.Router
 	shards *shards.Set
 	config *Config
 }
@@ -66,7 +67,7 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 			return false, err
 		}
 		for _, s := range c.shards.OfTopic(found) {
-			r, err := c.topics.follow.call(ctx, s, len(group)+32, func(dst []byte) []byte {
+			r, err := c.topics.follow.Call(ctx, s, len(group)+32, func(dst []byte) []byte {
 				return proposal.EncodeDeleteGroup(dst, found.ID, group)
 			})
 			if err != nil {
@@ -112,7 +113,7 @@ func (c *Consumers) trySetGroup(
 	if err := c.admitGroup(ctx, s, id); err != nil {
 		return 0, err
 	}
-	r, err := c.router.add(ctx, s, len(g.Group)+size+64, func(dst []byte) []byte { return encode(dst, id) })
+	r, err := c.router.Add(ctx, s, len(g.Group)+size+64, func(dst []byte) []byte { return encode(dst, id) })
 	if err != nil {
 		return 0, fmt.Errorf("commit group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 	}

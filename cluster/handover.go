@@ -8,6 +8,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/internal/fault"
 )
@@ -18,7 +19,7 @@ const handOverTimeout = 1500 * time.Millisecond
 
 // transfer makes a node the leader of a shard and waits until it is. The node remains the leader until it stops or
 // fails, regardless of the priorities.
-func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64) error {
+func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replica uint64) error {
 	s := l.shards.Find(shard)
 	if s == nil {
 		return fault.New(fault.NotFound, "not_found", "There is no shard %d", shard)
@@ -44,7 +45,7 @@ func (l *Leaders) transfer(ctx context.Context, r *router, shard, replica uint64
 			l.control.Transfer(shard, replica)
 			begun = true
 		case lead.Id != 0 && lead.Id != replica && !r.Forwards():
-			return r.notLeader(lead.Id)
+			return r.NotLeader(lead.Id)
 		case lead.Id != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
 			if err := l.forwardTransfer(ctx, lead.Id, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err

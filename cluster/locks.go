@@ -13,6 +13,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/transactions"
@@ -44,7 +45,7 @@ const (
 type Locks struct {
 	topics       LockedTopics
 	shards       *shards.Set
-	router       *router // forwards to the leader
+	router       *routing.Router // forwards to the leader
 	version      *version.Tracker
 	participants *participants
 	coordinator  *transactions.Coordinator
@@ -59,7 +60,7 @@ type LockedTopics interface {
 
 // newLocks returns the Locks of a node. forwarding has to forward commands to other leaders.
 func newLocks(
-	topics LockedTopics, all *shards.Set, forwarding *router, version *version.Tracker,
+	topics LockedTopics, all *shards.Set, forwarding *routing.Router, version *version.Tracker,
 	participants *participants, coordinator *transactions.Coordinator,
 ) *Locks {
 	return &Locks{
@@ -226,7 +227,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
 		encoded := c.Encode(nil)
-		r, err := l.router.call(ctx, l.shards.Of(shard), len(encoded), func(dst []byte) []byte {
+		r, err := l.router.Call(ctx, l.shards.Of(shard), len(encoded), func(dst []byte) []byte {
 			return append(dst, encoded...)
 		})
 		if err != nil {

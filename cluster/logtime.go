@@ -79,7 +79,7 @@ func (t *Topics) tickAll(ctx context.Context, shards []*shards.Shard) error {
 	var pending []<-chan struct{}
 	for _, s := range shards {
 		pending = append(pending, s.Contents.Watch(tickKey{}, func(ctx context.Context) error {
-			_, err := t.follow.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick)
+			_, err := t.follow.Call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick)
 			return err
 		}))
 	}

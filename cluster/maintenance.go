@@ -19,6 +19,7 @@ import (
 	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/internal/tick"
 	"leat/log"
@@ -40,7 +41,7 @@ type maintenance struct {
 	config  MaintenanceConfig
 	shards  *shards.Set
 	peers   *members.Peers
-	router  *router // forwards to the leader
+	router  *routing.Router // forwards to the leader
 	disk    *disk.Space
 	backlog *intake.Backlog
 	raftLog *host.RaftLog
@@ -60,7 +61,7 @@ type MaintenanceConfig struct {
 
 // newMaintenance returns the maintenance of a node. forwarding has to forward commands to other leaders.
 func newMaintenance(
-	config MaintenanceConfig, all *shards.Set, peers *members.Peers, forwarding *router,
+	config MaintenanceConfig, all *shards.Set, peers *members.Peers, forwarding *routing.Router,
 	space *disk.Space, backlog *intake.Backlog, raftLog *host.RaftLog,
 ) *maintenance {
 	return &maintenance{
@@ -176,7 +177,7 @@ func (m *maintenance) removeEntries(ctx context.Context, s *shards.Local, end ui
 	if m.snapshot(ctx, s, option) { // the shard is idle, so the next attempt needs a new entry
 		ctx, cancel := context.WithTimeout(ctx, shards.ConfirmTimeout)
 		defer cancel()
-		_, _ = m.router.call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
+		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
 	}
 }
 

@@ -72,7 +72,7 @@ func testCallsOutliveTheReplica(t *testing.T) {
 	check := func(when string, old *shards.Shard) {
 		t.Helper()
 		ctx := within(t, testenv.Patience)
-		_, err := r.Node.Forwarding.Topics.router.call(ctx, old, proposal.CommandHeaderBytes, proposal.EncodeTick)
+		_, err := r.Node.Forwarding.Topics.router.Call(ctx, old, proposal.CommandHeaderBytes, proposal.EncodeTick)
 		if err != nil && fault.KindOf(err) != fault.Timeout { // a change of leaders may leave the outcome unknown
 			t.Fatalf("%s: a write: %v", when, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/version"
@@ -32,13 +33,13 @@ const (
 type Moments struct {
 	shards  *shards.Set
 	peers   *members.Peers
-	follow  *router // forwards to the leader
+	follow  *routing.Router // forwards to the leader
 	version *version.Tracker
 	pins    pinTable
 }
 
 // newMoments returns the Moments of a node. forwarding has to forward commands to other leaders.
-func newMoments(all *shards.Set, peers *members.Peers, forwarding *router, version *version.Tracker) *Moments {
+func newMoments(all *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Moments {
 	return &Moments{shards: all, peers: peers, follow: forwarding, version: version}
 }
 
@@ -232,7 +233,7 @@ func (m *Moments) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 				return nil
 			}
 			encode := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, min(toMs, seenMs)) }
-			if _, err := m.follow.call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
+			if _, err := m.follow.Call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
 				return err
 			}
 		}

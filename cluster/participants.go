@@ -11,6 +11,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/version"
@@ -24,7 +25,7 @@ import (
 // have had an effect in some partitions, and can be repeated.
 type participants struct {
 	shards  *shards.Set
-	router  *router // forwards to the leader
+	router  *routing.Router // forwards to the leader
 	version *version.Tracker
 	host    ParticipantHost
 }
@@ -40,7 +41,7 @@ type ParticipantHost interface {
 }
 
 // newParticipants returns the participants of a node. forwarding has to forward commands to other leaders.
-func newParticipants(all *shards.Set, forwarding *router, version *version.Tracker, host ParticipantHost) *participants {
+func newParticipants(all *shards.Set, forwarding *routing.Router, version *version.Tracker, host ParticipantHost) *participants {
 	return &participants{shards: all, router: forwarding, version: version, host: host}
 }
 
@@ -227,8 +228,8 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
 	encoded := step.Encode(nil)
-	r, err := p.router.do(ctx, p.shards.Of(shard), command{
-		size: len(encoded), encode: func(dst []byte) []byte { return append(dst, encoded...) }, grows: step.Action.Adds(),
+	r, err := p.router.Do(ctx, p.shards.Of(shard), routing.Command{
+		Size: len(encoded), Encode: func(dst []byte) []byte { return append(dst, encoded...) }, Grows: step.Action.Adds(),
 	})
 	if err != nil {
 		return nil, err

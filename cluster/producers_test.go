@@ -38,7 +38,7 @@ func testProducerThroughFollower(t *testing.T) {
 		Partition: state.PartitionID{Topic: topics.shards.Topic("t").ID}, Block: a.Block,
 		Producer: &proposal.Producer{ID: 7, Sequence: 40, Resumes: true, Legacy: true},
 	}
-	r, err := topics.router.add(ctx, topics.shards.Of(at.Shard), old.SizeBytes(), old.Encode)
+	r, err := topics.router.Add(ctx, topics.shards.Of(at.Shard), old.SizeBytes(), old.Encode)
 	if err != nil || r.Code != proposal.UnknownProducer {
 		t.Errorf("the command for older nodes has code %d, %v", r.Code, err)
 	}

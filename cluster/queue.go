@@ -51,7 +51,7 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 		return nil, fault.New(fault.Exhausted, "quota_exceeded",
 			"Work queues have handed out %d records of this shard, which is the limit", maxLeases)
 	}
-	r, err := c.router.add(ctx, s, len(g.Group)+64, lease.Encode)
+	r, err := c.router.Add(ctx, s, len(g.Group)+64, lease.Encode)
 	if err != nil {
 		return nil, fmt.Errorf("lease records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
@@ -82,7 +82,7 @@ func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.S
 	for _, r := range s.Records {
 		settle.Records = append(settle.Records, proposal.Settled{Offset: r.Offset, Attempt: r.Attempt})
 	}
-	r, err := c.router.call(ctx, shard, len(g.Group)+64+20*len(settle.Records), settle.Encode)
+	r, err := c.router.Call(ctx, shard, len(g.Group)+64+20*len(settle.Records), settle.Encode)
 	if err != nil {
 		return 0, fmt.Errorf("settle records of %s/%d: %w", g.Topic, g.Partition, err)
 	}

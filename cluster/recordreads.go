@@ -184,7 +184,7 @@ func (t *Topics) Quiet(
 		// The creation of the topic has the time of the metadata shard, whose clock may be ahead of this shard's.
 		return min(leftMs-max(0, ahead), spanMs), a.End, nil
 	}
-	if _, err := t.router.call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
+	if _, err := t.router.Call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {
 		return 0, 0, fmt.Errorf("move log time forward: %w", err)
 	}
 	a, silentMs, err = silence()

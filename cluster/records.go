@@ -14,6 +14,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -58,16 +59,16 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		}
 	}
 	s := t.shards.Of(topic.Shards[partition])
-	var keyed *Keyed
+	var keyed *routing.Keyed
 	if c.Keyed {
-		keyed = &Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
+		keyed = &routing.Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
 	if lead := s.Leader(); a.Async && lead.Id == s.Self && s.Store.Moves().State(c.Partition) == state.Settled {
-		err := t.router.submit(ctx, s, lead, command{size: c.SizeBytes(), encode: c.Encode, keyed: keyed, append: &c})
+		err := t.router.Submit(ctx, s, lead, routing.Command{Size: c.SizeBytes(), Encode: c.Encode, Keyed: keyed, Append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
 	encode := noting(a.Queued, c.Encode)
-	r, err := t.router.do(ctx, s, command{size: c.SizeBytes(), encode: encode, grows: true, keyed: keyed, append: &c})
+	r, err := t.router.Do(ctx, s, routing.Command{Size: c.SizeBytes(), Encode: encode, Grows: true, Keyed: keyed, Append: &c})
 	if err == nil && r.Code == proposal.NotOpen {
 		if err = t.finishCreation(ctx, a.Topic); err == nil {
 			return t.Append(ctx, a) // perhaps to another topic of that name
@@ -80,7 +81,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		return bus.Appended{}, err
 	}
 	if a.Everywhere {
-		if err := t.router.awaitEverywhere(ctx, s, r.Outcome.Index); err != nil {
+		if err := t.router.AwaitEverywhere(ctx, s, r.Outcome.Index); err != nil {
 			return bus.Appended{}, err
 		}
 	}

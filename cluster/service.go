@@ -10,6 +10,7 @@ import (
 	"leat/cluster/payloads"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/internal/memory"
 )
@@ -23,18 +24,18 @@ type service struct{ node *Node }
 var errNotServing = errors.New("the node is starting or shutting down")
 
 // Do executes a command in a shard whose leader is this node.
-func (s *service) Do(c *Command, a *Answer) error {
+func (s *service) Do(c *routing.Forwarded, a *routing.Answer) error {
 	if !s.node.life.serving.Load() {
 		a.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
 	}
-	*a = s.node.Topics.router.execute(c)
+	*a = s.node.Topics.router.Execute(c)
 	return nil
 }
 
 // Wanted reports whether a command that this node has forwarded should still be executed. number is from its Ticket.
 func (s *service) Wanted(number uint64, wanted *bool) error {
-	*wanted = s.node.Topics.router.isWanted(number)
+	*wanted = s.node.Topics.router.IsWanted(number)
 	return nil
 }
 
@@ -59,7 +60,7 @@ func (s *service) Transfer(m *Move, refusal *raftfault.Refusal) error {
 }
 
 // Await reports whether this node applies an entry before the timeout. The entry is durable on this node by then.
-func (s *service) Await(p *Place, applied *bool) error {
+func (s *service) Await(p *routing.Place, applied *bool) error {
 	if !s.node.life.serving.Load() || s.node.shards.FindHere(p.Shard) == nil {
 		return nil
 	}
@@ -120,7 +121,7 @@ type CutMade struct {
 }
 
 // Cut makes a snapshot of a shard for the backup of another node.
-func (s *service) Cut(p *Place, made *CutMade) error {
+func (s *service) Cut(p *routing.Place, made *CutMade) error {
 	shard := s.node.shards.FindHere(p.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
@@ -203,7 +204,7 @@ func (s *service) Mark(m *Mark, done *Marked) (err error) {
 
 // AwaitAt calls Await for a node whose own link is down. Nodes of release 0.6 and earlier lack it, but are never
 // chosen as a detour, because they send no links.Report.
-func (s *service) AwaitAt(p *PlaceAt, applied *bool) error {
+func (s *service) AwaitAt(p *routing.PlaceAt, applied *bool) error {
 	if !s.node.life.serving.Load() {
 		return errNotServing
 	}

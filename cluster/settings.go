@@ -82,7 +82,7 @@ func (s *Storage) tryChange(
 		return fmt.Errorf("change %s: %w", key, err)
 	}
 	if !maps.Equal(changed.Named, old.Named) { // they have the rules for the batches of producers
-		s.config.Router.awaitMetadata(ctx)
+		s.config.Router.AwaitMetadata(ctx)
 	}
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:

@@ -7,6 +7,7 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/internal/arrival"
 	"leat/internal/fault"
@@ -103,15 +104,15 @@ func testLateForwardedCommand(t *testing.T) {
 		"the request is stale":    {refusal: "no_quorum"},
 		"the sender has given up": {wanted: true, released: true, refusal: "no_quorum"},
 	} {
-		ticket, release := g.nodes[1].Topics.router.newTicket(leader, func() bool { return c.wanted })
+		ticket, release := g.nodes[1].Topics.router.NewTicket(leader, func() bool { return c.wanted })
 		ticket.SentMs -= time.Minute.Milliseconds()
 		if c.released {
 			release()
 		}
-		command := Command{
+		command := routing.Forwarded{
 			Shard: firstDataShard, Body: proposal.EncodeTick(nil), TimeoutMs: testenv.Patience.Milliseconds(), Ticket: ticket,
 		}
-		var a Answer
+		var a routing.Answer
 		must(t, sender.Network.Call(within(t, testenv.Patience), sender.Name(leader), "Do", &command, &a))
 		if a.Refusal.Code != c.refusal || (a.Outcome.Index == 0) != (c.refusal != "") {
 			t.Errorf("%s: got %+v, want the refusal %q", name, a, c.refusal)

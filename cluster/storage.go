@@ -17,6 +17,7 @@ import (
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/memory"
@@ -39,9 +40,9 @@ type Storage struct {
 type StorageConfig struct {
 	Shards     *shards.Set
 	Peers      *members.Peers
-	Router     *router    // changes settings and deletes records; may refuse to forward
-	Forwarding *router    // always forwards to the leader
-	Documents  Transactor // writes through Router
+	Router     *routing.Router // changes settings and deletes records; may refuse to forward
+	Forwarding *routing.Router // always forwards to the leader
+	Documents  Transactor      // writes through Router
 	Pins       Pins
 	Disk       *disk.Space
 	Memory     *memory.Budget
@@ -149,7 +150,7 @@ func (t *trimmer) trimAll(ctx context.Context) error {
 	due, err := s.dueTrims(ctx, t.lulls)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
-		_, failed := s.config.Router.call(ctx, s.shards.Of(shard), 64+32*len(trims), c.Encode)
+		_, failed := s.config.Router.Call(ctx, s.shards.Of(shard), 64+32*len(trims), c.Encode)
 		err = cmp.Or(err, failed)
 	}
 	return err

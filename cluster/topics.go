@@ -17,6 +17,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/cluster/version"
@@ -32,8 +33,8 @@ const internalPrefix = "$"
 
 // Topics creates and deletes topics, and appends and reads records.
 type Topics struct {
-	router    *router
-	follow    *router // always forwards to the leader, as changes also affect shards of other leaders
+	router    *routing.Router
+	follow    *routing.Router // always forwards to the leader, as changes also affect shards of other leaders
 	shards    *shards.Set
 	storage   *Storage
 	version   *version.Tracker
@@ -207,7 +208,7 @@ func (t *Topics) grow(
 			return fail(err)
 		}
 	}
-	answer, err := t.router.add(ctx, t.shards.Meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
+	answer, err := t.router.Add(ctx, t.shards.Meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
 		return proposal.EncodeGrowTopic(dst, name, shards)
 	})
 	if err != nil {
@@ -228,7 +229,7 @@ func (t *Topics) grow(
 	if err := t.storage.compactNew(ctx, topic, before); err != nil {
 		return fail(err)
 	}
-	t.router.awaitMetadata(ctx)
+	t.router.AwaitMetadata(ctx)
 	return busTopic(topic), nil
 }
 
@@ -283,7 +284,7 @@ func (t *Topics) proposeTopic(
 		return fail(err)
 	}
 	defer t.shared.changes.slots.Release(oneCreation)
-	answer, err := t.router.add(ctx, t.shards.Meta(), size, encode)
+	answer, err := t.router.Add(ctx, t.shards.Meta(), size, encode)
 	if err != nil {
 		return fail(err)
 	}
@@ -323,7 +324,7 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 		if _, err := reads.Do(ctx, shard.Contents, reads.Partition{ID: last}); err == nil {
 			continue
 		}
-		_, err := t.follow.call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
+		_, err := t.follow.Call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
 			return proposal.EncodeOpen(dst, topic.ID, partitions)
 		})
 		if err != nil {
@@ -386,7 +387,7 @@ func (t *Topics) deleteWith(
 	if err != nil {
 		return err
 	}
-	answer, err := t.router.call(ctx, t.shards.Meta(), len(name)+32, encode)
+	answer, err := t.router.Call(ctx, t.shards.Meta(), len(name)+32, encode)
 	if err != nil {
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
@@ -403,7 +404,7 @@ func (t *Topics) deleteWith(
 		return fmt.Errorf("delete topic %q: %w", name, err)
 	}
 	if !topic.Internal {
-		t.router.awaitMetadata(ctx)
+		t.router.AwaitMetadata(ctx)
 	}
 	return nil
 }
@@ -415,7 +416,7 @@ func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shards.Shard)
 		if s.IsDown() {
 			continue
 		}
-		_, err := t.follow.call(ctx, s, 16, func(dst []byte) []byte {
+		_, err := t.follow.Call(ctx, s, 16, func(dst []byte) []byte {
 			return proposal.EncodeDrop(dst, topic)
 		})
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
@@ -40,7 +41,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
 	n.intake = intake.New(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
-	direct, forwarding := newRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
+	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
 
 	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
 	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
@@ -66,7 +67,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 
 // newServices returns services that send the writes of their callers through r. They send the follow-up commands of
 // such a write, which may go to other shards, through forwarding.
-func (n *Node) newServices(r, forwarding *router, shared *topicState) Services {
+func (n *Node) newServices(r, forwarding *routing.Router, shared *topicState) Services {
 	c := n.config
 	documents := &Documents{router: r, shards: n.shards}
 	storage := newStorage(StorageConfig{

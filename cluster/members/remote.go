@@ -25,7 +25,7 @@ type Remote struct {
 	ended atomic.Bool
 	// silent is the time since which the node has not answered this one, nil if it answers.
 	silent atomic.Pointer[time.Time]
-	Missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see awaitMetadata
+	Missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see AwaitMetadata
 	asking singleflight.Group // merges the status requests of concurrent writes, see AskAgain
 
 	roundTrip roundTrip

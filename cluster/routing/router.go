@@ -1,4 +1,7 @@
-package cluster
+// Package routing takes a write to the leader of its shard. It forwards the command or redirects the client, retries
+// while that is safe, and refuses commands whose request is stale. It can also wait until other nodes have applied a
+// write.
+package routing
 
 import (
 	"cmp"
@@ -21,8 +24,8 @@ import (
 
 var errNoAddress = errors.New("where clients reach the leader is not known yet")
 
-// router sends commands to the leaders of their shards.
-type router struct {
+// Router sends commands to the leaders of their shards.
+type Router struct {
 	shards   *shards.Set
 	peers    *members.Peers
 	admitter *admission.Admitter
@@ -32,52 +35,52 @@ type router struct {
 	forwards bool      // forward commands to the leader; otherwise return NotLeader with its address
 }
 
-// newRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
+// NewRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
 // forwarding sends the command there. clock is the wall clock.
-func newRouters(
+func NewRouters(
 	all *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
-) (direct, forwarding *router) {
-	r := router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
+) (direct, forwarding *Router) {
+	r := Router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
 	direct = new(r)
 	r.forwards = true
 	return direct, &r
 }
 
 // Forwards reports whether the router forwards commands to other leaders.
-func (r *router) Forwards() bool { return r.forwards }
+func (r *Router) Forwards() bool { return r.forwards }
 
-// command is a command that the leader of a shard has to propose.
-type command struct {
-	size   int // upper bound for the bytes that encode appends
-	encode func([]byte) []byte
-	copies int    // bytes that a node writes in addition when it applies the command
-	grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
-	keyed  *Keyed // the command has an idempotency key and can be repeated; nil = it has none
+// Command is a command that the leader of a shard has to propose.
+type Command struct {
+	Size   int // upper bound for the bytes that encode appends
+	Encode func([]byte) []byte
+	Copies int    // bytes that a node writes in addition when it applies the command
+	Grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
+	Keyed  *Keyed // the command has an idempotency key and can be repeated; nil = it has none
 	ticket Ticket // zero unless another node has forwarded the command
 
 	// At most one of these is set. It has what encode appends, so that growth need not copy a large command.
-	append *proposal.Append
-	txn    *proposal.Txn
+	Append *proposal.Append
+	Txn    *proposal.Txn
 	body   []byte
 }
 
-// call executes a command that needs no disk space; see do.
-func (r *router) call(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
-	return r.do(ctx, s, command{size: size, encode: encode})
+// Call executes a command that needs no disk space; see do.
+func (r *Router) Call(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+	return r.Do(ctx, s, Command{Size: size, Encode: encode})
 }
 
-// add executes a command that needs disk space; see do.
-func (r *router) add(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
-	return r.do(ctx, s, command{size: size, encode: encode, grows: true})
+// Add executes a command that needs disk space; see do.
+func (r *Router) Add(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+	return r.Do(ctx, s, Command{Size: size, Encode: encode, Grows: true})
 }
 
-// do sends a command to the leader of a shard and waits for the result. If the command certainly had no effect, for
+// Do sends a command to the leader of a shard and waits for the result. If the command certainly had no effect, for
 // example because the shard has no leader, or if it has an idempotency key, do retries until ctx ends.
-func (r *router) do(ctx context.Context, s *shards.Shard, c command) (result batch.Result, err error) {
+func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result batch.Result, err error) {
 	var unknown error // the result of an attempt that may have had an effect
 	err = r.shards.Retry(ctx, s.Id, func(s *shards.Shard, _ uint64) (err error) {
 		result, err = r.attempt(ctx, s, c)
-		if c.keyed != nil && fault.CodeOf(err) == raftfault.CodeUnknownOutcome {
+		if c.Keyed != nil && fault.CodeOf(err) == raftfault.CodeUnknownOutcome {
 			unknown, err = err, raftfault.NoQuorum(err)
 		}
 		return err
@@ -89,13 +92,13 @@ func (r *router) do(ctx context.Context, s *shards.Shard, c command) (result bat
 }
 
 // attempt sends a command to the present leader of a shard, unless its request is stale.
-func (r *router) attempt(ctx context.Context, s *shards.Shard, c command) (batch.Result, error) {
+func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch.Result, error) {
 	lead := s.Leader()
 	if lead.Id != s.Self && lead.Id != 0 {
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		return batch.Result{}, r.notLeader(lead.Id) // also for a stale request: only a client that still waits follows
+		return batch.Result{}, r.NotLeader(lead.Id) // also for a stale request: only a client that still waits follows
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
@@ -109,9 +112,9 @@ func (r *router) attempt(ctx context.Context, s *shards.Shard, c command) (batch
 // doHere executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
 // of disk space or memory, because followers have to store every committed entry. And only it is sure to know all
 // idempotency keys.
-func (r *router) doHere(ctx context.Context, s *shards.Shard, term uint64, c command) (batch.Result, error) {
-	if c.grows {
-		if err := r.admitter.CheckDisk(ctx, s.Id, c.size+c.copies); err != nil {
+func (r *Router) doHere(ctx context.Context, s *shards.Shard, term uint64, c Command) (batch.Result, error) {
+	if c.Grows {
+		if err := r.admitter.CheckDisk(ctx, s.Id, c.Size+c.Copies); err != nil {
 			return batch.Result{}, err
 		}
 		growth, err := r.reserveMemory(ctx, s, &c)
@@ -120,23 +123,23 @@ func (r *router) doHere(ctx context.Context, s *shards.Shard, term uint64, c com
 		}
 		defer s.Growing.Release(growth)
 	}
-	if err := cmp.Or(checkClient(ctx), r.checkTicket(ctx, c.ticket), admitKey(s, c.keyed)); err != nil {
+	if err := cmp.Or(checkClient(ctx), r.checkTicket(ctx, c.ticket), admitKey(s, c.Keyed)); err != nil {
 		return batch.Result{}, err
 	}
-	done, err := s.CallIn(ctx, term, c.size, c.encode)
+	done, err := s.CallIn(ctx, term, c.Size, c.Encode)
 	s.Contents.Promise(done.Outcome.Index)
 	return done, err
 }
 
-// submit is like doHere for a command that needs disk space, but does not wait for the result.
-func (r *router) submit(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c command) error {
+// Submit is like doHere for a command that needs disk space, but does not wait for the result.
+func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) error {
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return err
 	}
-	if err := admitKey(s, c.keyed); err != nil {
+	if err := admitKey(s, c.Keyed); err != nil {
 		return err
 	}
-	if err := r.admitter.CheckDisk(ctx, s.Id, c.size); err != nil {
+	if err := r.admitter.CheckDisk(ctx, s.Id, c.Size); err != nil {
 		return err
 	}
 	growth, err := r.reserveMemory(ctx, s, &c)
@@ -147,14 +150,14 @@ func (r *router) submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 	if err := checkClient(ctx); err != nil {
 		return err
 	}
-	return s.Coalescer.Submit(ctx, lead.Term, c.size, c.encode)
+	return s.Coalescer.Submit(ctx, lead.Term, c.Size, c.Encode)
 }
 
 // reserveMemory reserves memory for a command. Unless it fails, the caller has to pass the result to
 // shard.growing.release.
-func (r *router) reserveMemory(ctx context.Context, s *shards.Shard, c *command) (fsm.Growth, error) {
-	if c.txn != nil { // with enough memory, there is no need to look up the values that it replaces
-		if g := fsm.MaxGrowth(c.txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growing, g) == nil {
+func (r *Router) reserveMemory(ctx context.Context, s *shards.Shard, c *Command) (fsm.Growth, error) {
+	if c.Txn != nil { // with enough memory, there is no need to look up the values that it replaces
+		if g := fsm.MaxGrowth(c.Txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growing, g) == nil {
 			return g, nil
 		}
 	}
@@ -163,17 +166,17 @@ func (r *router) reserveMemory(ctx context.Context, s *shards.Shard, c *command)
 }
 
 // growth estimates the memory that the command takes in a replica.
-func (c *command) growth(store *fsm.Store) fsm.Growth {
+func (c *Command) growth(store *fsm.Store) fsm.Growth {
 	e := store.Estimator()
 	switch {
-	case c.append != nil:
-		return e.Append(c.append)
-	case c.txn != nil:
-		return e.Txn(c.txn)
+	case c.Append != nil:
+		return e.Append(c.Append)
+	case c.Txn != nil:
+		return e.Txn(c.Txn)
 	case c.body != nil:
 		return e.Command(c.body)
 	default:
-		return e.Command(c.encode(make([]byte, 0, c.size)))
+		return e.Command(c.Encode(make([]byte, 0, c.Size)))
 	}
 }
 
@@ -186,8 +189,8 @@ func admitKey(s *shards.Shard, k *Keyed) error {
 	return s.Keys.Admit(s.Store, s.Clock.NowMs(), id, k.Key)
 }
 
-// notLeader returns a NotLeader error with the address of the leader.
-func (r *router) notLeader(leader uint64) error {
+// NotLeader returns a NotLeader error with the address of the leader.
+func (r *Router) NotLeader(leader uint64) error {
 	name, url := r.peers.Name(leader), r.peers.Url(leader)
 	if url == "" {
 		return raftfault.NoQuorum(errNoAddress)

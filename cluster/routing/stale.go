@@ -1,4 +1,4 @@
-package cluster
+package routing
 
 import (
 	"context"
@@ -37,7 +37,7 @@ func checkClient(ctx context.Context) error {
 }
 
 // checkFresh returns an error if a command for a shard with this leader belongs to a stale request.
-func (r *router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.Leadership) error {
+func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.Leadership) error {
 	stamp := arrival.FromContext(ctx)
 	if stamp == nil {
 		return nil
@@ -64,7 +64,7 @@ func (r *router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 }
 
 // stillWanted returns the function that answers the leader about a command that is being forwarded now.
-func (r *router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
+func (r *Router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
 	sent := time.Now()
 	return func() bool {
 		if time.Since(sent) >= lateAfter { // the leader also asks if its clock is wrong
@@ -83,24 +83,24 @@ type Ticket struct {
 	SentMs         int64 // the sender's estimate of the leader's wall clock, which is not ahead of it; 0 = unknown
 }
 
-// newTicket returns the ticket of a command for a leader. Until the caller calls release, isWanted answers the leader
+// NewTicket returns the ticket of a command for a leader. Until the caller calls release, IsWanted answers the leader
 // with the result of wanted.
-func (r *router) newTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
+func (r *Router) NewTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
 	t = Ticket{Sender: r.peers.Identity.ReplicaID, Number: rand.Uint64()}
 	t.SentMs = r.peers.WallMsAt(leader)
 	r.tickets.Store(t.Number, wanted)
 	return t, func() { r.tickets.Delete(t.Number) }
 }
 
-// isWanted reports whether the leader should still execute a command that this node has forwarded.
-func (r *router) isWanted(number uint64) bool {
+// IsWanted reports whether the leader should still execute a command that this node has forwarded.
+func (r *Router) IsWanted(number uint64) bool {
 	wanted, waiting := r.tickets.Load(number)
 	return waiting && wanted.(func() bool)()
 }
 
 // checkTicket returns an error if a forwarded command is late, unless its sender confirms that it is still wanted. A
 // wrong clock or a slow network only costs that call.
-func (r *router) checkTicket(ctx context.Context, t Ticket) error {
+func (r *Router) checkTicket(ctx context.Context, t Ticket) error {
 	if t.Sender == 0 || r.clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
 	}

@@ -1,4 +1,4 @@
-package cluster
+package routing
 
 import (
 	"context"
@@ -14,8 +14,8 @@ import (
 	"leat/internal/tick"
 )
 
-// Command is a command that a node forwards to the leader.
-type Command struct {
+// Forwarded is a command that a node forwards to the leader.
+type Forwarded struct {
 	Shard     uint64
 	Body      []byte // encoded
 	Adds      bool
@@ -33,17 +33,17 @@ type Answer struct {
 }
 
 // forward sends a command to the leader, and waits until this node has applied it too.
-func (r *router) forward(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c command) (batch.Result, error) {
-	ticket, release := r.newTicket(lead.Id, r.stillWanted(ctx, s, lead))
+func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) (batch.Result, error) {
+	ticket, release := r.NewTicket(lead.Id, r.stillWanted(ctx, s, lead))
 	defer release()
 	// The order matters: a freeze that begins after this check makes the ticket late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
-	request := Command{Shard: s.Id, Body: c.encode(make([]byte, 0, c.size)), Adds: c.grows, TimeoutMs: shards.TimeoutMs(ctx),
-		Keyed: c.keyed, Ticket: ticket}
+	request := Forwarded{Shard: s.Id, Body: c.Encode(make([]byte, 0, c.Size)), Adds: c.Grows, TimeoutMs: shards.TimeoutMs(ctx),
+		Keyed: c.Keyed, Ticket: ticket}
 	var a Answer
-	leading, stop := r.whileLeads(ctx, s, lead.Id)
+	leading, stop := r.WhileLeads(ctx, s, lead.Id)
 	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.Id), "Do", &request, &a)
 	stop()
 	switch {
@@ -65,10 +65,10 @@ func (r *router) forward(ctx context.Context, s *shards.Shard, lead *shards.Lead
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
-// whileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
+// WhileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
 // once if the old one hangs, else after twice OutcomeTimeout. The old leader answers the calls that it has received,
 // but may itself wait OutcomeTimeout for their results.
-func (r *router) whileLeads(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
+func (r *Router) WhileLeads(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
@@ -96,16 +96,16 @@ func (r *router) whileLeads(ctx context.Context, s *shards.Shard, leader uint64)
 	}
 }
 
-// execute executes a command that another node has forwarded, if this node leads its shard.
-func (r *router) execute(c *Command) Answer {
+// Execute executes a command that another node has forwarded, if this node leads its shard.
+func (r *Router) Execute(c *Forwarded) Answer {
 	if !r.shards.Leads(c.Shard) {
 		return Answer{Refusal: raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
 	defer cancel()
 	s := r.shards.Of(c.Shard)
-	result, err := r.doHere(ctx, s, s.Leader().Term, command{
-		size: len(c.Body), encode: func(dst []byte) []byte { return append(dst, c.Body...) }, grows: c.Adds, keyed: c.Keyed,
+	result, err := r.doHere(ctx, s, s.Leader().Term, Command{
+		Size: len(c.Body), Encode: func(dst []byte) []byte { return append(dst, c.Body...) }, Grows: c.Adds, Keyed: c.Keyed,
 		body: c.Body, ticket: c.Ticket,
 	})
 	if err != nil {

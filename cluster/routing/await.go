@@ -1,4 +1,4 @@
-package cluster
+package routing
 
 import (
 	"context"
@@ -28,8 +28,8 @@ type PlaceAt struct {
 // awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
 const awaitEvery = 100 * time.Millisecond
 
-// awaitEverywhere waits until every voting member has applied a committed entry.
-func (r *router) awaitEverywhere(ctx context.Context, s *shards.Shard, index uint64) error {
+// AwaitEverywhere waits until every voting member has applied a committed entry.
+func (r *Router) AwaitEverywhere(ctx context.Context, s *shards.Shard, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	now := r.peers.Members()
@@ -46,9 +46,9 @@ func (r *router) awaitEverywhere(ctx context.Context, s *shards.Shard, index uin
 		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
 }
 
-// awaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
+// AwaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
 // names of those that have not when ctx ends.
-func (r *router) awaitReachable(ctx context.Context, s *shards.Shard) (missing []string) {
+func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing []string) {
 	now := r.peers.Members()
 	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
 		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.Id) || r.peers.Status(m.ReplicaID) == nil
@@ -56,15 +56,15 @@ func (r *router) awaitReachable(ctx context.Context, s *shards.Shard) (missing [
 	return r.awaitAtAll(ctx, others, Place{Shard: s.Id, Index: s.Store.Applied()})
 }
 
-// metadataTimeout is how long awaitMetadata waits for a node.
+// metadataTimeout is how long AwaitMetadata waits for a node.
 const metadataTimeout = time.Second
 
-// awaitMetadata waits until the other nodes have applied the metadata that this one has. An append does not confirm the
+// AwaitMetadata waits until the other nodes have applied the metadata that this one has. An append does not confirm the
 // metadata, which would cost a round trip each time. So a change on which appends depend, such as the number of
-// partitions, calls awaitMetadata before it is acknowledged.
+// partitions, calls AwaitMetadata before it is acknowledged.
 //
 // It skips the nodes that are not reachable, and those that have not yet applied a change for which it waited in vain.
-func (r *router) awaitMetadata(ctx context.Context) {
+func (r *Router) AwaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	meta := r.shards.Meta()
@@ -88,7 +88,7 @@ func (r *router) awaitMetadata(ctx context.Context) {
 }
 
 // awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.
-func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
+func (r *Router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
 	lacks := make(chan string, len(members))
 	for _, m := range members {
 		go func() { // the loop below waits for its result
@@ -109,7 +109,7 @@ func (r *router) awaitAtAll(ctx context.Context, members []membership.Member, pl
 
 // awaitAt reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so
 // awaitAt calls it again.
-func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
+func (r *Router) awaitAt(ctx context.Context, node string, place Place) bool {
 	for {
 		place.TimeoutMs = shards.TimeoutMs(ctx)
 		if r.callAwait(ctx, node, place) {
@@ -123,7 +123,7 @@ func (r *router) awaitAt(ctx context.Context, node string, place Place) bool {
 
 // callAwait calls Await of a node, through another one if the link is down. Most other calls need no such detour,
 // because they go to a leader or try each replica.
-func (r *router) callAwait(ctx context.Context, node string, place Place) (applied bool) {
+func (r *Router) callAwait(ctx context.Context, node string, place Place) (applied bool) {
 	reply := new(bool) // a late answer may still write it
 	if via := r.peers.Links.Detour(node); via != "" {
 		return r.peers.Network.Call(ctx, via, "AwaitAt", &PlaceAt{node, place}, reply) == nil && *reply
