@@ -6,6 +6,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"leat/cluster/participants"
 	"leat/cluster/reads"
 	"leat/cluster/shards"
 	"leat/cluster/state"
@@ -14,7 +15,7 @@ import (
 // earlyPrepare prepares the transaction of a lock while its records are appended, which saves a serial raft commit.
 // The commit time must then also be after the append times, or a moment could have only some of the records.
 type earlyPrepare struct {
-	participants *participants
+	participants *participants.Partitions
 	shards       *shards.Set
 	partitions   []state.PartitionID
 	shardIDs     []uint64 // of the partitions, before they were locked
@@ -25,7 +26,7 @@ type earlyPrepare struct {
 }
 
 func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
-	if !e.participants.maySpanShards(e.partitions) {
+	if !e.participants.MaySpanShards(e.partitions) {
 		return
 	}
 	ctx, e.stop = context.WithTimeout(ctx, lockStepTime)

@@ -12,6 +12,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/internal/wire"
+	"leat/cluster/participants"
 	"leat/cluster/proposal"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
@@ -47,7 +48,7 @@ type Locks struct {
 	shards       *shards.Set
 	router       *routing.Router // forwards to the leader
 	version      *version.Tracker
-	participants *participants
+	participants *participants.Partitions
 	coordinator  *transactions.Coordinator
 }
 
@@ -61,7 +62,7 @@ type LockedTopics interface {
 // newLocks returns the Locks of a node. forwarding has to forward commands to other leaders.
 func newLocks(
 	topics LockedTopics, all *shards.Set, forwarding *routing.Router, version *version.Tracker,
-	participants *participants, coordinator *transactions.Coordinator,
+	participants *participants.Partitions, coordinator *transactions.Coordinator,
 ) *Locks {
 	return &Locks{
 		topics: topics, shards: all, router: forwarding, version: version,
@@ -239,7 +240,7 @@ func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends 
 		if err := l.shards.Confirm(ctx, bus.MetaShard); err != nil {
 			return err
 		}
-		return l.participants.notOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)
+		return l.participants.NotOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)
 	}
 	if err := cmp.Or(raftfault.RefusedExpectation(code), raftfault.RefusedTxnStep(code, c.Txn.Producer)); err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/participants"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
@@ -60,7 +61,7 @@ type Node struct {
 	version      *version.Tracker
 	admitter     *admission.Admitter
 	intake       *intake.Gate
-	participants *participants
+	participants *participants.Partitions
 	control      *control.Controller
 	comparison   *comparison
 	maintenance  *maintenance

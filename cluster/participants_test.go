@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/participants"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -21,7 +22,7 @@ type uncoordinated struct {
 	ids   []state.PartitionID
 }
 
-func (r *running) asCoordinator() *participants {
+func (r *running) asCoordinator() *participants.Partitions {
 	return r.participants
 }
 

@@ -12,6 +12,7 @@ import (
 	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/participants"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
@@ -51,7 +52,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.Services, n.Forwarding = n.newServices(direct, forwarding, shared), n.newServices(forwarding, forwarding, shared)
 	n.Filler.admin = n.Forwarding.Admin
 
-	n.participants = newParticipants(n.shards, forwarding, n.version, participantHost{n.Forwarding.Consumers})
+	n.participants = participants.New(n.shards, forwarding, n.version, participantHost{n.Forwarding.Consumers})
 	coordinated := coordinatorView{n.Forwarding.Documents}
 	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
 	n.Forwarding.Transactions = n.Transactions

@@ -1,4 +1,6 @@
-package cluster
+// Package participants executes the steps of a transaction (open, prepare, commit or abort) in the shards of its
+// partitions. It is the participant side of the two-phase commit that package transactions coordinates.
+package participants
 
 import (
 	"cmp"
@@ -20,18 +22,18 @@ import (
 	"leat/log/bus"
 )
 
-// participants takes the steps of a producer's transaction in its partitions, on behalf of its coordinator. Each call
+// Partitions takes the steps of a producer's transaction in its partitions, on behalf of its coordinator. Each call
 // sends one command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may
 // have had an effect in some partitions, and can be repeated.
-type participants struct {
+type Partitions struct {
 	shards  *shards.Set
 	router  *routing.Router // forwards to the leader
 	version *version.Tracker
-	host    ParticipantHost
+	host    Host
 }
 
-// ParticipantHost is what participants needs from the topics and consumer groups of its node.
-type ParticipantHost interface {
+// Host is what participants needs from the topics and consumer groups of its node.
+type Host interface {
 	// AdmitGroup returns an error if a committed offset for id would exceed the quota of the shard.
 	AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error
 	// AdmitMetadata returns an error if the metadata of a committed offset would exceed the quota of its shard.
@@ -40,21 +42,21 @@ type ParticipantHost interface {
 	FinishCreation(ctx context.Context, topic string) error
 }
 
-// newParticipants returns the participants of a node. forwarding has to forward commands to other leaders.
-func newParticipants(all *shards.Set, forwarding *routing.Router, version *version.Tracker, host ParticipantHost) *participants {
-	return &participants{shards: all, router: forwarding, version: version, host: host}
+// New returns the participants of a node. forwarding has to forward commands to other leaders.
+func New(all *shards.Set, forwarding *routing.Router, version *version.Tracker, host Host) *Partitions {
+	return &Partitions{shards: all, router: forwarding, version: version, host: host}
 }
 
 // Open lets a transaction append records to partitions. Errors: NotFound "unknown_topic", bus.CodeProducerFenced,
 // bus.CodeTransactionState if the transaction has ended, Exhausted "quota_exceeded", DiskFull.
-func (p *participants) Open(ctx context.Context, txn state.TxnRef, partitions []state.PartitionID) error {
+func (p *Partitions) Open(ctx context.Context, txn state.TxnRef, partitions []state.PartitionID) error {
 	step := proposal.TxnStep{Txn: txn, Action: proposal.TxnOpen, Targets: proposal.TxnTargets(partitions...)}
 	return cmp.Or(p.run(ctx, step)...)
 }
 
 // StoreOffsets opens a transaction in partitions, and stores an offset in each until it ends. offsets[i] is for in[i].
 // It returns a result for each: nil, an error of Open, or Conflict "fenced".
-func (p *participants) StoreOffsets(
+func (p *Partitions) StoreOffsets(
 	ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit,
 ) []error {
 	errs, step := make([]error, len(offsets)), proposal.TxnStep{Txn: txn, Action: proposal.TxnOffsets}
@@ -72,7 +74,7 @@ func (p *participants) StoreOffsets(
 }
 
 // admitOffset checks the quotas of committed offsets, because the end of the transaction must not fail.
-func (p *participants) admitOffset(
+func (p *Partitions) admitOffset(
 	ctx context.Context, id state.PartitionID, o *bus.PendingCommit,
 ) (t proposal.TxnTarget, err error) {
 	_, s, err := p.shards.Locate(o.Place.Topic, o.Place.Partition)
@@ -97,10 +99,10 @@ func (p *participants) admitOffset(
 // one command commits the whole transaction, or if the cluster has no moments.
 //
 // With skipsDown it leaves out the shards that are down, so that they do not keep the others from committing.
-func (p *participants) Prepare(
+func (p *Partitions) Prepare(
 	ctx context.Context, txn state.TxnRef, partitions []state.PartitionID, skipsDown bool,
 ) (commitMs int64, err error) {
-	if !p.maySpanShards(partitions) {
+	if !p.MaySpanShards(partitions) {
 		return 0, nil
 	}
 	version, err := p.version.Confirmed(ctx, feature.Moments)
@@ -129,8 +131,8 @@ func (p *participants) Prepare(
 // prepareTime is how long Prepare waits for shards before it checks again whether they are down.
 const prepareTime = time.Second
 
-// maySpanShards reports whether some partitions are in several shards, or may be after a move.
-func (p *participants) maySpanShards(partitions []state.PartitionID) bool {
+// MaySpanShards reports whether some partitions are in several shards, or may be after a move.
+func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
 	if len(partitions) < 2 {
 		return false
 	}
@@ -145,7 +147,7 @@ func (p *participants) maySpanShards(partitions []state.PartitionID) bool {
 // End commits or aborts a transaction in the partitions in which it may have records or offsets. They refuse epochs
 // below txn.Epoch from then on. It also succeeds on a full disk, and for topics that have been deleted. commitMs is the
 // result of Prepare.
-func (p *participants) End(
+func (p *Partitions) End(
 	ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID,
 ) error {
 	step := proposal.TxnStep{Txn: txn, Action: proposal.TxnAbort, Targets: proposal.TxnTargets(partitions...)}
@@ -156,13 +158,13 @@ func (p *participants) End(
 }
 
 // run takes a step in all its targets, and returns the result of each.
-func (p *participants) run(ctx context.Context, step proposal.TxnStep) []error {
+func (p *Partitions) run(ctx context.Context, step proposal.TxnStep) []error {
 	errs, _ := p.runTimed(ctx, step)
 	return errs
 }
 
 // runTimed is like run. After a TxnPrepare it also returns the log time of each target's shard.
-func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (errs []error, times []int64) {
+func (p *Partitions) runTimed(ctx context.Context, step proposal.TxnStep) (errs []error, times []int64) {
 	errs, times = make([]error, len(step.Targets)), make([]int64, len(step.Targets))
 	left := make([]int, len(step.Targets))
 	for i := range left {
@@ -194,7 +196,7 @@ func (p *participants) runTimed(ctx context.Context, step proposal.TxnStep) (err
 
 // runIn takes a step in those of its targets that locate expects in one shard, and sets their elements of errs. It
 // returns the log time with which the shard has answered a TxnPrepare.
-func (p *participants) runIn(
+func (p *Partitions) runIn(
 	ctx context.Context, shard uint64, step proposal.TxnStep, indexes []int, errs []error,
 ) (logMs int64) {
 	part := proposal.TxnStep{Txn: step.Txn, Action: step.Action, CommitMs: step.CommitMs}
@@ -214,7 +216,7 @@ func (p *participants) runIn(
 		case err != nil:
 			errs[i] = fmt.Errorf("continue transaction %q in its partitions: %w", step.Txn.ID, err)
 		case proposal.Code(codes[n]) == proposal.NotOpen:
-			errs[i] = p.notOpen(ctx, step.Action, step.Targets[i].ID.PartitionID, shard)
+			errs[i] = p.NotOpen(ctx, step.Action, step.Targets[i].ID.PartitionID, shard)
 		default:
 			errs[i] = raftfault.RefusedTxnStep(proposal.Code(codes[n]), step.Txn.Producer)
 		}
@@ -223,7 +225,7 @@ func (p *participants) runIn(
 }
 
 // send proposes a step in a shard, and returns its result, which begins with a proposal.Code for each target.
-func (p *participants) send(ctx context.Context, shard uint64, step *proposal.TxnStep) ([]byte, error) {
+func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnStep) ([]byte, error) {
 	if shard == 0 {
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
@@ -237,8 +239,8 @@ func (p *participants) send(ctx context.Context, shard uint64, step *proposal.Tx
 	return r.Body, nil
 }
 
-// notOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
-func (p *participants) notOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
+// NotOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
+func (p *Partitions) NotOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
 	switch topic, shard := p.shards.LocateID(id); {
 	case topic != nil && shard != in:
 		return raftfault.Moving()
