@@ -16,6 +16,7 @@ import (
 	"leat/cluster/admission"
 	"leat/cluster/control"
 	"leat/cluster/disk"
+	"leat/cluster/divergence"
 	"leat/cluster/host"
 	"leat/cluster/intake"
 	"leat/cluster/members"
@@ -63,7 +64,7 @@ type Node struct {
 	intake       *intake.Gate
 	participants *participants.Partitions
 	control      *control.Controller
-	comparison   *comparison
+	comparison   *divergence.Detector
 	maintenance  *maintenance
 }
 
@@ -172,7 +173,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
 		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin}, c.Logger) },
 		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
-		func(ctx context.Context) { n.comparison.run(ctx, c.CompareEvery) },
+		func(ctx context.Context) { n.comparison.Run(ctx, c.CompareEvery) },
 		n.maintenance.removeLateSnapshots, n.Freezes.Run,
 	)
 }

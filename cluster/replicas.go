@@ -36,7 +36,7 @@ func (n *Node) followMembers(ctx context.Context) {
 			s.Clock.CatchUp()
 		}
 		n.shards.UpdateRoundTrips()
-		n.comparison.check(ctx)
+		n.comparison.Check(ctx)
 	}
 	n.peers.Follow(ctx, open, polled, n.life.Fail)
 }

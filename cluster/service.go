@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/cluster/backup"
+	"leat/cluster/divergence"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/payloads"
 	"leat/cluster/reads"
@@ -167,9 +168,9 @@ func (s *service) Keep(id uint64, _ *int) error {
 }
 
 // Diverged records that another node has diverged and stops.
-func (s *service) Diverged(d *Divergence, _ *int) error {
+func (s *service) Diverged(d *divergence.Notice, _ *int) error {
 	if p := s.node.peers.Members().Others[d.Replica]; p != nil {
-		s.node.comparison.noteDiverged(p, d.Shard, d.Index)
+		s.node.comparison.NoteDiverged(p, d.Shard, d.Index)
 	}
 	return nil
 }

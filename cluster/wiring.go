@@ -8,6 +8,7 @@ import (
 	"leat/cluster/admission"
 	"leat/cluster/control"
 	"leat/cluster/disk"
+	"leat/cluster/divergence"
 	"leat/cluster/host"
 	"leat/cluster/intake"
 	"leat/cluster/members"
@@ -58,7 +59,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.Forwarding.Transactions = n.Transactions
 	n.Locks = newLocks(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
 
-	n.comparison = newComparison(c.settings(), n.shards, n.peers, n.life, c.Logger)
+	n.comparison = divergence.NewDetector(c.settings(), n.shards, n.peers, n.life, c.Logger)
 	n.maintenance = newMaintenance(MaintenanceConfig{
 		Dir: c.Dir, FS: c.FS, CheckpointEvery: c.CheckpointEvery, Logger: c.Logger,
 		RaftLogBytes: c.RaftLogBytes, CatchUpBytes: c.CatchUpBytes, RaftLogFiles: c.RaftLogFiles,

@@ -1,4 +1,6 @@
-package cluster
+// Package divergence compares digests of the replicas of each shard, and stops a node whose state differs from that of
+// the majority.
+package divergence
 
 import (
 	"context"
@@ -17,11 +19,11 @@ import (
 	"leat/internal/tick"
 )
 
-// comparison detects replicas whose state has diverged. The replicas of a shard are equal by construction, but a bug or
+// Detector detects replicas whose state has diverged. The replicas of a shard are equal by construction, but a bug or
 // faulty memory could change that, and nothing else would detect it. So the leader of a shard periodically proposes a
 // comparison: every replica computes a digest of its state at that raft index and sends it to the others with its
 // status. A replica stops permanently if a majority has a different digest.
-type comparison struct {
+type Detector struct {
 	settings *membership.Settings
 	shards   *shards.Set
 	peers    *members.Peers
@@ -39,16 +41,16 @@ type Lifecycle interface {
 	Fail(reason error)
 }
 
-// newComparison returns the comparison of a node. settings name the data directory that it marks after a divergence.
-func newComparison(
+// NewDetector returns the comparison of a node. settings name the data directory that it marks after a divergence.
+func NewDetector(
 	settings *membership.Settings, all *shards.Set, peers *members.Peers, life Lifecycle, logger *slog.Logger,
-) *comparison {
-	return &comparison{settings: settings, shards: all, peers: peers, life: life, logger: logger}
+) *Detector {
+	return &Detector{settings: settings, shards: all, peers: peers, life: life, logger: logger}
 }
 
-// run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
+// Run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
 // ends.
-func (c *comparison) run(ctx context.Context, every time.Duration) {
+func (c *Detector) Run(ctx context.Context, every time.Duration) {
 	compared := make(map[uint64]uint64)
 	for range tick.Every(ctx, every) {
 		for _, s := range c.shards.Here() {
@@ -66,9 +68,9 @@ func (c *comparison) run(ctx context.Context, every time.Duration) {
 	}
 }
 
-// check looks for nodes whose state differs from that of the majority. For each shard it uses the latest raft index at
+// Check looks for nodes whose state differs from that of the majority. For each shard it uses the latest raft index at
 // which a majority has the same digest.
-func (c *comparison) check(ctx context.Context) {
+func (c *Detector) Check(ctx context.Context) {
 	for _, s := range c.shards.Here() {
 		for _, d := range slices.Backward(s.Machine.Digests()) {
 			if c.checkAt(ctx, s.Shard, d) {
@@ -79,7 +81,7 @@ func (c *comparison) check(ctx context.Context) {
 }
 
 // checkAt compares the digests at one raft index. It returns false if no majority has the same digest.
-func (c *comparison) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest) bool {
+func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest) bool {
 	m := c.peers.Members()
 	votes := map[uint64]int{own.Sum: 1}
 	others := make(map[*members.Remote]uint64)
@@ -111,7 +113,7 @@ func (c *comparison) checkAt(ctx context.Context, s *shards.Shard, own fsm.Diges
 			if theirs == sum {
 				other.Diverged.Delete(s.Id)
 			} else {
-				c.noteDiverged(other, s.Id, own.Index)
+				c.NoteDiverged(other, s.Id, own.Index)
 			}
 		}
 		return true
@@ -120,7 +122,7 @@ func (c *comparison) checkAt(ctx context.Context, s *shards.Shard, own fsm.Diges
 }
 
 // stop shuts this node down permanently, because it is unknown which parts of its state are wrong, and since when.
-func (c *comparison) stop(ctx context.Context, shard, index uint64) {
+func (c *Detector) stop(ctx context.Context, shard, index uint64) {
 	reason := fault.New(fault.Corrupt, "diverged",
 		"the state of shard %d is not that of the majority at raft index %d: this directory must not be used any more",
 		shard, index)
@@ -131,7 +133,7 @@ func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 		telling.Go(func() {
 			ctx, cancel := context.WithTimeout(ctx, members.PollEvery)
 			defer cancel()
-			d := &Divergence{c.peers.Identity.ReplicaID, shard, index}
+			d := &Notice{c.peers.Identity.ReplicaID, shard, index}
 			if err := c.peers.Network.Call(ctx, other.ID, "Diverged", d, new(int)); err != nil {
 				c.logger.Warn("a node was not told why this one stops", "node", other.ID, "error", err)
 			}
@@ -144,13 +146,13 @@ func (c *comparison) stop(ctx context.Context, shard, index uint64) {
 	c.life.Fail(reason)
 }
 
-// noteDiverged logs, once, that the state of another node differs from that of the majority.
-func (c *comparison) noteDiverged(other *members.Remote, shard, index uint64) {
+// NoteDiverged logs, once, that the state of another node differs from that of the majority.
+func (c *Detector) NoteDiverged(other *members.Remote, shard, index uint64) {
 	if _, known := other.Diverged.LoadOrStore(shard, index); !known {
 		c.logger.Error("a node has another state than the majority and stops",
 			"node", other.ID, "shard", shard, "index", index)
 	}
 }
 
-// Divergence is sent by a node that stops because its state differs from that of the majority.
-type Divergence struct{ Replica, Shard, Index uint64 }
+// Notice is sent by a node that stops because its state differs from that of the majority.
+type Notice struct{ Replica, Shard, Index uint64 }
