@@ -183,7 +183,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			}
 			leader := g.nodes[g.leader(firstDataShard)]
 			if raftLogBytes > 0 {
-				leader.maintenance.compact(within(t, testenv.Patience))
+				leader.maintenance.Compact(within(t, testenv.Patience))
 			}
 			apply := small.applying.shut()
 			defer apply()

@@ -170,7 +170,7 @@ func testRestoredCluster(t *testing.T) {
 	joined := g.add("d")
 	g.settled("a", "b", "c", "d")
 	g.wantValues(joined, "orders", 1, want)
-	g.nodes[0].maintenance.compact(t.Context())
+	g.nodes[0].maintenance.Compact(t.Context())
 	g.stop(0)
 	g.append("orders", 1, "more")
 	g.restart(0)

@@ -145,7 +145,7 @@ func testCompactedTopic(t *testing.T) {
 	c.same("the table after a repair")
 
 	for _, n := range c.nodes {
-		n.maintenance.compact(t.Context())
+		n.maintenance.Compact(t.Context())
 	}
 	c.add("d")
 	c.settled("a", "b", "c", "d")

@@ -19,6 +19,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/host"
 	"leat/cluster/intake"
+	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/participants"
@@ -65,7 +66,7 @@ type Node struct {
 	participants *participants.Partitions
 	control      *control.Controller
 	comparison   *divergence.Detector
-	maintenance  *maintenance
+	maintenance  *maintenance.Tasks
 }
 
 // Services are the functions of a node for clients and queries. If another node is the leader of the shard, a write
@@ -125,7 +126,7 @@ func (n *Node) Run(ctx context.Context) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	group, ctx := errgroup.WithContext(ctx)
-	tasks := []func(context.Context) error{n.start, n.maintenance.saveImages}
+	tasks := []func(context.Context) error{n.start, n.maintenance.SaveImages}
 	for _, task := range n.tasks() {
 		tasks = append(tasks, func(ctx context.Context) error { task(ctx); return nil })
 	}
@@ -136,7 +137,7 @@ func (n *Node) Run(ctx context.Context) error {
 	for _, task := range tasks {
 		group.Go(func() error { return task(ctx) })
 	}
-	err := n.maintenance.run(ctx, func() { n.Topics.shared.forgetTurns(n.shards.MetaStore().Topics()) })
+	err := n.maintenance.Run(ctx, func() { n.Topics.shared.forgetTurns(n.shards.MetaStore().Topics()) })
 	if !n.life.ending.Load() {
 		leaving, left := context.WithTimeout(context.Background(), handOverTimeout)
 		n.HandOver(leaving)
@@ -158,7 +159,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },
 		func(ctx context.Context) { watchdog.Probe(ctx, c.FS, membership.LockFile(c.Dir), c.Logger) },
 		func(ctx context.Context) { n.shards.Health.Monitor(ctx, c.Logger) },
-		n.maintenance.expire, n.maintenance.watchDisk, n.maintenance.tendPayloads, n.Storage.enforce,
+		n.maintenance.Expire, n.maintenance.WatchDisk, n.maintenance.TendPayloads, n.Storage.enforce,
 		func(ctx context.Context) { n.Storage.compact(ctx, c.CheckpointEvery) },
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
 	}
@@ -174,7 +175,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin}, c.Logger) },
 		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
 		func(ctx context.Context) { n.comparison.Run(ctx, c.CompareEvery) },
-		n.maintenance.removeLateSnapshots, n.Freezes.Run,
+		n.maintenance.RemoveLateSnapshots, n.Freezes.Run,
 	)
 }
 

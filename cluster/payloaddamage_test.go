@@ -226,7 +226,7 @@ func testPayloadWithoutACopy(t *testing.T) {
 		testenv.Eventually(t, "only the raft log has the deleted record", func() bool {
 			return len(payloadFiles(filepath.Join(g.configs[i].Dir, "shards"))) == 1
 		})
-		n.maintenance.compact(within(t, testenv.Patience)) // raft takes no further snapshot without a new entry
+		n.maintenance.Compact(within(t, testenv.Patience)) // raft takes no further snapshot without a new entry
 		harmPayload(t, g.configs[i].Dir, 99, payloadHarms()["truncated"])
 	}
 	g.restart(2)
@@ -252,7 +252,7 @@ func testStartWaitsForACopy(t *testing.T) {
 	_, err := s.Call(within(t, testenv.Patience), proposal.CommandHeaderBytes, proposal.EncodeTick)
 	must(t, err)
 	testenv.Eventually(t, "the leader has removed the entries", func() bool {
-		leader.maintenance.removeEntries(t.Context(), s, s.Store.Applied())
+		leader.maintenance.RemoveEntries(t.Context(), s, s.Store.Applied())
 		return len(payloadFiles(filepath.Join(g.configs[0].Dir, "raft"))) == 0
 	})
 	g.stop(0)
@@ -374,7 +374,7 @@ func testLostPayloadOfACompactedTopic(t *testing.T) {
 	_, err := r.CreateTopic(ctx, "table", 1)
 	must(t, err)
 	must(t, r.SetRetention(ctx, "table", bus.AnyPartition, bus.Retention{Cleanup: bus.CleanupCompact}))
-	must(t, r.maintenance.checkpoint())
+	must(t, r.maintenance.Checkpoint())
 	_, err = r.Append(ctx, bus.Append{Topic: "table", Block: block(largeValue(0))})
 	kind(t, err, fault.Invalid, "missing_key")
 	disk.dead.Store(true)

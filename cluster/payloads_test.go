@@ -114,7 +114,7 @@ func testLargeAppendsAreWrittenOnce(t *testing.T) {
 		must(t, err)
 	}
 	testenv.Eventually(t, "the raft log has no payload files", func() bool {
-		r.maintenance.compact(ctx)
+		r.maintenance.Compact(ctx)
 		return len(payloadFiles(filepath.Join(c.Dir, "raft"))) == 0
 	})
 	must(t, r.stop())
@@ -142,7 +142,7 @@ func testPowerCutKeepsLargeAppends(t *testing.T) {
 			must(t, err)
 		}
 		if i%3 == 0 {
-			must(t, r.maintenance.checkpoint())
+			must(t, r.maintenance.Checkpoint())
 			continue
 		}
 		disk = disk.Crash()

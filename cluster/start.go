@@ -91,8 +91,8 @@ func (n *Node) open(ctx context.Context) error {
 	*n.identity = id
 	n.control.Self, n.control.InitialShards = id.ReplicaID, id.DataShards
 	if files, ok := n.config.FS.(disk.StatFS); ok && n.config.clustered() {
-		// The other nodes send entries and snapshots before Run. If this measurement fails, watchDisk reports it.
-		_ = n.maintenance.measureDisk(files)
+		// The other nodes send entries and snapshots before Run. If this measurement fails, WatchDisk reports it.
+		_ = n.maintenance.MeasureDisk(files)
 	}
 	if err := n.connect(ctx, isNew); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (n *Node) open(ctx context.Context) error {
 	if n.host, err = openHost(n.hostConfig()); err != nil {
 		return err
 	}
-	n.maintenance.useHost(n.host)
+	n.maintenance.UseHost(n.host)
 	if err = n.startRaft(ctx); err != nil {
 		n.host.Close()
 	}

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/host"
 	"leat/cluster/intake"
+	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/participants"
@@ -60,7 +61,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.Locks = newLocks(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
 
 	n.comparison = divergence.NewDetector(c.settings(), n.shards, n.peers, n.life, c.Logger)
-	n.maintenance = newMaintenance(MaintenanceConfig{
+	n.maintenance = maintenance.New(maintenance.Config{
 		Dir: c.Dir, FS: c.FS, CheckpointEvery: c.CheckpointEvery, Logger: c.Logger,
 		RaftLogBytes: c.RaftLogBytes, CatchUpBytes: c.CatchUpBytes, RaftLogFiles: c.RaftLogFiles,
 	}, n.shards, n.peers, forwarding, n.disk, unwritten, n.raftLog)

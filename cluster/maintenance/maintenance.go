@@ -1,4 +1,6 @@
-package cluster
+// Package maintenance has the background tasks that bound a node's disk usage and startup time. They write checkpoints
+// and images of the state, compact the raft log, expire documents, and measure the free disk space.
+package maintenance
 
 import (
 	"context"
@@ -35,10 +37,10 @@ const (
 	compactMeasurements = 50
 )
 
-// maintenance runs the background tasks that limit a node's disk usage and start time: it writes checkpoints and
+// Tasks runs the background tasks that limit a node's disk usage and start time: it writes checkpoints and
 // images, compacts the raft log, expires documents, and monitors the free disk space.
-type maintenance struct {
-	config  MaintenanceConfig
+type Tasks struct {
+	config  Config
 	shards  *shards.Set
 	peers   *members.Peers
 	router  *routing.Router // forwards to the leader
@@ -48,8 +50,8 @@ type maintenance struct {
 	host    *dragonboat.NodeHost // set once raft runs
 }
 
-// MaintenanceConfig has the settings of maintenance. See Config for their meaning.
-type MaintenanceConfig struct {
+// Config has the settings of maintenance. See Config for their meaning.
+type Config struct {
 	Dir             string
 	FS              log.FS
 	CheckpointEvery time.Duration
@@ -59,22 +61,22 @@ type MaintenanceConfig struct {
 	Logger          *slog.Logger
 }
 
-// newMaintenance returns the maintenance of a node. forwarding has to forward commands to other leaders.
-func newMaintenance(
-	config MaintenanceConfig, all *shards.Set, peers *members.Peers, forwarding *routing.Router,
+// New returns the maintenance of a node. forwarding has to forward commands to other leaders.
+func New(
+	config Config, all *shards.Set, peers *members.Peers, forwarding *routing.Router,
 	space *disk.Space, backlog *intake.Backlog, raftLog *host.RaftLog,
-) *maintenance {
-	return &maintenance{
+) *Tasks {
+	return &Tasks{
 		config: config, shards: all, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,
 	}
 }
 
-// useHost sets the node host. Call it before any task runs.
-func (m *maintenance) useHost(h *dragonboat.NodeHost) { m.host = h }
+// UseHost sets the node host. Call it before any task runs.
+func (m *Tasks) UseHost(h *dragonboat.NodeHost) { m.host = h }
 
-// run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
+// Run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
 // It calls eachRound once in every Config.CheckpointEvery.
-func (m *maintenance) run(ctx context.Context, eachRound func()) error {
+func (m *Tasks) Run(ctx context.Context, eachRound func()) error {
 	if torn := m.raftLog.DB().Torn(); torn != "" {
 		m.config.Logger.Warn("an incomplete write was cut off the raft log: this is normal after a power cut, and "+
 			"otherwise the disk may have lost the last records", "file", torn)
@@ -82,7 +84,7 @@ func (m *maintenance) run(ctx context.Context, eachRound func()) error {
 	var pace checkpointPace
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		if pace.next(m.partitionSyncs()) || m.disk.Low() { // a checkpoint removes obsolete files
-			if err := m.checkpoint(); err != nil {
+			if err := m.Checkpoint(); err != nil {
 				return err
 			}
 		}
@@ -92,7 +94,7 @@ func (m *maintenance) run(ctx context.Context, eachRound func()) error {
 		}
 		eachRound()
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
-			m.compact(ctx)
+			m.Compact(ctx)
 		} else {
 			for _, s := range m.shards.Here() {
 				m.releaseSurplus(ctx, s)
@@ -102,11 +104,11 @@ func (m *maintenance) run(ctx context.Context, eachRound func()) error {
 			return err
 		}
 	}
-	return m.checkpoint()
+	return m.Checkpoint()
 }
 
-// checkpoint writes a checkpoint of every shard that has changed since its last one.
-func (m *maintenance) checkpoint() error {
+// Checkpoint writes a checkpoint of every shard that has changed since its last one.
+func (m *Tasks) Checkpoint() error {
 	for _, s := range m.shards.Here() {
 		if !s.Machine.CheckpointDue() || s.Store.Closed() {
 			continue
@@ -119,16 +121,16 @@ func (m *maintenance) checkpoint() error {
 }
 
 // partitionSyncs returns the sum of fsm.Machine.PartitionSyncs.
-func (m *maintenance) partitionSyncs() (total int64) {
+func (m *Tasks) partitionSyncs() (total int64) {
 	for _, s := range m.shards.Here() {
 		total += s.Machine.PartitionSyncs()
 	}
 	return total
 }
 
-// compact requests a snapshot of every shard from raft, which then removes older entries from its log. For a state
+// Compact requests a snapshot of every shard from raft, which then removes older entries from its log. For a state
 // machine on disk, such a snapshot has no data: it only records a raft index.
-func (m *maintenance) compact(ctx context.Context) {
+func (m *Tasks) Compact(ctx context.Context) {
 	for _, s := range m.shards.Here() {
 		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: m.removable(s)}
 		if option.CompactionIndex == 0 {
@@ -139,7 +141,7 @@ func (m *maintenance) compact(ctx context.Context) {
 }
 
 // snapshot requests a snapshot of a shard. Raft rejects that if it has applied no entry since the last request.
-func (m *maintenance) snapshot(ctx context.Context, s *shards.Local, option dragonboat.SnapshotOption) (rejected bool) {
+func (m *Tasks) snapshot(ctx context.Context, s *shards.Local, option dragonboat.SnapshotOption) (rejected bool) {
 	timeout, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	_, err := m.host.SyncRequestSnapshot(timeout, s.Id, option)
@@ -150,10 +152,10 @@ func (m *maintenance) snapshot(ctx context.Context, s *shards.Local, option drag
 	return rejected
 }
 
-// tendPayloads repairs damaged payload files until ctx ends. It removes the entries whose payloads cannot be repaired,
+// TendPayloads repairs damaged payload files until ctx ends. It removes the entries whose payloads cannot be repaired,
 // so that a node that lacks them gets a snapshot instead. It also removes entries that keep many obsolete payloads,
 // once no replica needs them.
-func (m *maintenance) tendPayloads(ctx context.Context) {
+func (m *Tasks) TendPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Here() {
 			end := s.Payloads.RepairFound(ctx)
@@ -162,14 +164,14 @@ func (m *maintenance) tendPayloads(ctx context.Context) {
 				end = wasteful
 			}
 			if end > 0 && ctx.Err() == nil {
-				m.removeEntries(ctx, s, end)
+				m.RemoveEntries(ctx, s, end)
 			}
 		}
 	}
 }
 
-// removeEntries makes one attempt to remove the entries of a shard up to end, which have been applied.
-func (m *maintenance) removeEntries(ctx context.Context, s *shards.Local, end uint64) {
+// RemoveEntries makes one attempt to remove the entries of a shard up to end, which have been applied.
+func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) {
 	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true} // removes all entries that the snapshot covers
 	if end < s.Store.Applied() {
 		option.CompactionIndex = end
@@ -182,7 +184,7 @@ func (m *maintenance) removeEntries(ctx context.Context, s *shards.Local, end ui
 }
 
 // allAnswer reports whether the status of all other replicas of a shard is known.
-func (m *maintenance) allAnswer(s *shards.Local) bool {
+func (m *Tasks) allAnswer(s *shards.Local) bool {
 	isSilent := func(other *members.Remote) bool { return other.Status() == nil }
 	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.Id), isSilent)
 }
@@ -192,7 +194,7 @@ func (m *maintenance) allAnswer(s *shards.Local) bool {
 // because they would fill the disk. It also keeps what other nodes need, even absent ones.
 //
 // If the disk is short of space, it keeps no extra entries for a node that lags, and none that all replicas have.
-func (m *maintenance) removable(s *shards.Local) uint64 {
+func (m *Tasks) removable(s *shards.Local) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
 	if reader, err := m.host.GetLogReader(s.Id); err == nil && !m.peers.IsLone() {
@@ -216,7 +218,7 @@ func (m *maintenance) removable(s *shards.Local) uint64 {
 //
 // A node that restores a snapshot needs the entries after it. Without them it would need another snapshot, and never
 // catch up with a busy cluster.
-func (m *maintenance) needed(s *shards.Local, first uint64) uint64 {
+func (m *Tasks) needed(s *shards.Local, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.Machine.Streamed(), false
 	for _, other := range m.peers.Members().Others {
 		status := other.Status()
@@ -236,10 +238,10 @@ func (m *maintenance) needed(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// expire proposes an entry that advances log time when a document is due to expire, in the shards whose leader is this
+// Expire proposes an entry that advances log time when a document is due to expire, in the shards whose leader is this
 // node. Without it, documents would not expire while there are no writes. After the machine has slept, log time has to
 // catch up.
-func (m *maintenance) expire(ctx context.Context) {
+func (m *Tasks) Expire(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
 		for _, s := range m.shards.Here() {
 			s.Clock.CatchUp()
@@ -254,10 +256,10 @@ func (m *maintenance) expire(ctx context.Context) {
 	}
 }
 
-// saveImages writes an image of a shard's state when its state log has grown enough, until ctx ends. A checkpoint does
+// SaveImages writes an image of a shard's state when its state log has grown enough, until ctx ends. A checkpoint does
 // not need a new image, because a start applies the state log to the last one. Images limit how much a start has to
 // read and how much is on disk: about three times the size of the state, for two images and the state log between them.
-func (m *maintenance) saveImages(ctx context.Context) error {
+func (m *Tasks) SaveImages(ctx context.Context) error {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Here() {
 			if !s.Machine.ImageDue() || !m.disk.HasSpaceForImage(s.Machine.NextImageBytes()) {
@@ -275,9 +277,9 @@ func (m *maintenance) saveImages(ctx context.Context) error {
 	return nil
 }
 
-// watchDisk measures the free disk space until ctx ends. While there is too little, it compacts the raft log regardless
+// WatchDisk measures the free disk space until ctx ends. While there is too little, it compacts the raft log regardless
 // of its size.
-func (m *maintenance) watchDisk(ctx context.Context) {
+func (m *Tasks) WatchDisk(ctx context.Context) {
 	files, ok := m.config.FS.(disk.StatFS)
 	if !ok {
 		return
@@ -287,7 +289,7 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 	var compacting atomic.Bool
 	failing := false
 	for short := 0; ; { // measurements since the disk became short of space
-		err := m.measureDisk(files)
+		err := m.MeasureDisk(files)
 		if err != nil && !failing {
 			m.config.Logger.Warn("the free space of the disk could not be measured", "error", err)
 		}
@@ -300,7 +302,7 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 			if short%compactMeasurements == 0 && !compacting.Swap(true) { // in the background, so that measuring goes on
 				compaction.Go(func() {
 					defer compacting.Store(false)
-					m.compact(ctx)
+					m.Compact(ctx)
 				})
 			}
 			short++
@@ -313,13 +315,13 @@ func (m *maintenance) watchDisk(ctx context.Context) {
 	}
 }
 
-// measureDisk measures the free disk space once.
-func (m *maintenance) measureDisk(files disk.StatFS) error {
+// MeasureDisk measures the free disk space once.
+func (m *Tasks) MeasureDisk(files disk.StatFS) error {
 	return m.backlog.Measure(files, m.config.Dir, m.measured)
 }
 
 // measured records a measurement, and logs when the node starts or stops refusing writes.
-func (m *maintenance) measured(free, total int64) {
+func (m *Tasks) measured(free, total int64) {
 	was := m.disk.Full()
 	m.disk.Set(free, total)
 	switch full := m.disk.Full(); {
@@ -331,8 +333,8 @@ func (m *maintenance) measured(free, total int64) {
 	}
 }
 
-// removeLateSnapshots removes outdated snapshots periodically, until ctx ends.
-func (m *maintenance) removeLateSnapshots(ctx context.Context) {
+// RemoveLateSnapshots removes outdated snapshots periodically, until ctx ends.
+func (m *Tasks) RemoveLateSnapshots(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Here() {
 			if err := host.RemoveLateSnapshots(m.config.FS, m.config.Dir, s.Id, s.Replica, s.Store.Applied()); err != nil {

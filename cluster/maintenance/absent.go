@@ -1,4 +1,4 @@
-package cluster
+package maintenance
 
 import (
 	"context"
@@ -23,7 +23,7 @@ const catchUpFactor = 4
 
 // neededByAbsent returns the raft index after which entries are kept for the members that take none at present, because
 // they do not answer or have no disk space. first is the first entry in the log.
-func (m *maintenance) neededByAbsent(s *shards.Local, first uint64) uint64 {
+func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	needed, db := uint64(math.MaxUint64), m.raftLog.DB()
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
 		return needed
@@ -46,7 +46,7 @@ func (m *maintenance) neededByAbsent(s *shards.Local, first uint64) uint64 {
 
 // releaseSurplus removes many entries that were kept for another member and are no longer needed. A compaction would do
 // that too, but only after further writes.
-func (m *maintenance) releaseSurplus(ctx context.Context, s *shards.Local) {
+func (m *Tasks) releaseSurplus(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.Id, s.Replica, end, m.config.RaftLogBytes)
 	}
@@ -54,6 +54,6 @@ func (m *maintenance) releaseSurplus(ctx context.Context, s *shards.Local) {
 		return
 	}
 	if end := m.removable(s); isLarge(end) {
-		m.removeEntries(ctx, s, end)
+		m.RemoveEntries(ctx, s, end)
 	}
 }

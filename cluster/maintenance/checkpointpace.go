@@ -1,4 +1,4 @@
-package cluster
+package maintenance
 
 // A checkpoint syncs each partition that has changed, however little. With a thousand queries that would be hundreds of
 // syncs in every Config.CheckpointEvery. So after each syncsPerInterval of them, one such interval passes without a
