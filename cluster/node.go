@@ -22,6 +22,7 @@ import (
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/moments"
 	"leat/cluster/participants"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
@@ -41,7 +42,7 @@ type Node struct {
 	Leaders    *Leaders
 	Filler     *Filler
 	Locks      *Locks
-	Moments    *Moments
+	Moments    *moments.Service
 	// Freezes is only watched in a cluster. The clients of a single node cannot repeat a request elsewhere.
 	Freezes *arrival.Freezes
 

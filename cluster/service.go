@@ -8,6 +8,7 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/divergence"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/moments"
 	"leat/cluster/payloads"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -217,15 +218,15 @@ func (s *service) AwaitAt(p *routing.PlaceAt, applied *bool) error {
 }
 
 // Pin receives a PinCall.
-func (s *service) Pin(c *PinCall, _ *bool) error {
-	s.node.Moments.receive(c)
+func (s *service) Pin(c *moments.PinCall, _ *bool) error {
+	s.node.Moments.Receive(c)
 	return nil
 }
 
 // PinAndReport is like Pin, and returns the highest log time that the jobs of this node may have seen without the pin.
 // Releases 0.5 and 0.6 refuse it.
-func (s *service) PinAndReport(c *PinCall, seenMs *int64) error {
-	s.node.Moments.receive(c)
+func (s *service) PinAndReport(c *moments.PinCall, seenMs *int64) error {
+	s.node.Moments.Receive(c)
 	if s.node.life.serving.Load() { // otherwise it runs no jobs
 		*seenMs = s.node.shards.SeenLogMs()
 	}

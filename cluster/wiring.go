@@ -14,6 +14,7 @@ import (
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
+	"leat/cluster/moments"
 	"leat/cluster/participants"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
@@ -49,7 +50,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
 	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
 	n.Filler = &Filler{direct: direct, copyRate: c.CopyRate}
-	n.Moments = newMoments(n.shards, n.peers, forwarding, n.version)
+	n.Moments = moments.New(n.shards, n.peers, forwarding, n.version)
 	shared := &topicState{changes: newChangeLock()}
 	n.Services, n.Forwarding = n.newServices(direct, forwarding, shared), n.newServices(forwarding, forwarding, shared)
 	n.Filler.admin = n.Forwarding.Admin

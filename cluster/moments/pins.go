@@ -1,4 +1,4 @@
-package cluster
+package moments
 
 import (
 	"context"
@@ -74,7 +74,7 @@ func (t *pinTable) moments(wanted func(bus.Pin) bool) (list []int64) {
 
 // FirstNeeded returns the offset of the first record of a partition that is newer than a pinned moment. It is MaxInt64
 // if nothing is pinned.
-func (m *Moments) FirstNeeded(p *log.Partition) (log.Offset, error) {
+func (m *Service) FirstNeeded(p *log.Partition) (log.Offset, error) {
 	all := m.pins.moments(func(bus.Pin) bool { return true })
 	if len(all) == 0 {
 		return math.MaxInt64, nil
@@ -83,19 +83,19 @@ func (m *Moments) FirstNeeded(p *log.Partition) (log.Offset, error) {
 }
 
 // Pinned returns the moments that are pinned for a version of a query, in ascending order.
-func (m *Moments) Pinned(id string) []int64 {
+func (m *Service) Pinned(id string) []int64 {
 	return m.pins.moments(func(p bus.Pin) bool { return p.Covers(id) })
 }
 
 // Pin pins a moment until release is called, and for bus.MaxPinTime at most. It returns when the other nodes have
 // acknowledged the pin, or after pinCallTime.
-func (m *Moments) Pin(ctx context.Context, pin bus.Pin) (release func()) {
+func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 	return m.hold(ctx, pin, m.send)
 }
 
 // PinEverywhere is like Pin for all queries. reachedMs is the highest log time that any node had seen when it got the
 // pin. It is not complete if a node is too old or too slow to report that.
-func (m *Moments) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
+func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
 	var reached shards.Watermark
 	var unreported atomic.Bool
 	release = m.hold(ctx, bus.Pin{Ms: ms}, func(ctx context.Context, call PinCall, members []uint64) {
@@ -117,7 +117,7 @@ func (m *Moments) PinEverywhere(ctx context.Context, ms int64) (release func(), 
 }
 
 // hold sets a pin, announces it to the other members, and renews it there until release is called.
-func (m *Moments) hold(
+func (m *Service) hold(
 	ctx context.Context, pin bus.Pin, announce func(context.Context, PinCall, []uint64),
 ) (release func()) {
 	call := PinCall{ID: rand.Uint64(), Pin: pin, LeaseMs: pinLease.Milliseconds()}
@@ -142,7 +142,7 @@ func (m *Moments) hold(
 }
 
 // concerned returns the other members that have to know a pin.
-func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
+func (m *Service) concerned(pin bus.Pin) (members []uint64) {
 	for _, other := range m.peers.Members().Others {
 		runs := pin.Queries == nil
 		for _, shard := range pin.Queries {
@@ -156,14 +156,14 @@ func (m *Moments) concerned(pin bus.Pin) (members []uint64) {
 }
 
 // send sets or ends a pin on some members.
-func (m *Moments) send(ctx context.Context, call PinCall, members []uint64) {
+func (m *Service) send(ctx context.Context, call PinCall, members []uint64) {
 	m.callEach(ctx, members, func(ctx context.Context, node string) {
 		_ = m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) // it is repeated
 	})
 }
 
 // callEach calls some members in parallel, within pinCallTime.
-func (m *Moments) callEach(ctx context.Context, members []uint64, call func(ctx context.Context, node string)) {
+func (m *Service) callEach(ctx context.Context, members []uint64, call func(ctx context.Context, node string)) {
 	ctx, cancel := context.WithTimeout(ctx, pinCallTime)
 	defer cancel()
 	var calls sync.WaitGroup
@@ -180,7 +180,7 @@ type PinCall struct {
 	LeaseMs int64 // 0 ends the pin
 }
 
-// receive sets or ends the pin of another node.
-func (m *Moments) receive(c *PinCall) {
+// Receive sets or ends the pin of another node.
+func (m *Service) Receive(c *PinCall) {
 	m.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
 }

@@ -1,4 +1,6 @@
-package cluster
+// Package moments finds the offsets at which topics end at a moment of log time, across shards. It also distributes
+// pins, which ask queries to stop at a moment so that a reader gets a consistent view.
+package moments
 
 import (
 	"context"
@@ -29,8 +31,8 @@ const (
 	maxAdvancePause = 2 * bus.MomentMs * time.Millisecond
 )
 
-// Moments finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
-type Moments struct {
+// Service finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
+type Service struct {
 	shards  *shards.Set
 	peers   *members.Peers
 	follow  *routing.Router // forwards to the leader
@@ -38,13 +40,13 @@ type Moments struct {
 	pins    pinTable
 }
 
-// newMoments returns the Moments of a node. forwarding has to forward commands to other leaders.
-func newMoments(all *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Moments {
-	return &Moments{shards: all, peers: peers, follow: forwarding, version: version}
+// New returns the Moments of a node. forwarding has to forward commands to other leaders.
+func New(all *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Service {
+	return &Service{shards: all, peers: peers, follow: forwarding, version: version}
 }
 
 // HasMoments reports whether the version of the cluster has moments. The other methods may be called only then.
-func (m *Moments) HasMoments(context.Context) bool {
+func (m *Service) HasMoments(context.Context) bool {
 	return m.version.Active().Has(feature.Moments)
 }
 
@@ -60,7 +62,7 @@ type shardEnds struct {
 
 // Ends returns where some topics end at a moment, or at bus.Present. It reads the replicas of this node as far as they
 // are current, and does not wait for a moment to come.
-func (m *Moments) Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error) {
+func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{Offsets: make(map[string][]log.Offset, len(topics))}
 	parts, err := m.divide(ctx, topics, &ends)
 	if err != nil {
@@ -116,7 +118,7 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.Contents, s.read) }
 
 // divide groups the partitions of topics by their shards, and makes room for their offsets in ends.
-func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
+func (m *Service) divide(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
 	for _, name := range topics {
 		t := m.shards.Topic(name)
 		if t == nil {
@@ -147,7 +149,7 @@ func (m *Moments) divide(ctx context.Context, topics []string, ends *bus.Ends) (
 }
 
 // explainNotOpen returns the error for a shard that lacks a partition. It names the topic of that partition.
-func (m *Moments) explainNotOpen(topics []string, part *shardEnds) error {
+func (m *Service) explainNotOpen(topics []string, part *shardEnds) error {
 	for _, id := range part.read.IDs {
 		if t := m.shards.Meta().Store.TopicByID(id.Topic); t != nil && !part.in.Store.HasPartition(id) {
 			return raftfault.UnknownTopic(t.Name)
@@ -176,7 +178,7 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 
 // AllShards is like Ends for no topics, but concerns all data shards that are not down. It sets only LogMs, and
 // the shards whose log time has not reached the moment.
-func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
+func (m *Service) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{AwaitedMs: atMs}
 	for _, s := range m.shards.Data() {
 		if s.IsDown() || !m.shards.IsOpen(s) {
@@ -196,7 +198,7 @@ func (m *Moments) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 
 // ClockMs returns the log time that a write would get in a data shard that this node leads. It is 0 if there is none,
 // because the clock of a follower may be far off.
-func (m *Moments) ClockMs() int64 {
+func (m *Service) ClockMs() int64 {
 	for _, s := range m.shards.Data() {
 		if s.Leads() {
 			return s.Clock.NowMs()
@@ -211,7 +213,7 @@ type advance struct{ toMs int64 }
 // Advance returns a channel that is closed when a shard may have decided more of the time before toMs. If nothing else
 // moves its log time there, Advance does. seenMs is the log time of another shard, which this one then gets at least.
 // So a shard whose clock is behind does not delay moments.
-func (m *Moments) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
+func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 	s := m.shards.Of(shard)
 	return s.Contents.Watch(advance{toMs}, func(ctx context.Context) error {
 		for ticked := false; ; ticked = true {
