@@ -52,7 +52,7 @@ func TestClockOfOneNode(t *testing.T) {
 				t.Helper()
 				g.append("orders", 0, when)
 				leader := g.nodes[g.leader(shard)]
-				must(t, leader.newTrimmer().trimAll(within(t, 10*time.Second)))
+				must(t, leader.NewTrimmer().TrimAll(within(t, 10*time.Second)))
 				if ahead := time.Duration(leader.shards.Of(shard).Store.LogTimeMs()-time.Now().UnixMilli()) * time.Millisecond; ahead.Abs() > 30*time.Second {
 					t.Errorf("%s: log time is %s ahead", when, ahead)
 				}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/cluster/proposal"
+	"leat/cluster/retention"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/feature"
@@ -24,7 +25,7 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 		return err
 	}
-	c := createCommand(t.newTopic(name, partitions, bus.Murmur2), bus.TopicSettings{Retention: policy})
+	c := retention.CreateCommand(t.newTopic(name, partitions, bus.Murmur2), bus.TopicSettings{Retention: policy})
 	c.Topic.Mirrored = true
 	_, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	switch created := t.shards.Topic(name); {
@@ -35,7 +36,7 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	case existed:
 		return nil
 	default:
-		return t.storage.compactNew(ctx, created, 0)
+		return t.storage.CompactNew(ctx, created, 0)
 	}
 }
 
@@ -54,7 +55,7 @@ func (t *Topics) SetMirrorRetention(ctx context.Context, name string, policy bus
 	if err != nil {
 		return err
 	}
-	return t.storage.replacePolicy(ctx, topic, policy)
+	return t.storage.ReplacePolicy(ctx, topic, policy)
 }
 
 func requireMirror(topic *state.Topic) error {

@@ -24,6 +24,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/moments"
 	"leat/cluster/participants"
+	"leat/cluster/retention"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
@@ -77,7 +78,7 @@ type Services struct {
 	Topics    *Topics
 	Consumers *Consumers
 	Documents *Documents
-	Storage   *Storage
+	Storage   *retention.Storage
 	Admin     *Admin
 	// Transactions always forwards its writes, because a transaction spans shards with different leaders.
 	Transactions *transactions.Coordinator
@@ -117,9 +118,9 @@ func (l *lifecycle) Fail(reason error) {
 
 // KeepForReplays sets how the node learns which records queries would read again after a crash. Without it, retention
 // keeps none for them. Call it before Run.
-func (n *Node) KeepForReplays(r Replays) {
-	n.Storage.useReplays(r)
-	n.Forwarding.Storage.useReplays(r)
+func (n *Node) KeepForReplays(r retention.Replays) {
+	n.Storage.UseReplays(r)
+	n.Forwarding.Storage.UseReplays(r)
 }
 
 // Run serves until ctx ends, then closes the node and returns. All goroutines of the node have ended by then.
@@ -160,8 +161,8 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },
 		func(ctx context.Context) { watchdog.Probe(ctx, c.FS, membership.LockFile(c.Dir), c.Logger) },
 		func(ctx context.Context) { n.shards.Health.Monitor(ctx, c.Logger) },
-		n.maintenance.Expire, n.maintenance.WatchDisk, n.maintenance.TendPayloads, n.Storage.enforce,
-		func(ctx context.Context) { n.Storage.compact(ctx, c.CheckpointEvery) },
+		n.maintenance.Expire, n.maintenance.WatchDisk, n.maintenance.TendPayloads, n.Storage.Enforce,
+		func(ctx context.Context) { n.Storage.Compact(ctx, c.CheckpointEvery) },
 		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
 	}
 	for _, s := range n.shards.Here() {

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/retention"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -26,7 +27,7 @@ type services struct {
 	*Topics
 	*Consumers
 	*Documents
-	*Storage
+	*retention.Storage
 	*Admin
 }
 

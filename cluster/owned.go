@@ -9,6 +9,7 @@ import (
 
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/proposal"
+	"leat/cluster/retention"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -33,14 +34,14 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 		}
 	}
 	compacted := bus.TopicSettings{Retention: bus.Retention{Cleanup: bus.CleanupCompact}}
-	c := createCommand(state.Topic{Name: name, Shards: []uint64{shard}, Owned: true}, compacted)
+	c := retention.CreateCommand(state.Topic{Name: name, Shards: []uint64{shard}, Owned: true}, compacted)
 	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	if existed && !topic.Owned {
 		return bus.Topic{}, errNotOfSource(name)
 	}
 	// If this is interrupted, alignCompaction completes it.
 	if created := t.shards.Topic(name); err == nil && !existed && created != nil {
-		err = t.storage.compactNew(ctx, created, 0)
+		err = t.storage.CompactNew(ctx, created, 0)
 	}
 	return topic, err
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/cluster/retention"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -64,7 +65,7 @@ func testOwnedTopics(t *testing.T) {
 	must(t, r.SetRetention(ctx, "shop.orders", bus.AnyPartition, bus.Retention{DeletionsMs: 1000}))
 	must(t, r.SetRetention(ctx, "*", bus.AnyPartition, bus.Retention{MaxBytes: 1}))
 	must(t, r.SetRetention(ctx, "shop.orders", 0, bus.Retention{MaxBytes: 1}))
-	if due, err := r.dueTrims(ctx, map[uint64]lull{}); err != nil || len(due) > 0 {
+	if due, err := r.DueTrims(ctx, map[uint64]retention.Lull{}); err != nil || len(due) > 0 {
 		t.Errorf("retention trims %v, %v", due, err)
 	}
 	for range 2 {

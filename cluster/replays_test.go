@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/retention"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -51,7 +52,7 @@ func TestReplaysKeepTheirRecords(t *testing.T) {
 			must(t, err)
 			for range 10 {
 				var b log.Block
-				b.Add([]byte("key"), []byte(strings.Repeat("x", compactLeast/8)))
+				b.Add([]byte("key"), []byte(strings.Repeat("x", retention.CompactLeast/8)))
 				_, err := r.Append(ctx, bus.Append{Topic: "in", Block: b})
 				must(t, err)
 			}

@@ -217,7 +217,7 @@ func testInterruptedDeletionIsFinished(t *testing.T) {
 	ctx := within(t, 60*time.Second)
 	gone, err := r.CreateTopic(ctx, "gone", 1)
 	must(t, err)
-	orphan := bus.Doc{Key: retentionPrefix + "1000/0", Value: []byte("{}")} // of a topic whose partitions are dropped
+	orphan := bus.Doc{Key: "retention/1000/0", Value: []byte("{}")} // of a topic whose partitions are dropped
 	_, err = r.Transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{orphan}})
 	must(t, err)
 	_, err = r.shards.Meta().Call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopic(b, "gone") })
@@ -226,7 +226,7 @@ func testInterruptedDeletionIsFinished(t *testing.T) {
 		return !slices.Contains(r.shards.Store(firstDataShard).TopicIDs(), gone.ID)
 	})
 	testenv.Eventually(t, "the retention policies are gone", func() bool {
-		return len(r.docs(bus.MetaShard, retentionPrefix)) == 0
+		return len(r.docs(bus.MetaShard, "retention/")) == 0
 	})
 }
 

@@ -19,7 +19,7 @@ import (
 )
 
 // SetRetention replaces the bounds of a policy, and its other fields if they are set.
-func (s *Storage) SetRetention(ctx context.Context, topic string, partition int32, r bus.Retention) error {
+func (s services) SetRetention(ctx context.Context, topic string, partition int32, r bus.Retention) error {
 	return s.ChangeSettings(ctx, topic, partition, func(own *bus.TopicSettings) error {
 		r.Cleanup, r.DeletionsMs = cmp.Or(r.Cleanup, own.Retention.Cleanup), cmp.Or(r.DeletionsMs, own.Retention.DeletionsMs)
 		own.Retention = r
@@ -75,7 +75,7 @@ func testConcurrentSettings(t *testing.T) {
 		}
 	}
 	must(t, restored.DeleteTopic(ctx, "t"))
-	if left := restored.docs(bus.MetaShard, retentionPrefix); len(left) > 0 {
+	if left := restored.docs(bus.MetaShard, "retention/"); len(left) > 0 {
 		t.Errorf("the deleted topic has left %+v", left)
 	}
 }
@@ -150,11 +150,11 @@ func TestCompactionLags(t *testing.T) {
 				_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 				must(t, err)
 			}
-			topic, compactor := n.shards.Topic("prices"), n.newCompactor()
+			topic, compactor := n.shards.Topic("prices"), n.NewCompactor()
 			recordsAfter := func(d time.Duration) int {
 				clock.advance(d)
 				for range 3 {
-					must(t, compactor.compact(ctx, topic, 0))
+					must(t, compactor.Compact(ctx, topic, 0))
 				}
 				values, records, _ := n.read(t)
 				if !reflect.DeepEqual(values, c.values) {

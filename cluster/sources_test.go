@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
+	"leat/cluster/retention"
 	"leat/cluster/split"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -163,7 +164,7 @@ func testCompactionStopsAtTheCut(t *testing.T) {
 		for range 4 {
 			clock.advance(time.Minute)
 			in := r.shards.FindHere(firstDataShard)
-			must(t, r.compactPartition(ctx, r.shards.Topic("shop.orders"), in, id, deletions, new(cutCache)))
+			must(t, r.CompactPartition(ctx, r.shards.Topic("shop.orders"), in, id, deletions, new(retention.CutCache)))
 		}
 		if got, p := r.remaining(t, "shop.orders"); !reflect.DeepEqual(got, values) || p.Deletions != wantDeletions {
 			t.Fatalf("%s: %q with deletions up to %d, want %q and %d", what, got, p.Deletions, values, wantDeletions)

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -91,7 +92,7 @@ func testRetentionForEver(t *testing.T) {
 	set("kept", bus.AnyPartition, bus.Retention{TTLMs: bus.NoBound, MaxBytes: bus.NoBound})
 	set("half", bus.AnyPartition, bus.Retention{TTLMs: 7})
 	set("half", 1, bus.Retention{TTLMs: bus.NoBound, MaxBytes: bus.NoBound})
-	old := bus.Doc{Key: retentionKey(r.shards.Topic("old"), bus.AnyPartition), Value: []byte(`{"ttl_ms":3600000}`)}
+	old := bus.Doc{Key: fmt.Sprint("retention/", r.shards.Topic("old").ID), Value: []byte(`{"ttl_ms":3600000}`)}
 	if _, err := r.Transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{old}}); err != nil {
 		t.Fatal(err)
 	}
@@ -108,7 +109,7 @@ func testRetentionForEver(t *testing.T) {
 		{"kept", 0, bus.Retention{}}, {"half", 0, bus.Retention{TTLMs: 7, MaxBytes: 10}}, {"half", 1, bus.Retention{}},
 		{"old", 0, bus.Retention{TTLMs: 3600_000, MaxBytes: 10}}, {"plain", 0, bus.Retention{TTLMs: 7200_000, MaxBytes: 10}},
 	} {
-		if got, err := r.policy(r.shards.Topic(want.topic), want.partition); err != nil || got != want.policy {
+		if got, err := r.Policy(r.shards.Topic(want.topic), want.partition); err != nil || got != want.policy {
 			t.Errorf("%s/%d: %+v, %v, want %+v", want.topic, want.partition, got, err, want.policy)
 		}
 	}
@@ -163,7 +164,7 @@ func testRetentionBySizeAndDeleteBefore(t *testing.T) {
 	if err := r.DeleteTopic(ctx, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	if docs := r.docs(bus.MetaShard, retentionPrefix); len(docs) != 0 {
+	if docs := r.docs(bus.MetaShard, "retention/"); len(docs) != 0 {
 		t.Fatalf("policies outlive their topic: %v", docs)
 	}
 	records, _, err = r.DeleteBefore(ctx, "orders", 1, 5)

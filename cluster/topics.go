@@ -17,6 +17,7 @@ import (
 	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
+	"leat/cluster/retention"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/state"
@@ -36,7 +37,7 @@ type Topics struct {
 	router    *routing.Router
 	follow    *routing.Router // always forwards to the leader, as changes also affect shards of other leaders
 	shards    *shards.Set
-	storage   *Storage
+	storage   *retention.Storage
 	version   *version.Tracker
 	admitter  *admission.Admitter
 	obstacles *control.Obstacles
@@ -226,7 +227,7 @@ func (t *Topics) grow(
 	if err := t.openPartitions(ctx, topic); err != nil {
 		return fail(err)
 	}
-	if err := t.storage.compactNew(ctx, topic, before); err != nil {
+	if err := t.storage.CompactNew(ctx, topic, before); err != nil {
 		return fail(err)
 	}
 	t.router.AwaitMetadata(ctx)
@@ -423,7 +424,7 @@ func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shards.Shard)
 			return err
 		}
 	}
-	return t.storage.deletePolicies(ctx, topic)
+	return t.storage.DeletePolicies(ctx, topic)
 }
 
 // reconcile completes changes of topics that a crash has interrupted between the metadata shard and the data shards. It
@@ -435,7 +436,7 @@ func (t *Topics) reconcile(ctx context.Context) error {
 	defer t.shared.changes.slots.Release(allChanges)
 	// Read the table after the policies: a topic is added to the table before it has any, so a topic that has some but
 	// is not in the table was deleted.
-	limited := t.storage.topicsWithPolicies()
+	limited := t.storage.TopicsWithPolicies()
 	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
 	}
@@ -450,7 +451,7 @@ func (t *Topics) reconcile(ctx context.Context) error {
 		if known[id] {
 			continue
 		}
-		if err := t.storage.deletePolicies(ctx, id); err != nil {
+		if err := t.storage.DeletePolicies(ctx, id); err != nil {
 			return err
 		}
 	}
@@ -485,7 +486,7 @@ func (t *Topics) CreateTopicWith(
 	if err := t.CheckPartitions(ctx, int(partitions)); err != nil {
 		return bus.Topic{}, err
 	}
-	c := createCommand(t.newTopic(name, partitions, hash), settings)
+	c := retention.CreateCommand(t.newTopic(name, partitions, hash), settings)
 	topic, existed, err := t.proposeTopic(ctx, &c.Topic, c.SizeBytes(), c.Encode)
 	if err != nil {
 		return topic, err
@@ -494,7 +495,7 @@ func (t *Topics) CreateTopicWith(
 		return bus.Topic{}, errTopicExists(name)
 	}
 	if created := t.shards.Topic(name); created != nil {
-		err = t.storage.compactNew(ctx, created, 0)
+		err = t.storage.CompactNew(ctx, created, 0)
 	}
 	return topic, err
 }

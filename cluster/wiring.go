@@ -16,6 +16,7 @@ import (
 	"leat/cluster/membership"
 	"leat/cluster/moments"
 	"leat/cluster/participants"
+	"leat/cluster/retention"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
 	"leat/cluster/transactions"
@@ -74,7 +75,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 func (n *Node) newServices(r, forwarding *routing.Router, shared *topicState) Services {
 	c := n.config
 	documents := &Documents{router: r, shards: n.shards}
-	storage := newStorage(StorageConfig{
+	storage := retention.New(retention.Config{
 		Shards: n.shards, Peers: n.peers, Router: r, Forwarding: forwarding, Documents: documents, Pins: n.Moments,
 		Disk: n.disk, Memory: c.Memory, Logger: c.Logger,
 	})

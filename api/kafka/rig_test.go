@@ -18,6 +18,7 @@ import (
 	"leat/api/access"
 	"leat/api/gate"
 	"leat/cluster"
+	"leat/cluster/retention"
 	"leat/codecs/recordbatch"
 	"leat/internal/testenv"
 	"leat/log"
@@ -45,7 +46,7 @@ func newRig(t testing.TB, prepare func(*Server)) *rig {
 	return newRigWithReplays(t, prepare, nil)
 }
 
-func newRigWithReplays(t testing.TB, prepare func(*Server), replays cluster.Replays) *rig {
+func newRigWithReplays(t testing.TB, prepare func(*Server), replays retention.Replays) *rig {
 	t.Helper()
 	node, err := cluster.Open(t.Context(), cluster.Config{Dir: t.TempDir(), DataShards: 2, Unpacker: recordbatch.NewUnpacker(log.OS(), t.TempDir())})
 	if err != nil {
@@ -75,7 +76,7 @@ func newRigWithReplays(t testing.TB, prepare func(*Server), replays cluster.Repl
 			*cluster.Topics
 			*cluster.Consumers
 			*cluster.Documents
-			*cluster.Storage
+			*retention.Storage
 			*cluster.Admin
 			Transactions
 			Leaders

@@ -10,6 +10,7 @@ import (
 	"leat/api/access"
 	"leat/api/kafka"
 	"leat/cluster"
+	"leat/cluster/retention"
 	"leat/log/bus"
 )
 
@@ -88,7 +89,7 @@ func asKafkaNode(s cluster.Services, l *cluster.Leaders) kafka.Node {
 		*cluster.Topics
 		*cluster.Consumers
 		*cluster.Documents
-		*cluster.Storage
+		*retention.Storage
 		*cluster.Admin
 		kafka.Transactions
 		kafka.Leaders

@@ -14,6 +14,7 @@ import (
 	"leat/api/schemas"
 	"leat/cluster"
 	"leat/cluster/kv"
+	topicretention "leat/cluster/retention"
 	"leat/codecs/inline"
 	"leat/codecs/registry"
 	"leat/internal/memory"
@@ -39,7 +40,7 @@ var (
 	_ node.Topics        = (*cluster.Topics)(nil)
 	_ node.Consumers     = (*cluster.Consumers)(nil)
 	_ node.Documents     = (*cluster.Documents)(nil)
-	_ node.Trimming      = (*cluster.Storage)(nil)
+	_ node.Trimming      = (*topicretention.Storage)(nil)
 	_ node.Cluster       = (*cluster.Admin)(nil)
 	_ api.Readiness      = (*cluster.Node)(nil)
 	_ apiqueries.Service = (*queries.Manager)(nil)
@@ -52,7 +53,7 @@ var (
 	_ queries.Values     = (*kv.Namespaces)(nil)
 	_ plan.Formats       = (*schemaFormats)(nil)
 	_ supervisor.Leaders = (*cluster.Leaders)(nil)
-	_ retention.Storage  = (*cluster.Storage)(nil)
+	_ retention.Storage  = (*topicretention.Storage)(nil)
 
 	_ oneshot.Decoders = inline.Formats{}
 )
@@ -145,7 +146,7 @@ type statementLog struct {
 // topicsWithSettings combines the services through which definitions change topics.
 type topicsWithSettings struct {
 	*cluster.Topics
-	*cluster.Storage
+	*topicretention.Storage
 }
 
 // asNode combines the services of a cluster node to the interface that package api needs.

@@ -13,6 +13,7 @@ import (
 
 	"leat/cluster"
 	"leat/cluster/membership"
+	"leat/cluster/retention"
 	"leat/connectors"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -41,7 +42,7 @@ type clusterNode struct {
 }
 
 // spaciousStorage reports that the disk has room, however full this machine's disk is.
-type spaciousStorage struct{ *cluster.Storage }
+type spaciousStorage struct{ *retention.Storage }
 
 func (spaciousStorage) Shortage() int64 { return 0 }
 

@@ -1,4 +1,6 @@
-package cluster
+// Package retention stores the settings of topics, and removes the records that they do not keep. It trims partitions
+// by age and size, compacts them by key, and deletes records on request.
+package retention
 
 import (
 	"cmp"
@@ -31,13 +33,13 @@ const retentionEvery = time.Second
 
 // Storage deletes old records, according to retention policies and on request.
 type Storage struct {
-	config  StorageConfig
+	config  Config
 	shards  *shards.Set // config.Shards
 	replays Replays     // may be nil
 }
 
-// StorageConfig has what a Storage uses.
-type StorageConfig struct {
+// Config has what a Storage uses.
+type Config struct {
 	Shards     *shards.Set
 	Peers      *members.Peers
 	Router     *routing.Router // changes settings and deletes records; may refuse to forward
@@ -60,8 +62,8 @@ type Pins interface {
 	FirstNeeded(p *log.Partition) (log.Offset, error)
 }
 
-// newStorage returns a Storage that knows no replays yet.
-func newStorage(c StorageConfig) *Storage { return &Storage{config: c, shards: c.Shards} }
+// New returns a Storage that knows no replays yet.
+func New(c Config) *Storage { return &Storage{config: c, shards: c.Shards} }
 
 // Retention returns the policy that a topic itself has, or otherwise that for all topics. A bound of 0 means no limit.
 func (s *Storage) Retention(topic string) (bus.Retention, error) {
@@ -74,11 +76,11 @@ func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retenti
 	if t == nil {
 		return bus.Retention{}, raftfault.UnknownTopic(topic)
 	}
-	return s.policy(t, partition)
+	return s.Policy(t, partition)
 }
 
-// policy returns the combination of all policies for a partition. A bound of 0 means no limit.
-func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error) {
+// Policy returns the combination of all policies for a partition. A bound of 0 means no limit.
+func (s *Storage) Policy(t *state.Topic, partition int32) (bus.Retention, error) {
 	var docs []bus.Doc
 	for _, key := range []string{retentionKey(nil, 0), retentionKey(t, bus.AnyPartition), retentionKey(t, partition)} {
 		if d, ok := s.shards.Meta().Store.Doc(key); ok {
@@ -89,8 +91,8 @@ func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error)
 	return own.of(partition)
 }
 
-// topicsWithPolicies returns the IDs of the topics that have policies of their own.
-func (s *Storage) topicsWithPolicies() (ids []uint64) {
+// TopicsWithPolicies returns the IDs of the topics that have policies of their own.
+func (s *Storage) TopicsWithPolicies() (ids []uint64) {
 	for _, d := range s.shards.MetaDocs(retentionPrefix) {
 		topic, _, _ := strings.Cut(d.Key[len(retentionPrefix):], "/")
 		if id, err := strconv.ParseUint(topic, 10, 64); err == nil { // not "*"
@@ -100,8 +102,8 @@ func (s *Storage) topicsWithPolicies() (ids []uint64) {
 	return slices.Compact(ids)
 }
 
-// deletePolicies deletes the policies of a topic that was deleted.
-func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
+// DeletePolicies deletes the policies of a topic that was deleted.
+func (s *Storage) DeletePolicies(ctx context.Context, topic uint64) error {
 	own := retentionPrefix + strconv.FormatUint(topic, 10)
 	txn := bus.Txn{Shard: bus.MetaShard}
 	for _, d := range s.shards.MetaDocs(own) {
@@ -116,14 +118,14 @@ func (s *Storage) deletePolicies(ctx context.Context, topic uint64) error {
 	return err
 }
 
-// enforce periodically deletes the records that retention policies do not keep, until ctx ends.
-func (s *Storage) enforce(ctx context.Context) {
-	trimmer := s.newTrimmer()
+// Enforce periodically deletes the records that retention policies do not keep, until ctx ends.
+func (s *Storage) Enforce(ctx context.Context) {
+	trimmer := s.NewTrimmer()
 	for range tick.Every(ctx, retentionEvery) {
 		if len(s.shards.Meta().Store.Docs(retentionPrefix, "", 1)) == 0 {
 			continue
 		}
-		if err := trimmer.trimAll(ctx); err != nil && ctx.Err() == nil {
+		if err := trimmer.TrimAll(ctx); err != nil && ctx.Err() == nil {
 			s.config.Logger.Warn("retention not enforced in time", "error", err)
 		}
 	}
@@ -132,14 +134,14 @@ func (s *Storage) enforce(ctx context.Context) {
 // trimmer enforces the retention policies. It is not safe for concurrent use.
 type trimmer struct {
 	storage *Storage
-	lulls   map[uint64]lull // by shard
+	lulls   map[uint64]Lull // by shard
 }
 
-// newTrimmer returns a trimmer whose first round searches all shards.
-func (s *Storage) newTrimmer() *trimmer { return &trimmer{storage: s, lulls: make(map[uint64]lull)} }
+// NewTrimmer returns a trimmer whose first round searches all shards.
+func (s *Storage) NewTrimmer() *trimmer { return &trimmer{storage: s, lulls: make(map[uint64]Lull)} }
 
-// trimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
-func (t *trimmer) trimAll(ctx context.Context) error {
+// TrimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
+func (t *trimmer) TrimAll(ctx context.Context) error {
 	s := t.storage
 	if !slices.ContainsFunc(s.shards.Data(), (*shards.Shard).Leads) {
 		return nil
@@ -147,7 +149,7 @@ func (t *trimmer) trimAll(ctx context.Context) error {
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
-	due, err := s.dueTrims(ctx, t.lulls)
+	due, err := s.DueTrims(ctx, t.lulls)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
 		_, failed := s.config.Router.Call(ctx, s.shards.Of(shard), 64+32*len(trims), c.Encode)
@@ -156,18 +158,18 @@ func (t *trimmer) trimAll(ctx context.Context) error {
 	return err
 }
 
-// lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
+// Lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
 // applies an entry, which may add records or change a policy. Compaction and repair do not end it: they add no records.
-type lull struct {
+type Lull struct {
 	applied, metaApplied uint64 // raft indexes
 	untilMs              int64  // log time at which the first record expires
 }
 
-// dueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
+// DueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
 // be read, for example because a file is damaged, it returns the first such error and the trims of the others.
 //
 // It skips the shards that are in a lull, and updates lulls for the others.
-func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[uint64][]state.Trim, err error) {
+func (s *Storage) DueTrims(ctx context.Context, lulls map[uint64]Lull) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
 	meta := s.shards.Meta().Store
@@ -175,7 +177,7 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 	// The policies are read after the topics, because a topic may be created with one.
 	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.MetaDocs(retentionPrefix)) })
 	for _, in := range s.shards.Data() {
-		next := lull{applied: in.Store.Applied(), metaApplied: metaApplied}
+		next := Lull{applied: in.Store.Applied(), metaApplied: metaApplied}
 		last, ok := lulls[in.Id]
 		if !in.Leads() || ok && last.applied == next.applied && last.metaApplied == metaApplied &&
 			in.Clock.NowMs() < last.untilMs {

@@ -1,4 +1,4 @@
-package cluster
+package retention
 
 import (
 	"context"
@@ -18,8 +18,8 @@ import (
 // Replays returns the records of some topics that queries would have to read again if they crashed now.
 type Replays func(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange
 
-// useReplays sets how the Storage learns of these records; without it, there are none. Call it before any other method.
-func (s *Storage) useReplays(r Replays) { s.replays = r }
+// UseReplays sets how the Storage learns of these records; without it, there are none. Call it before any other method.
+func (s *Storage) UseReplays(r Replays) { s.replays = r }
 
 const (
 	// maxReplayWait limits how long DeleteBefore waits for a query to save its state. A running query needs half of it.

@@ -1,4 +1,4 @@
-package cluster
+package retention
 
 import (
 	"context"
@@ -175,16 +175,16 @@ func keepingMirrorRetention(topic *state.Topic, change func(*bus.TopicSettings) 
 	}
 }
 
-// replacePolicy makes one attempt to replace the retention policy of a topic. Unlike ChangeSettings, it accepts a
+// ReplacePolicy makes one attempt to replace the retention policy of a topic. Unlike ChangeSettings, it accepts a
 // mirrored topic.
-func (s *Storage) replacePolicy(ctx context.Context, t *state.Topic, policy bus.Retention) error {
+func (s *Storage) ReplacePolicy(ctx context.Context, t *state.Topic, policy bus.Retention) error {
 	return s.tryChange(ctx, t, retentionKey(t, bus.AnyPartition), func(settings *bus.TopicSettings) error {
 		settings.Retention = policy
 		return nil
 	})
 }
 
-// createCommand returns the command that creates a topic together with its settings.
-func createCommand(t state.Topic, settings bus.TopicSettings) proposal.CreateWithDocs {
+// CreateCommand returns the command that creates a topic together with its settings.
+func CreateCommand(t state.Topic, settings bus.TopicSettings) proposal.CreateWithDocs {
 	return proposal.CreateWithDocs{Topic: t, Prefix: retentionPrefix, Docs: settingsDocs(settings)}
 }

@@ -1,4 +1,4 @@
-package cluster
+package retention
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ import (
 const (
 	// compactBytesPerSecond limits how fast compaction reads and writes segments.
 	compactBytesPerSecond = 64 << 20
-	// compactLeast is the minimum size of new records for which a partition is compacted before a deadline requires it.
-	compactLeast = 4 << 20
+	// CompactLeast is the minimum size of new records for which a partition is compacted before a deadline requires it.
+	CompactLeast = 4 << 20
 )
 
 // compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
@@ -47,15 +47,15 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 	}, err
 }
 
-// compact compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
+// Compact compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
 // itself. The leader of a shard only decides which deletion records are old enough to be removed.
-func (s *Storage) compact(ctx context.Context, every time.Duration) {
-	compactor := s.newCompactor()
+func (s *Storage) Compact(ctx context.Context, every time.Duration) {
+	compactor := s.NewCompactor()
 	for range tick.Every(ctx, every) {
-		compactor.cuts = cutCache{}
+		compactor.cuts = CutCache{}
 		for _, t := range s.topicsToCompact() {
 			for partition := range int32(len(t.Shards)) {
-				if err := compactor.compact(ctx, t, partition); err != nil && ctx.Err() == nil {
+				if err := compactor.Compact(ctx, t, partition); err != nil && ctx.Err() == nil {
 					level := slog.LevelWarn
 					if kind := fault.KindOf(err); kind == fault.Unavailable || kind == fault.Conflict {
 						level = slog.LevelDebug // the partition is busy or has changed, and the next round tries again
@@ -72,25 +72,25 @@ func (s *Storage) compact(ctx context.Context, every time.Duration) {
 type compactor struct {
 	storage   *Storage
 	deletions map[state.PartitionID]log.Offset // state.Compaction.Deletions at the last round
-	cuts      cutCache
+	cuts      CutCache
 }
 
-// newCompactor returns a compactor that has not seen any partition yet.
-func (s *Storage) newCompactor() *compactor {
+// NewCompactor returns a compactor that has not seen any partition yet.
+func (s *Storage) NewCompactor() *compactor {
 	return &compactor{storage: s, deletions: make(map[state.PartitionID]log.Offset)}
 }
 
-// compact does what is due in a partition, if this node has a replica of it.
-func (c *compactor) compact(ctx context.Context, t *state.Topic, partition int32) error {
+// Compact does what is due in a partition, if this node has a replica of it.
+func (c *compactor) Compact(ctx context.Context, t *state.Topic, partition int32) error {
 	in := c.storage.shards.FindHere(t.Shards[partition])
 	if in == nil {
 		return nil
 	}
 	id := state.PartitionID{Topic: t.ID, Partition: partition}
-	return c.storage.compactPartition(ctx, t, in, id, c.deletions, &c.cuts)
+	return c.storage.CompactPartition(ctx, t, in, id, c.deletions, &c.cuts)
 }
 
-// topicsToCompact returns the topics in which compactPartition may have something to do: those that are to be
+// topicsToCompact returns the topics in which CompactPartition may have something to do: those that are to be
 // compacted, and those with a partition on this node whose compaction has yet to end. They are sorted by name.
 func (s *Storage) topicsToCompact() []*state.Topic {
 	active := make(map[uint64]bool)
@@ -106,11 +106,11 @@ func (s *Storage) topicsToCompact() []*state.Topic {
 	})
 }
 
-// compactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
+// CompactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
 // the partition before was compacted.
-func (s *Storage) compactPartition(
+func (s *Storage) CompactPartition(
 	ctx context.Context, t *state.Topic, shard *shards.Local, id state.PartitionID,
-	deletions map[state.PartitionID]log.Offset, cuts *cutCache,
+	deletions map[state.PartitionID]log.Offset, cuts *CutCache,
 ) error {
 	c, p, _, _ := shard.Store.Compaction(id)
 	if p == nil {
@@ -159,9 +159,9 @@ func (s *Storage) compactPartition(
 	return proposeCompaction(ctx, s.config.Router, shard.Shard, id, end, c.Through)
 }
 
-// cutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
+// CutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
 // so a round of compaction decodes each cut once. An older cut is safe, because the offsets of a cut never decrease.
-type cutCache struct {
+type CutCache struct {
 	source string
 	shard  *shards.Local
 	cut    bus.Cut
@@ -169,7 +169,7 @@ type cutCache struct {
 
 // of returns the cut of a topic in a replica. Only the records before its end may be removed, or replace others. For a
 // topic that no source owns, it is beyond all records.
-func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
+func (c *CutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
 	}
@@ -182,7 +182,7 @@ func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 		if err != nil {
 			return bus.TopicCut{}, err
 		}
-		*c = cutCache{t.Source(), in, cut}
+		*c = CutCache{t.Source(), in, cut}
 	}
 	return c.cut.Topics[t.ID], nil
 }
@@ -210,8 +210,8 @@ func (s *Storage) alignCompaction(
 	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
 }
 
-// compactNew begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
-func (s *Storage) compactNew(ctx context.Context, t *state.Topic, first int) error {
+// CompactNew begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
+func (s *Storage) CompactNew(ctx context.Context, t *state.Topic, first int) error {
 	if rules, err := s.compactionRules(t); err != nil || !rules.on {
 		return err
 	}
@@ -294,7 +294,7 @@ func compactFiles(
 		return err
 	}
 	sealed, end := p.Sealed(until, m), p.End()
-	worth := max(compactLeast, sealed.CompactBytes/2)
+	worth := max(CompactLeast, sealed.CompactBytes/2)
 	// New records in sealed segments count too, unless they are enough by themselves: then they are compacted without
 	// this segment, or wait for the minimum lag or the cut, and sealing in each round would only make small files.
 	newBytes := end.SizeBytes
