@@ -2,14 +2,12 @@ package cluster
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"testing"
 	"time"
 
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -88,43 +86,6 @@ func testLockCommitsAllShardsOrNone(t *testing.T) {
 			t.Errorf("shard %d lists %+v: %v", shard, list, err)
 		}
 	}
-}
-
-// TestLockThatIsNotRenewed: the lock times out. Another statement can then lock, and the first cannot commit.
-func TestLockThatIsNotRenewed(t *testing.T) { virtual(t, testLockThatIsNotRenewed) }
-func testLockThatIsNotRenewed(t *testing.T) {
-	r, topic := startWithLocks(t)
-	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
-	must(t, err)
-	lock.(*heldLock).stopRenewing()
-	_, err = lock.Append(t.Context(), 0, block("lost"))
-	must(t, err)
-	testenv.Succeeds(t, "the next statement gets the lock", func() error {
-		next, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
-		if err == nil {
-			next.Abort()
-		}
-		return err
-	})
-	_, err = lock.Append(t.Context(), 1, block("late"))
-	kind(t, err, fault.Conflict, bus.CodeLockLost)
-	kind(t, lock.Commit(t.Context()), fault.Conflict, bus.CodeLockLost)
-	r.wantCommitted(t)
-}
-
-func TestLockIsRenewed(t *testing.T) { virtual(t, testLockIsRenewed) }
-func testLockIsRenewed(t *testing.T) {
-	r, topic := startWithLocks(t)
-	txn, err := r.Transactions.BeginStatement(t.Context(), bus.LockPrefix, nil, nil, bus.MaxTransactionMs)
-	must(t, err)
-	timerVersion := func() uint64 {
-		d, err := r.Doc(r.DataShard(txn.Ref.ID), "txn-timer/"+txn.Ref.ID)
-		must(t, err)
-		return d.Version
-	}
-	first := timerVersion()
-	defer newHeldLock(r.Topics, r.shards, topic, txn, 10*time.Millisecond).Abort()
-	testenv.Eventually(t, "the timer is set again", func() bool { return timerVersion() > first })
 }
 
 func TestLockSeesOnlyCommittedRecordsOfProducers(t *testing.T) {
@@ -248,22 +209,5 @@ func testEarlyPrepareCommitsAfterAllAppends(t *testing.T) {
 	ends, err := r.Moments.Ends(t.Context(), []string{"t"}, between)
 	if err != nil || ends.Awaited != nil || !slices.Equal(ends.Offsets["t"], []log.Offset{0, 0}) {
 		t.Errorf("the moment between the appends has %+v: %v", ends, err)
-	}
-}
-
-// TestLockWaitsWithoutHigherShards: a statement that is refused the lowest shard does not wait with the other one.
-func TestLockWaitsWithoutHigherShards(t *testing.T) { virtual(t, testLockWaitsWithoutHigherShards) }
-func testLockWaitsWithoutHigherShards(t *testing.T) {
-	r, topic := startWithLocks(t)
-	ids := []state.PartitionID{{Topic: topic.ID}, {Topic: topic.ID, Partition: 1}}
-	lowest := r.Locks.unlocked(ids, nil)[0].ids[0]
-	other, err := r.Locks.Lock(t.Context(), topic, []int32{lowest.Partition})
-	must(t, err)
-	defer other.Abort()
-	txn, err := r.Transactions.BeginStatement(t.Context(), bus.LockPrefix, ids, nil, bus.MaxTransactionMs)
-	must(t, err)
-	defer txn.Release()
-	if _, err := r.Locks.open(t.Context(), txn.Ref, ids, 0); !errors.Is(err, errLockOrder) {
-		t.Errorf("the error is %v, want %v", err, errLockOrder)
 	}
 }

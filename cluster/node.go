@@ -19,6 +19,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/host"
 	"leat/cluster/intake"
+	"leat/cluster/locks"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
@@ -42,7 +43,7 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
-	Locks      *Locks
+	Locks      *locks.Manager
 	Moments    *moments.Service
 	// Freezes is only watched in a cluster. The clients of a single node cannot repeat a request elsewhere.
 	Freezes *arrival.Freezes

@@ -11,6 +11,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/host"
 	"leat/cluster/intake"
+	"leat/cluster/locks"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
@@ -60,7 +61,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	coordinated := coordinatorView{n.Forwarding.Documents}
 	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
 	n.Forwarding.Transactions = n.Transactions
-	n.Locks = newLocks(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
+	n.Locks = locks.NewManager(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
 
 	n.comparison = divergence.NewDetector(c.settings(), n.shards, n.peers, n.life, c.Logger)
 	n.maintenance = maintenance.New(maintenance.Config{

@@ -14,6 +14,7 @@ import (
 	"leat/api/schemas"
 	"leat/cluster"
 	"leat/cluster/kv"
+	"leat/cluster/locks"
 	topicretention "leat/cluster/retention"
 	"leat/codecs/inline"
 	"leat/codecs/registry"
@@ -140,7 +141,7 @@ func (m mirrorSources) Await(ctx context.Context, name string, topics []bus.Topi
 type statementLog struct {
 	*cluster.Topics
 	*cluster.Documents
-	*cluster.Locks
+	*locks.Manager
 }
 
 // topicsWithSettings combines the services through which definitions change topics.

@@ -1,4 +1,4 @@
-package cluster
+package locks
 
 import (
 	"bytes"
@@ -34,7 +34,7 @@ var errNotApplied = errors.New("this node lacks records that the shard has ackno
 
 // heldLock implements bus.Lock.
 type heldLock struct {
-	topics LockedTopics
+	topics Topics
 	shards *shards.Set
 	topic  bus.Topic
 	txn    *transactions.Statement
@@ -50,7 +50,7 @@ type heldLock struct {
 
 // newHeldLock begins to renew a transaction.
 func newHeldLock(
-	topics LockedTopics, all *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
+	topics Topics, all *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
 	ctx, cancel := context.WithCancel(all.Life())
 	var renewing sync.WaitGroup

@@ -1,4 +1,6 @@
-package cluster
+// Package locks lets a SQL statement write to the partitions of several shards atomically. A lock is a transaction that
+// excludes other statements from its partitions, but not producers.
+package locks
 
 import (
 	"cmp"
@@ -41,10 +43,10 @@ const (
 	lockStepTime = 10 * time.Second
 )
 
-// Locks gives out the locks under which statements write to several shards. It always forwards its writes, and is safe
+// Manager gives out the locks under which statements write to several shards. It always forwards its writes, and is safe
 // for concurrent use.
-type Locks struct {
-	topics       LockedTopics
+type Manager struct {
+	topics       Topics
 	shards       *shards.Set
 	router       *routing.Router // forwards to the leader
 	version      *version.Tracker
@@ -52,19 +54,19 @@ type Locks struct {
 	coordinator  *transactions.Coordinator
 }
 
-// LockedTopics appends and reads the records of locked partitions. Append has to forward records to other leaders.
-type LockedTopics interface {
+// Topics appends and reads the records of locked partitions. Append has to forward records to other leaders.
+type Topics interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	ReadUncommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool) (log.Frames, error)
 	Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error)
 }
 
-// newLocks returns the Locks of a node. forwarding has to forward commands to other leaders.
-func newLocks(
-	topics LockedTopics, all *shards.Set, forwarding *routing.Router, version *version.Tracker,
+// NewManager returns the Locks of a node. forwarding has to forward commands to other leaders.
+func NewManager(
+	topics Topics, all *shards.Set, forwarding *routing.Router, version *version.Tracker,
 	participants *participants.Partitions, coordinator *transactions.Coordinator,
-) *Locks {
-	return &Locks{
+) *Manager {
+	return &Manager{
 		topics: topics, shards: all, router: forwarding, version: version,
 		participants: participants, coordinator: coordinator,
 	}
@@ -72,21 +74,21 @@ func newLocks(
 
 // CheckLocks returns Unavailable "not_ready" while the version of the cluster lacks locks and the expectations of a
 // bus.Txn.
-func (l *Locks) CheckLocks(ctx context.Context) error {
+func (l *Manager) CheckLocks(ctx context.Context) error {
 	return l.version.Require(ctx, feature.StatementLocks)
 }
 
 // Lock locks some partitions of a topic. The error is bus.CodePartitionLocked if other locks have not ended in time.
-func (l *Locks) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+func (l *Manager) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	return l.begin(ctx, bus.LockPrefix, topic, partitions)
 }
 
 // BeginPassing is like Lock, but the transaction neither waits for locks nor excludes them.
-func (l *Locks) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+func (l *Manager) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	return l.begin(ctx, bus.PassingPrefix, topic, partitions)
 }
 
-func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
+func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	ctx, cancel := context.WithTimeout(ctx, lockStepTime)
 	defer cancel()
 	if err := l.CheckLocks(ctx); err != nil {
@@ -119,13 +121,13 @@ func (l *Locks) begin(ctx context.Context, prefix string, topic bus.Topic, parti
 }
 
 // seemsLocked reports whether this node's replica of a partition has a lock.
-func (l *Locks) seemsLocked(id state.PartitionID) bool {
+func (l *Manager) seemsLocked(id state.PartitionID) bool {
 	s := l.shards.FindHere(l.shardOf(id))
 	return s != nil && s.Store.IsLocked(id)
 }
 
 // shardOf returns 0 if this node does not know the partition.
-func (l *Locks) shardOf(id state.PartitionID) uint64 {
+func (l *Manager) shardOf(id state.PartitionID) uint64 {
 	_, shard := l.shards.LocateID(id)
 	return shard
 }
@@ -137,7 +139,7 @@ var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 //
 // Waiting for a shard is free of deadlocks only while no higher one is held. Otherwise open fails with errLockOrder,
 // and the caller has to abort. Of two statements that have split the same shards, the one without the first yields.
-func (l *Locks) open(
+func (l *Manager) open(
 	ctx context.Context, txn state.TxnRef, ids []state.PartitionID, serial int,
 ) (map[int32]log.Offset, error) {
 	ends, until := make(map[int32]log.Offset, len(ids)), time.Now().Add(lockWait)
@@ -192,13 +194,13 @@ type lockPart struct {
 	err   error
 }
 
-func (l *Locks) lacksLeader(part *lockPart) bool {
+func (l *Manager) lacksLeader(part *lockPart) bool {
 	s := l.shards.Find(part.shard)
 	return s == nil || s.Leader().Id == 0
 }
 
 // unlocked groups the partitions that have no end yet by their shards, in ascending order.
-func (l *Locks) unlocked(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
+func (l *Manager) unlocked(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
 	byShard := make(map[uint64][]state.PartitionID)
 	for _, id := range ids {
 		if _, locked := ends[id.Partition]; !locked {
@@ -213,7 +215,7 @@ func (l *Locks) unlocked(ids []state.PartitionID, ends map[int32]log.Offset) (pa
 }
 
 // openAll makes some attempts in parallel.
-func (l *Locks) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPart) {
+func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPart) {
 	var opening sync.WaitGroup
 	for _, part := range parts {
 		opening.Go(func() {
@@ -224,7 +226,7 @@ func (l *Locks) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPart
 }
 
 // openIn proposes a lock in a shard, and adds the ends of its partitions to ends.
-func (l *Locks) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends map[int32]log.Offset) error {
+func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends map[int32]log.Offset) error {
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
 		encoded := c.Encode(nil)
