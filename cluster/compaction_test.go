@@ -163,7 +163,7 @@ func testCompactedTopic(t *testing.T) {
 	kind(t, err, fault.Invalid, "missing_key")
 }
 
-// TestCompactionThreshold: a partition is compacted once it has CompactLeast bytes of new records, in whichever
+// TestCompactionThreshold: a partition is compacted once it has compactLeast bytes of new records, in whichever
 // segments they are. Fewer stay until they are due, see TestCompactionLags.
 func TestCompactionThreshold(t *testing.T) { virtual(t, testCompactionThreshold) }
 func testCompactionThreshold(t *testing.T) {
@@ -191,7 +191,7 @@ func testCompactionThreshold(t *testing.T) {
 			must(t, p.Seal())
 		}
 		must(t, shard.Machine.Sync())
-		must(t, compactor.Compact(ctx, topic, 0))
+		must(t, compactor.CompactAll(ctx))
 		if _, records, _ := n.read(t); records != step.want {
 			t.Fatalf("step %+v: %d records are left", step, records)
 		}

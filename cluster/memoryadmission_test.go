@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/admission"
 	"leat/cluster/shards"
 	"leat/cluster/state"
 	"leat/internal/fault"
@@ -182,7 +181,7 @@ func testWritesWaitForTheValuesOfABackup(t *testing.T) {
 		}
 	}
 	used := budget.Pool(memory.Keys).Used()
-	if fault.CodeOf(err) != "overloaded" || used > smallMemory/2+smallMemory/admission.RetainedShare {
+	if fault.CodeOf(err) != "overloaded" || used > smallMemory/2+smallMemory/16 {
 		t.Errorf("replacing all values ends with %v and %d bytes", err, used)
 	}
 	must(t, write(io.Discard))

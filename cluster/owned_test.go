@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"leat/cluster/retention"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -65,8 +64,11 @@ func testOwnedTopics(t *testing.T) {
 	must(t, r.SetRetention(ctx, "shop.orders", bus.AnyPartition, bus.Retention{DeletionsMs: 1000}))
 	must(t, r.SetRetention(ctx, "*", bus.AnyPartition, bus.Retention{MaxBytes: 1}))
 	must(t, r.SetRetention(ctx, "shop.orders", 0, bus.Retention{MaxBytes: 1}))
-	if due, err := r.DueTrims(ctx, map[uint64]retention.Lull{}); err != nil || len(due) > 0 {
-		t.Errorf("retention trims %v, %v", due, err)
+	before, err := r.Partition("shop.orders", 0)
+	must(t, err)
+	must(t, r.NewTrimmer().TrimAll(ctx))
+	if after, err := r.Partition("shop.orders", 0); err != nil || after.First != before.First {
+		t.Errorf("retention has trimmed %+v to %+v: %v", before, after, err)
 	}
 	for range 2 {
 		must(t, r.DeleteOwned(ctx, "shop.orders"))

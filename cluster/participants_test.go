@@ -183,7 +183,7 @@ func testTransactionsInCompactedTopics(t *testing.T) {
 		must(t, p.Seal())
 		must(t, s.Local().Machine.Sync())
 		time.Sleep(10 * time.Millisecond) // the records are then overdue
-		must(t, r.NewCompactor().Compact(ctx, r.shards.Topic("t"), 0))
+		must(t, r.NewCompactor().CompactAll(ctx))
 		if got := r.inFiles(t, "t", id); got != want {
 			t.Fatalf("the partition has %q, want %q", got, want)
 		}

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"leat/cluster/retention"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -52,7 +51,7 @@ func TestReplaysKeepTheirRecords(t *testing.T) {
 			must(t, err)
 			for range 10 {
 				var b log.Block
-				b.Add([]byte("key"), []byte(strings.Repeat("x", retention.CompactLeast/8)))
+				b.Add([]byte("key"), []byte(strings.Repeat("x", 512<<10))) // an eighth of the threshold of compaction
 				_, err := r.Append(ctx, bus.Append{Topic: "in", Block: b})
 				must(t, err)
 			}

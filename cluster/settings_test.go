@@ -150,11 +150,11 @@ func TestCompactionLags(t *testing.T) {
 				_, err := n.Append(ctx, bus.Append{Topic: "prices", Block: b})
 				must(t, err)
 			}
-			topic, compactor := n.shards.Topic("prices"), n.NewCompactor()
+			compactor := n.NewCompactor()
 			recordsAfter := func(d time.Duration) int {
 				clock.advance(d)
 				for range 3 {
-					must(t, compactor.Compact(ctx, topic, 0))
+					must(t, compactor.CompactAll(ctx))
 				}
 				values, records, _ := n.read(t)
 				if !reflect.DeepEqual(values, c.values) {

@@ -13,9 +13,7 @@ import (
 	"time"
 
 	"leat/cluster/proposal"
-	"leat/cluster/retention"
 	"leat/cluster/split"
-	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
@@ -158,13 +156,12 @@ func testCompactionStopsAtTheCut(t *testing.T) {
 		own.Retention.DeletionsMs, own.Named[bus.MaxCompactionLag] = 1000, "1"
 		return nil
 	}))
-	id, deletions := state.PartitionID{Topic: r.shards.Topic("shop.orders").ID}, map[state.PartitionID]log.Offset{}
+	compactor := r.NewCompactor()
 	want := func(what string, wantDeletions log.Offset, values ...string) {
 		t.Helper()
 		for range 4 {
 			clock.advance(time.Minute)
-			in := r.shards.FindHere(firstDataShard)
-			must(t, r.CompactPartition(ctx, r.shards.Topic("shop.orders"), in, id, deletions, new(retention.CutCache)))
+			must(t, compactor.CompactAll(ctx))
 		}
 		if got, p := r.remaining(t, "shop.orders"); !reflect.DeepEqual(got, values) || p.Deletions != wantDeletions {
 			t.Fatalf("%s: %q with deletions up to %d, want %q and %d", what, got, p.Deletions, values, wantDeletions)
@@ -183,7 +180,7 @@ func testCompactionStopsAtTheCut(t *testing.T) {
 	want("during a copy", 3, "a2", "b1", "c1", "c2", "", "b2")
 	must(t, r.stop())
 	r = start(t, config)
-	s.node = r.services
+	s.node, compactor = r.services, r.NewCompactor()
 	s.commit(t, "b", "b3", false)
 	before := r.segments(t)
 	want("after a restart", 3, "a2", "b1", "c1", "c2", "", "b2", "b3")

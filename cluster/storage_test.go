@@ -109,7 +109,7 @@ func testRetentionForEver(t *testing.T) {
 		{"kept", 0, bus.Retention{}}, {"half", 0, bus.Retention{TTLMs: 7, MaxBytes: 10}}, {"half", 1, bus.Retention{}},
 		{"old", 0, bus.Retention{TTLMs: 3600_000, MaxBytes: 10}}, {"plain", 0, bus.Retention{TTLMs: 7200_000, MaxBytes: 10}},
 	} {
-		if got, err := r.Policy(r.shards.Topic(want.topic), want.partition); err != nil || got != want.policy {
+		if got, err := r.PartitionRetention(want.topic, want.partition); err != nil || got != want.policy {
 			t.Errorf("%s/%d: %+v, %v, want %+v", want.topic, want.partition, got, err, want.policy)
 		}
 	}

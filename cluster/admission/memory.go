@@ -35,8 +35,8 @@ const (
 	memoryRetryEvery = 10 * time.Millisecond
 	// reportLife is how long a MemoryReport is not requested again, however full the node is.
 	reportLife = 20 * time.Millisecond
-	// RetainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
-	RetainedShare = 16
+	// retainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
+	retainedShare = 16
 )
 
 // GrowthInFlight is the memory that the admitted commands of a shard will take when they are applied.
@@ -199,7 +199,7 @@ func (r *memoryRoom) margin(g fsm.Growth) int64 {
 
 // retainable returns the memory that is left for new values while the replaced ones are still there.
 func (r *memoryRoom) retainable() int64 {
-	return max(0, r.limit-r.used) + r.total/RetainedShare - r.retained
+	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
 }
 
 // share returns the part of the margin that one shard may use without knowing what the others do.

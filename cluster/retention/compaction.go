@@ -23,8 +23,8 @@ import (
 const (
 	// compactBytesPerSecond limits how fast compaction reads and writes segments.
 	compactBytesPerSecond = 64 << 20
-	// CompactLeast is the minimum size of new records for which a partition is compacted before a deadline requires it.
-	CompactLeast = 4 << 20
+	// compactLeast is the minimum size of new records for which a partition is compacted before a deadline requires it.
+	compactLeast = 4 << 20
 )
 
 // compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
@@ -52,45 +52,49 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 func (s *Storage) Compact(ctx context.Context, every time.Duration) {
 	compactor := s.NewCompactor()
 	for range tick.Every(ctx, every) {
-		compactor.cuts = CutCache{}
-		for _, t := range s.topicsToCompact() {
-			for partition := range int32(len(t.Shards)) {
-				if err := compactor.Compact(ctx, t, partition); err != nil && ctx.Err() == nil {
-					level := slog.LevelWarn
-					if kind := fault.KindOf(err); kind == fault.Unavailable || kind == fault.Conflict {
-						level = slog.LevelDebug // the partition is busy or has changed, and the next round tries again
-					}
-					s.config.Logger.Log(ctx, level, "a partition could not be compacted",
-						"topic", t.Name, "partition", partition, "error", err)
-				}
-			}
-		}
+		_ = compactor.CompactAll(ctx) // it logs its errors
 	}
 }
 
-// compactor compacts partitions. It is not safe for concurrent use.
-type compactor struct {
+// Compactor compacts partitions. It is not safe for concurrent use.
+type Compactor struct {
 	storage   *Storage
 	deletions map[state.PartitionID]log.Offset // state.Compaction.Deletions at the last round
-	cuts      CutCache
 }
 
 // NewCompactor returns a compactor that has not seen any partition yet.
-func (s *Storage) NewCompactor() *compactor {
-	return &compactor{storage: s, deletions: make(map[state.PartitionID]log.Offset)}
+func (s *Storage) NewCompactor() *Compactor {
+	return &Compactor{storage: s, deletions: make(map[state.PartitionID]log.Offset)}
 }
 
-// Compact does what is due in a partition, if this node has a replica of it.
-func (c *compactor) Compact(ctx context.Context, t *state.Topic, partition int32) error {
-	in := c.storage.shards.FindHere(t.Shards[partition])
-	if in == nil {
-		return nil
+// CompactAll does the compactions that are due in the partitions of this node. It logs each failure and continues with
+// the next partition. It returns the first error.
+func (c *Compactor) CompactAll(ctx context.Context) (first error) {
+	s := c.storage
+	var cuts cutCache
+	for _, t := range s.topicsToCompact() {
+		for partition, shard := range t.Shards {
+			in := s.shards.FindHere(shard)
+			if in == nil {
+				continue
+			}
+			id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
+			err := s.compactPartition(ctx, t, in, id, c.deletions, &cuts)
+			first = cmp.Or(first, err)
+			if err != nil && ctx.Err() == nil {
+				level := slog.LevelWarn
+				if kind := fault.KindOf(err); kind == fault.Unavailable || kind == fault.Conflict {
+					level = slog.LevelDebug // the partition is busy or has changed, and the next round tries again
+				}
+				s.config.Logger.Log(ctx, level, "a partition could not be compacted",
+					"topic", t.Name, "partition", partition, "error", err)
+			}
+		}
 	}
-	id := state.PartitionID{Topic: t.ID, Partition: partition}
-	return c.storage.CompactPartition(ctx, t, in, id, c.deletions, &c.cuts)
+	return first
 }
 
-// topicsToCompact returns the topics in which CompactPartition may have something to do: those that are to be
+// topicsToCompact returns the topics in which compactPartition may have something to do: those that are to be
 // compacted, and those with a partition on this node whose compaction has yet to end. They are sorted by name.
 func (s *Storage) topicsToCompact() []*state.Topic {
 	active := make(map[uint64]bool)
@@ -106,11 +110,11 @@ func (s *Storage) topicsToCompact() []*state.Topic {
 	})
 }
 
-// CompactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
+// compactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
 // the partition before was compacted.
-func (s *Storage) CompactPartition(
+func (s *Storage) compactPartition(
 	ctx context.Context, t *state.Topic, shard *shards.Local, id state.PartitionID,
-	deletions map[state.PartitionID]log.Offset, cuts *CutCache,
+	deletions map[state.PartitionID]log.Offset, cuts *cutCache,
 ) error {
 	c, p, _, _ := shard.Store.Compaction(id)
 	if p == nil {
@@ -159,9 +163,9 @@ func (s *Storage) CompactPartition(
 	return proposeCompaction(ctx, s.config.Router, shard.Shard, id, end, c.Through)
 }
 
-// CutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
+// cutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
 // so a round of compaction decodes each cut once. An older cut is safe, because the offsets of a cut never decrease.
-type CutCache struct {
+type cutCache struct {
 	source string
 	shard  *shards.Local
 	cut    bus.Cut
@@ -169,7 +173,7 @@ type CutCache struct {
 
 // of returns the cut of a topic in a replica. Only the records before its end may be removed, or replace others. For a
 // topic that no source owns, it is beyond all records.
-func (c *CutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
+func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
 	}
@@ -182,7 +186,7 @@ func (c *CutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 		if err != nil {
 			return bus.TopicCut{}, err
 		}
-		*c = CutCache{t.Source(), in, cut}
+		*c = cutCache{t.Source(), in, cut}
 	}
 	return c.cut.Topics[t.ID], nil
 }
@@ -294,7 +298,7 @@ func compactFiles(
 		return err
 	}
 	sealed, end := p.Sealed(until, m), p.End()
-	worth := max(CompactLeast, sealed.CompactBytes/2)
+	worth := max(compactLeast, sealed.CompactBytes/2)
 	// New records in sealed segments count too, unless they are enough by themselves: then they are compacted without
 	// this segment, or wait for the minimum lag or the cut, and sealing in each round would only make small files.
 	newBytes := end.SizeBytes

@@ -76,11 +76,11 @@ func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retenti
 	if t == nil {
 		return bus.Retention{}, raftfault.UnknownTopic(topic)
 	}
-	return s.Policy(t, partition)
+	return s.policy(t, partition)
 }
 
-// Policy returns the combination of all policies for a partition. A bound of 0 means no limit.
-func (s *Storage) Policy(t *state.Topic, partition int32) (bus.Retention, error) {
+// policy returns the combination of all policies for a partition. A bound of 0 means no limit.
+func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error) {
 	var docs []bus.Doc
 	for _, key := range []string{retentionKey(nil, 0), retentionKey(t, bus.AnyPartition), retentionKey(t, partition)} {
 		if d, ok := s.shards.Meta().Store.Doc(key); ok {
@@ -131,17 +131,17 @@ func (s *Storage) Enforce(ctx context.Context) {
 	}
 }
 
-// trimmer enforces the retention policies. It is not safe for concurrent use.
-type trimmer struct {
+// Trimmer enforces the retention policies. It is not safe for concurrent use.
+type Trimmer struct {
 	storage *Storage
-	lulls   map[uint64]Lull // by shard
+	lulls   map[uint64]lull // by shard
 }
 
 // NewTrimmer returns a trimmer whose first round searches all shards.
-func (s *Storage) NewTrimmer() *trimmer { return &trimmer{storage: s, lulls: make(map[uint64]Lull)} }
+func (s *Storage) NewTrimmer() *Trimmer { return &Trimmer{storage: s, lulls: make(map[uint64]lull)} }
 
 // TrimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
-func (t *trimmer) TrimAll(ctx context.Context) error {
+func (t *Trimmer) TrimAll(ctx context.Context) error {
 	s := t.storage
 	if !slices.ContainsFunc(s.shards.Data(), (*shards.Shard).Leads) {
 		return nil
@@ -149,7 +149,7 @@ func (t *trimmer) TrimAll(ctx context.Context) error {
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
-	due, err := s.DueTrims(ctx, t.lulls)
+	due, err := s.dueTrims(ctx, t.lulls)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
 		_, failed := s.config.Router.Call(ctx, s.shards.Of(shard), 64+32*len(trims), c.Encode)
@@ -158,18 +158,18 @@ func (t *trimmer) TrimAll(ctx context.Context) error {
 	return err
 }
 
-// Lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
+// lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
 // applies an entry, which may add records or change a policy. Compaction and repair do not end it: they add no records.
-type Lull struct {
+type lull struct {
 	applied, metaApplied uint64 // raft indexes
 	untilMs              int64  // log time at which the first record expires
 }
 
-// DueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
+// dueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
 // be read, for example because a file is damaged, it returns the first such error and the trims of the others.
 //
 // It skips the shards that are in a lull, and updates lulls for the others.
-func (s *Storage) DueTrims(ctx context.Context, lulls map[uint64]Lull) (due map[uint64][]state.Trim, err error) {
+func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
 	meta := s.shards.Meta().Store
@@ -177,7 +177,7 @@ func (s *Storage) DueTrims(ctx context.Context, lulls map[uint64]Lull) (due map[
 	// The policies are read after the topics, because a topic may be created with one.
 	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.MetaDocs(retentionPrefix)) })
 	for _, in := range s.shards.Data() {
-		next := Lull{applied: in.Store.Applied(), metaApplied: metaApplied}
+		next := lull{applied: in.Store.Applied(), metaApplied: metaApplied}
 		last, ok := lulls[in.Id]
 		if !in.Leads() || ok && last.applied == next.applied && last.metaApplied == metaApplied &&
 			in.Clock.NowMs() < last.untilMs {

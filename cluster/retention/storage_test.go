@@ -42,7 +42,7 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Storage{shards: both}
-	due, err := s.DueTrims(t.Context(), map[uint64]Lull{})
+	due, err := s.dueTrims(t.Context(), map[uint64]lull{})
 	want := []state.Trim{{ID: whole, First: 1}}
 	if err == nil || !slices.Equal(due[membership.FirstDataShard], want) {
 		t.Errorf("%v, %v, want %v and an error", due, err, want)
@@ -69,10 +69,10 @@ func TestRetentionInALull(t *testing.T) {
 	var nowMs int64
 	clock := batch.NewClock(func() time.Time { return time.UnixMilli(nowMs) },
 		func(time.Time) (int64, bool) { return 0, true }, 0)
-	s, lulls := &Storage{shards: leading(clock, meta, data)}, map[uint64]Lull{}
+	s, lulls := &Storage{shards: leading(clock, meta, data)}, map[uint64]lull{}
 	check := func(when string, first log.Offset, searched bool) {
 		t.Helper()
-		due, err := s.DueTrims(t.Context(), lulls)
+		due, err := s.dueTrims(t.Context(), lulls)
 		if err != nil {
 			t.Fatal(err)
 		}
