@@ -53,23 +53,23 @@ func (a *Admin) Shards() []bus.Shard {
 		if serving.Reason != bus.DiskHangs {
 			status = s.Store.Status()
 		}
-		status.ID, status.LeaderID, status.Term, status.Serving = s.Id, lead.Id, lead.Term, serving
-		status.Members, status.Arriving = a.peers.Members().Keepers(s.Id), a.arriving(s)
-		status.Voters, status.Filling = a.peers.Members().Voters(s.Id), a.shards.IsFilling(s)
-		status.CopyingTo = a.peers.List().CopyingTo(s.Id)
+		status.ID, status.LeaderID, status.Term, status.Serving = s.ID, lead.ID, lead.Term, serving
+		status.Members, status.Arriving = a.peers.Members().Keepers(s.ID), a.arriving(s)
+		status.Voters, status.Filling = a.peers.Members().Voters(s.ID), a.shards.IsFilling(s)
+		status.CopyingTo = a.peers.List().CopyingTo(s.ID)
 		local := s.Local()
 		if local == nil {
 			status.LogTimeMs = s.Clock.NowMs()
-			if leader := a.peers.Status(s.Leader().Id); leader != nil {
-				led := leader.Led[s.Id]
+			if leader := a.peers.Status(s.Leader().ID); leader != nil {
+				led := leader.Led[s.ID]
 				status.AtLeader = &bus.Replica{
-					Applied: leader.Applied[s.Id], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
+					Applied: leader.Applied[s.ID], Checkpointed: led.Checkpointed, DocBytes: led.DocBytes,
 				}
 			}
 			all = append(all, status)
 			continue
 		}
-		status.QueuedBytes, status.Compared = s.Coalescer.QueuedBytes(), s.Compared.Load()
+		status.QueuedBytes, status.Compared = s.Coalescer.QueuedBytes(), s.ComparedIndex.Load()
 		var damaged []repair.Damage
 		damaged, status.Repaired = local.Repairs.Damaged()
 		for i := range damaged {
@@ -99,7 +99,7 @@ func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges ma
 	if a.shards.Health.DiskHangs() {
 		return 0, 0, nil
 	}
-	sizes, _ := reads.Do(a.shards.Life(), a.shards.Of(shard).Contents, reads.Sizes{})
+	sizes, _ := reads.Do(a.shards.Context(), a.shards.Get(shard).Reader, reads.Sizes{})
 	for _, t := range a.shards.Meta().Store.Topics() {
 		for partition, at := range t.Shards {
 			if t.Internal || at != shard {
@@ -121,7 +121,7 @@ func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges ma
 
 // DocBytes returns the approximate memory of a shard's documents, including the keys of expired ones.
 func (a *Admin) DocBytes(shard uint64) (int64, error) {
-	return reads.Do(a.shards.Life(), a.shards.Of(shard).Contents, reads.DocBytes(0))
+	return reads.Do(a.shards.Context(), a.shards.Get(shard).Reader, reads.DocBytes(0))
 }
 
 // RaftLogBytes returns the size of the raft log on disk.
@@ -134,7 +134,7 @@ func (a *Admin) Leased(g bus.GroupOffset) (records, attempts int, err error) {
 	if err != nil {
 		return 0, 0, err
 	}
-	leased, err := reads.Do(a.shards.Life(), s.Contents, reads.Leased{Group: groupID(topic, g)})
+	leased, err := reads.Do(a.shards.Context(), s.Reader, reads.Leased{Group: groupID(topic, g)})
 	return leased.Records, leased.Attempts, err
 }
 

@@ -183,7 +183,7 @@ func testLeavesBeforeItIsReady(t *testing.T) {
 	g.nodes[d].awaitReady(t)
 	g.settled("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
-	shard := g.nodes[d].shards.Here()[1].Id
+	shard := g.nodes[d].shards.Locals()[1].ID
 	testenv.Eventually(t, "the new node leads a shard", func() bool {
 		return g.nodes[g.leader(shard)].Transfer(within(t, 10*time.Second), shard, g.nodes[d].ID()) == nil
 	})
@@ -338,7 +338,7 @@ func testSecureMembers(t *testing.T) {
 	knock := func(name string, replica uint64) string {
 		c := listening(t, Config{Dir: t.TempDir(), NodeID: name, Members: g.configs[0].Members, Dialer: g.newHost()})
 		self := peer.Hello{Cluster: g.nodes[0].identity.Cluster, Node: name, Replica: replica, Incarnation: "new"}
-		network, err := peer.New(self, 4, admissionOf(t, &c), c.RaftListener, c.Dialer, &service{}, ca.issue(t, name), c.withDefaults().Logger)
+		network, err := peer.New(self, 4, admissionOf(t, &c), c.RaftListener, c.Dialer, &rpcService{}, ca.issue(t, name), c.withDefaults().Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -173,7 +173,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			g.createTopic("orders", 1)
 			g.stop(2)
 			testenv.Eventually(t, "the node is missed", func() bool {
-				return g.nodes[0].peers.Unreachable() != "" && g.nodes[1].peers.Unreachable() != ""
+				return g.nodes[0].peers.UnreachableSuffix() != "" && g.nodes[1].peers.UnreachableSuffix() != ""
 			})
 			const writes = 140
 			for range writes {
@@ -183,7 +183,7 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			}
 			leader := g.nodes[g.leader(firstDataShard)]
 			if raftLogBytes > 0 {
-				leader.maintenance.Compact(within(t, testenv.Patience))
+				leader.maintenance.CompactRaftLog(within(t, testenv.Patience))
 			}
 			apply := small.applying.shut()
 			defer apply()
@@ -200,8 +200,8 @@ func TestCatchUpOnASmallDisk(t *testing.T) {
 			testenv.Eventually(t, "the others go on without it", func() bool { return !g.writeLarge(0) })
 			returned := g.nodes[2]
 			testenv.Eventually(t, "the node has applied what it has accepted", func() bool {
-				s := returned.shards.FindHere(firstDataShard)
-				return returned.raftLog.DB().BytesAfter(s.Id, s.Replica, s.Store.Applied()) == 0
+				s := returned.shards.FindLocal(firstDataShard)
+				return returned.raftLog.DB().BytesAfter(s.ID, s.ReplicaID, s.Store.Applied()) == 0
 			})
 			if _, _, err := small.Space(g.configs[2].Dir); err != nil {
 				t.Fatal(err)

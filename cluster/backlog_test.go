@@ -88,7 +88,7 @@ func snapshotOf(t *testing.T, r *running, mebibytes int) (stream []byte, index u
 			t.Fatal(err)
 		}
 	}
-	machine := r.shards.FindHere(firstDataShard).Machine
+	machine := r.shards.FindLocal(firstDataShard).Machine
 	cut, err := machine.Cut()
 	if err != nil {
 		t.Fatal(err)

@@ -15,11 +15,11 @@ import (
 )
 
 const (
-	// writePatience is how long a prepared backup waits for its download to begin. The download never begins if the client
+	// maxDownloadWait is how long a prepared backup waits for its download to begin. The download never begins if the client
 	// has disconnected.
-	writePatience = 2 * time.Minute
-	// continuable is how long after a backup, in log time, an incremental backup can be based on it.
-	continuable = 366 * 24 * time.Hour
+	maxDownloadWait = 2 * time.Minute
+	// maxBaseAge is how long after a backup, in log time, an incremental backup can be based on it.
+	maxBaseAge = 366 * 24 * time.Hour
 )
 
 // backups are the backups in progress that depend on this node.
@@ -41,7 +41,7 @@ type backupRun struct {
 // Backup creates a backup of everything that was acknowledged before the call. If since is the ID of an older backup,
 // it has the whole state, but only the newer records. size is the approximate number of bytes that write produces.
 //
-// The caller has to call write once, within writePatience. Until it returns, the files of the partitions are kept, also
+// The caller has to call write once, within maxDownloadWait. Until it returns, the files of the partitions are kept, also
 // those of replicas that move away. There is no limit on how long that takes, but write fails once ctx has ended.
 //
 // Errors: Conflict "unknown_backup"; Unavailable "no_quorum".
@@ -62,22 +62,22 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 	for _, s := range cut {
 		size += s.SizeBytes()
 	}
-	abandoned := time.AfterFunc(writePatience, end)
+	abandoned := time.AfterFunc(maxDownloadWait, end)
 	return size, func(to io.Writer) error {
 		if !abandoned.Stop() {
 			return fault.New(fault.Unavailable, "not_ready", "The download of the backup did not begin in time")
 		}
 		defer end()
-		return backup.Write(&yielding{ctx: b.life, to: to, applied: a.shards.Entries, resumed: time.Now()}, head, cut)
+		return backup.Write(&yieldingWriter{ctx: b.life, to: to, applied: a.shards.TotalApplied, resumed: time.Now()}, head, cut)
 	}, nil
 }
 
 // prepare makes the cut and records the backup. The caller has to release the cut, also after an error.
 func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, err error) {
 	head.Identity = backup.Identity{ID: rand.Text(), CreatedMs: b.shards.Meta().Clock.NowMs()}
-	var old past
+	var old backupRecord
 	if since != "" {
-		if old, err = b.past(b.life, since); err != nil {
+		if old, err = b.loadBackupRecord(b.life, since); err != nil {
 			return head, nil, err
 		}
 		head.Since = &backup.Identity{ID: since, CreatedMs: old.CreatedMs}
@@ -85,8 +85,8 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 	if cut, err = b.cut(); err != nil {
 		return head, nil, err
 	}
-	head.DataShards, head.Added = len(cut)-1, len(cut)-1-b.shards.Named
-	now := past{CreatedMs: head.CreatedMs}
+	head.DataShards, head.Added = len(cut)-1, len(cut)-1-b.shards.InitialCount
+	now := backupRecord{CreatedMs: head.CreatedMs}
 	for i, s := range cut {
 		now.LogTimesMs = append(now.LogTimesMs, s.LogTimeMs())
 		if i >= len(old.LogTimesMs) {
@@ -96,18 +96,18 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 			return head, cut, err
 		}
 	}
-	return head, cut, b.remember(b.life, head.ID, now)
+	return head, cut, b.storeBackupRecord(b.life, head.ID, now)
 }
 
-// past is the document about a backup, which the cluster keeps so that an incremental backup can continue it. The log
+// backupRecord is the document about a backup, which the cluster keeps so that an incremental backup can continue it. The log
 // time of a shard never goes back, so all records that were appended after the backup have the log time of the backup
 // or a later one.
-type past struct {
+type backupRecord struct {
 	CreatedMs  int64   `json:"created_ms"`
 	LogTimesMs []int64 `json:"log_times_ms"` // of each shard that existed at the time
 }
 
-func (a *Admin) past(ctx context.Context, id string) (p past, err error) {
+func (a *Admin) loadBackupRecord(ctx context.Context, id string) (p backupRecord, err error) {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 	if err := a.shards.Confirm(ctx, bus.MetaShard); err != nil {
@@ -124,7 +124,7 @@ func (a *Admin) past(ctx context.Context, id string) (p past, err error) {
 	return p, nil
 }
 
-func (a *Admin) remember(ctx context.Context, id string, p past) error {
+func (a *Admin) storeBackupRecord(ctx context.Context, id string, p backupRecord) error {
 	ctx, cancel := context.WithTimeout(ctx, cutTimeout)
 	defer cancel()
 	value, err := json.Marshal(p)
@@ -132,7 +132,7 @@ func (a *Admin) remember(ctx context.Context, id string, p past) error {
 		return err
 	}
 	_, err = a.documents.transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{
-		{Key: backup.DocumentPrefix + id, Value: value, TTLMs: continuable.Milliseconds()},
+		{Key: backup.DocumentPrefix + id, Value: value, TTLMs: maxBaseAge.Milliseconds()},
 	}}, false) // allowed even if the disk is full
 	return err
 }
@@ -141,14 +141,14 @@ const (
 	// yieldShare is the ratio of pauses to work in a backup while the node applies entries: after a write that took
 	// 1 ms to prepare, the backup pauses for 32 ms.
 	yieldShare = 32
-	// longestYield limits one pause. If a write took long to prepare, the time was spent waiting for a disk or a node.
-	longestYield = time.Second
+	// maxYield limits one pause. If a write took long to prepare, the time was spent waiting for a disk or a node.
+	maxYield = time.Second
 )
 
-// yielding is a writer that runs at full speed while the node applies no entries, and otherwise pauses most of the
+// yieldingWriter is a writer that runs at full speed while the node applies no entries, and otherwise pauses most of the
 // time, so that a backup hardly slows down clients. Writes should be large, because clients notice many short
 // interruptions more than a few long ones. It fails once ctx has ended.
-type yielding struct {
+type yieldingWriter struct {
 	ctx     context.Context
 	to      io.Writer
 	applied func() uint64 // returns the number of entries applied so far
@@ -156,7 +156,7 @@ type yielding struct {
 	resumed time.Time // after the last pause
 }
 
-func (y *yielding) Write(p []byte) (int, error) {
+func (y *yieldingWriter) Write(p []byte) (int, error) {
 	if y.ctx.Err() != nil {
 		return 0, context.Cause(y.ctx)
 	}
@@ -165,7 +165,7 @@ func (y *yielding) Write(p []byte) (int, error) {
 	if now := y.applied(); now != y.seen {
 		y.seen = now
 		// Waiting for a slow receiver is a pause, too. If ctx ends, the next write fails.
-		_ = tick.Sleep(y.ctx, min(yieldShare*began.Sub(y.resumed), longestYield)-time.Since(began))
+		_ = tick.Sleep(y.ctx, min(yieldShare*began.Sub(y.resumed), maxYield)-time.Since(began))
 	}
 	y.resumed = time.Now()
 	return n, err

@@ -170,7 +170,7 @@ func testRestoredCluster(t *testing.T) {
 	joined := g.add("d")
 	g.settled("a", "b", "c", "d")
 	g.wantValues(joined, "orders", 1, want)
-	g.nodes[0].maintenance.Compact(t.Context())
+	g.nodes[0].maintenance.CompactRaftLog(t.Context())
 	g.stop(0)
 	g.append("orders", 1, "more")
 	g.restart(0)
@@ -277,11 +277,11 @@ func TestBackupYields(t *testing.T) {
 		{0, work, false, writes * (yieldShare + 1) * work},
 		{0, work, true, writes * work},
 		{time.Second, work, false, writes * (work + time.Second)},
-		{0, time.Minute, false, writes * (time.Minute + longestYield)}, // it has waited for another node
+		{0, time.Minute, false, writes * (time.Minute + maxYield)}, // it has waited for another node
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			entries := uint64(0)
-			y := &yielding{ctx: t.Context(), to: receiver(c.receiver), resumed: time.Now(), applied: func() uint64 {
+			y := &yieldingWriter{ctx: t.Context(), to: receiver(c.receiver), resumed: time.Now(), applied: func() uint64 {
 				if !c.idle {
 					entries++
 				}

@@ -53,7 +53,7 @@ func (g *group) awaitNoBackup() {
 				continue
 			}
 			dirs, err := os.ReadDir(filepath.Join(r.config.Dir, "shards"))
-			if held, kept := r.Node.backups.inProgress(), len(r.shards.Here()); err != nil || held > 0 || len(dirs) != kept {
+			if held, kept := r.Node.backups.inProgress(), len(r.shards.Locals()); err != nil || held > 0 || len(dirs) != kept {
 				return fmt.Errorf("node %s holds %d, and has %v for %d replicas: %v", r.config.NodeID, held, dirs, kept, err)
 			}
 		}
@@ -101,7 +101,7 @@ func testBackupsWhileMembersChange(t *testing.T) {
 		return func() bool {
 			kept := 0
 			for _, r := range g.nodes {
-				kept += len(r.shards.Here()) - 1
+				kept += len(r.shards.Locals()) - 1
 			}
 			return kept == 3*shards
 		}
@@ -144,7 +144,7 @@ func testAbandonedBackup(t *testing.T) {
 	g.append("orders", 0, string(make([]byte, 1<<20)))
 	g.do(firstDataShard, func(n *running) error { return n.Transfer(within(t, testenv.Patience), firstDataShard, 2) })
 	r := g.nodes[0]
-	r.shards.Of(firstDataShard).CaughtUp.Store(false) // as with a replica that is being copied
+	r.shards.Get(firstDataShard).CaughtUp.Store(false) // as with a replica that is being copied
 	for want, to := range map[error]io.Writer{io.ErrClosedPipe: failingWriter{}, context.Canceled: io.Discard} {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
@@ -181,7 +181,7 @@ func testBackupOnASlowDisk(t *testing.T) {
 	delay := func() time.Duration {
 		select {
 		case <-slow:
-			return firstHold * 6 / 10
+			return initialHold * 6 / 10
 		default:
 			return 0
 		}

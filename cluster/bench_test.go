@@ -74,7 +74,7 @@ func BenchmarkConfirm(b *testing.B) {
 			b.SetParallelism(clients)
 			b.RunParallel(func(pb *testing.PB) {
 				for pb.Next() {
-					if err := n.Confirm(b.Context(), n.shards.Data()[0].Id); err != nil {
+					if err := n.Confirm(b.Context(), n.shards.Data()[0].ID); err != nil {
 						b.Error(err)
 					}
 				}

@@ -40,12 +40,12 @@ func testUnappliedEntriesAreLimited(t *testing.T) {
 		g.writeLarge(0)
 	}
 	follower := g.nodes[2]
-	s := follower.shards.FindHere(firstDataShard)
+	s := follower.shards.FindLocal(firstDataShard)
 	testenv.Eventually(t, "the follower is full", func() bool { return !follower.buffers.AcceptsEntries(t.Context(), s) })
 	if began := time.Now(); follower.buffers.AcceptsEntries(t.Context(), s) || time.Since(began) > 0 {
 		t.Error("a stalled replica accepts entries, or delays its connection again")
 	}
-	if bytes := follower.raftLog.DB().BytesAfter(s.Id, s.Replica, s.Store.Memory().Applied); bytes > 3*unappliedLimit {
+	if bytes := follower.raftLog.DB().BytesAfter(s.ID, s.ReplicaID, s.Store.Memory().Applied); bytes > 3*unappliedLimit {
 		t.Errorf("%d MiB wait to be applied", bytes>>20)
 	}
 	resume()
@@ -56,7 +56,7 @@ func testUnappliedEntriesAreLimited(t *testing.T) {
 func TestFailedDrainIsPostponed(t *testing.T) { virtual(t, testFailedDrainIsPostponed) }
 func testFailedDrainIsPostponed(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), Memory: memory.NewBudget(smallMemory)})
-	s := r.shards.FindHere(firstDataShard)
+	s := r.shards.FindLocal(firstDataShard)
 	began := time.Now()
 	for range 250 {
 		r.buffers.Drain(t.Context(), s, math.MaxUint64, batch.MinDrainBytes/100)

@@ -45,7 +45,7 @@ func TestClockOfOneNode(t *testing.T) {
 				t.Helper()
 				testenv.Eventually(t, fmt.Sprintf("node %d leads", node), func() bool {
 					err := g.nodes[g.leader(shard)].Transfer(within(t, 5*time.Second), shard, g.nodes[node].ID())
-					return err == nil && g.nodes[node].shards.Of(shard).Leads()
+					return err == nil && g.nodes[node].shards.Get(shard).Leads()
 				})
 			}
 			check := func(when string) {
@@ -53,7 +53,7 @@ func TestClockOfOneNode(t *testing.T) {
 				g.append("orders", 0, when)
 				leader := g.nodes[g.leader(shard)]
 				must(t, leader.NewTrimmer().TrimAll(within(t, 10*time.Second)))
-				if ahead := time.Duration(leader.shards.Of(shard).Store.LogTimeMs()-time.Now().UnixMilli()) * time.Millisecond; ahead.Abs() > 30*time.Second {
+				if ahead := time.Duration(leader.shards.Get(shard).Store.LogTimeMs()-time.Now().UnixMilli()) * time.Millisecond; ahead.Abs() > 30*time.Second {
 					t.Errorf("%s: log time is %s ahead", when, ahead)
 				}
 				p, err := leader.Partition("orders", 0)
@@ -141,7 +141,7 @@ func testLogTimesAfterFailover(t *testing.T) {
 	check("at first")
 	g.do(firstDataShard, func(n *running) error { // as if the clocks had been an hour ahead until now
 		ahead := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, promised+time.Hour.Milliseconds()) }
-		_, err := n.Topics.follow.Call(within(t, 10*time.Second), n.shards.Of(firstDataShard), 32, ahead)
+		_, err := n.Topics.forwarding.Call(within(t, 10*time.Second), n.shards.Get(firstDataShard), 32, ahead)
 		return err
 	})
 	check("after the jump")

@@ -98,7 +98,7 @@ func (g *group) leader(shard uint64) int {
 	g.t.Helper()
 	found := -1
 	testenv.Eventually(g.t, fmt.Sprintf("shard %d has a leader", shard), func() bool {
-		found = slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.Of(shard).Leads() })
+		found = slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.Get(shard).Leads() })
 		return found >= 0
 	})
 	return found
@@ -258,7 +258,7 @@ func testMinority(t *testing.T) {
 	g.stop(2)
 	alone := g.nodes[0]
 	testenv.Eventually(t, "the node knows that it is alone", func() bool {
-		return !slices.ContainsFunc(alone.shards.All(), func(s *shards.Shard) bool { return s.Leader().Id != 0 })
+		return !slices.ContainsFunc(alone.shards.All(), func(s *shards.Shard) bool { return s.Leader().ID != 0 })
 	})
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
@@ -282,13 +282,13 @@ func testPriorities(t *testing.T) {
 	leaders := func() map[int]int {
 		found := make(map[int]int)
 		for _, s := range g.nodes[0].shards.All() {
-			found[g.leader(s.Id)]++
+			found[g.leader(s.ID)]++
 		}
 		return found
 	}
 	testenv.Eventually(t, "every node leads", func() bool { return len(leaders()) == 3 })
 	g.do(bus.MetaShard, func(n *running) error { return n.Transfer(within(t, 10*time.Second), bus.MetaShard, 3) })
-	if g.leader(bus.MetaShard) != 2 || !g.nodes[2].shards.Of(bus.MetaShard).IsPinned() {
+	if g.leader(bus.MetaShard) != 2 || !g.nodes[2].shards.Get(bus.MetaShard).IsPinned() {
 		t.Error("the leader has not moved, or not to stay")
 	}
 	g.stop(2)

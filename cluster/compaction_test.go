@@ -145,7 +145,7 @@ func testCompactedTopic(t *testing.T) {
 	c.same("the table after a repair")
 
 	for _, n := range c.nodes {
-		n.maintenance.Compact(t.Context())
+		n.maintenance.CompactRaftLog(t.Context())
 	}
 	c.add("d")
 	c.settled("a", "b", "c", "d")
@@ -163,12 +163,12 @@ func testCompactedTopic(t *testing.T) {
 	kind(t, err, fault.Invalid, "missing_key")
 }
 
-// TestCompactionThreshold: a partition is compacted once it has compactLeast bytes of new records, in whichever
+// TestCompactionThreshold: a partition is compacted once it has minCompactBytes bytes of new records, in whichever
 // segments they are. Fewer stay until they are due, see TestCompactionLags.
 func TestCompactionThreshold(t *testing.T) { virtual(t, testCompactionThreshold) }
 func testCompactionThreshold(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir(), DataShards: 1, CheckpointEvery: time.Hour})
-	ctx, shard := within(t, testenv.Patience), n.shards.FindHere(firstDataShard)
+	ctx, shard := within(t, testenv.Patience), n.shards.FindLocal(firstDataShard)
 	_, err := n.CreateTopicWith(ctx, "prices", 1, bus.XXHash, bus.TopicSettings{
 		Retention: bus.Retention{Cleanup: bus.CleanupCompact},
 	})

@@ -31,7 +31,7 @@ type coordinatorView struct{ *Documents }
 func (v coordinatorView) Leads(shard uint64) bool { return v.shards.Leads(shard) }
 
 func (v coordinatorView) NowMs(shard uint64) int64 {
-	if s := v.shards.FindHere(shard); s != nil {
+	if s := v.shards.FindLocal(shard); s != nil {
 		return s.Clock.NowMs()
 	}
 	return v.shards.Meta().Clock.NowMs()
@@ -47,7 +47,7 @@ func (v coordinatorView) ConfirmOthers(ctx context.Context, shard uint64) error 
 }
 
 func (v coordinatorView) CountDocs(ctx context.Context, shard uint64, prefix string) (int, error) {
-	return reads.Do(ctx, v.shards.Of(shard).Contents, reads.DocCount{Prefix: prefix})
+	return reads.Do(ctx, v.shards.Get(shard).Reader, reads.DocCount{Prefix: prefix})
 }
 
 func (v coordinatorView) Resolve(ctx context.Context, partitions []bus.TopicPartition) ([]state.PartitionID, []error) {
@@ -56,7 +56,7 @@ func (v coordinatorView) Resolve(ctx context.Context, partitions []bus.TopicPart
 	for i, p := range partitions {
 		topic, _, err := v.shards.Locate(p.Topic, p.Partition)
 		if err != nil && !settled { // the partition may be newer than this node's topic table
-			v.shards.Settle(ctx, bus.MetaShard)
+			v.shards.TryConfirm(ctx, bus.MetaShard)
 			settled = true
 			topic, _, err = v.shards.Locate(p.Topic, p.Partition)
 		}
@@ -72,7 +72,7 @@ func (v coordinatorView) TopicByID(id uint64) *state.Topic {
 	return v.shards.Meta().Store.TopicByID(id)
 }
 
-// endTransactions ends the transactions that their producers or other nodes have left unfinished, until ctx ends.
-func (n *Node) endTransactions(ctx context.Context) {
+// runCoordinator ends the transactions that their producers or other nodes have left unfinished, until ctx ends.
+func (n *Node) runCoordinator(ctx context.Context) {
 	n.Transactions.Run(ctx, func(err error) { n.obstacles.Report("end a transaction", 0, err) })
 }

@@ -12,15 +12,15 @@ import (
 	"leat/log/bus"
 )
 
-// strayEvery is the interval at which the leader of a shard looks for partitions of deleted topics.
-const strayEvery = time.Second
+// sweepEvery is the interval at which the leader of a shard looks for partitions of deleted topics.
+const sweepEvery = time.Second
 
-// dropStrays calls dropDeleted periodically, until ctx ends.
+// sweepDeleted calls dropDeleted periodically, until ctx ends.
 //
 // DeleteTopic may be interrupted, and only drops partitions from the shards that the topic table names. A partition
 // that is moving is also in a second shard, and the move may open it there after the deletion.
-func (t *Topics) dropStrays(ctx context.Context) {
-	for range tick.Every(ctx, strayEvery) {
+func (t *Topics) sweepDeleted(ctx context.Context) {
+	for range tick.Every(ctx, sweepEvery) {
 		t.obstacles.Report("drop the partitions of deleted topics", 0, t.dropDeleted(ctx))
 	}
 }
@@ -55,7 +55,7 @@ func (t *Topics) dropDeletedIn(ctx context.Context, s *shards.Shard) error {
 		return err
 	}
 	for _, id := range unknown(ids) {
-		if _, err := t.follow.Call(ctx, s, 16, func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }); err != nil {
+		if _, err := t.forwarding.Call(ctx, s, 16, func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }); err != nil {
 			return err
 		}
 	}

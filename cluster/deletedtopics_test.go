@@ -24,7 +24,7 @@ func testTopicDeletedWhileItMoves(t *testing.T) {
 	}
 	r, ctx := g.nodes[0], within(t, testenv.Patience)
 	call := func(shard uint64, encode func([]byte) []byte) {
-		_, err := r.Node.Topics.follow.Call(ctx, r.shards.Of(shard), 64, encode)
+		_, err := r.Node.Topics.forwarding.Call(ctx, r.shards.Get(shard), 64, encode)
 		must(t, err)
 	}
 	steps := []func(id state.PartitionID){

@@ -73,9 +73,9 @@ func testFullDiskRefusesWritesAndRecovers(t *testing.T) {
 	kind(t, write(), fault.DiskFull, "disk_full")
 	_, err := r.CreateTopic(ctx, "more", 1)
 	kind(t, err, fault.DiskFull, "disk_full")
-	_, err = r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].Id, Puts: []bus.Doc{{Key: "k"}}})
+	_, err = r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].ID, Puts: []bus.Doc{{Key: "k"}}})
 	kind(t, err, fault.DiskFull, "disk_full")
-	if _, err := r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].Id, Puts: []bus.Doc{{Key: "k"}}, Frees: true}); err != nil {
+	if _, err := r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].ID, Puts: []bus.Doc{{Key: "k"}}, Frees: true}); err != nil {
 		t.Fatalf("what is part of freeing space is refused: %v", err)
 	}
 	before := len(r.values(t, "orders", 0)) // reads go on
@@ -131,7 +131,7 @@ func testFullDiskOfOneNode(t *testing.T) {
 		kind(t, err, fault.DiskFull, "disk_full")
 	}
 	g.createTopic("metadata-has-room", 1)
-	kind(t, g.nodes[g.leader(all[1].Id)].Transfer(ctx, all[1].Id, full.ID()), fault.Unavailable, "not_ready")
+	kind(t, g.nodes[g.leader(all[1].ID)].Transfer(ctx, all[1].ID, full.ID()), fault.Unavailable, "not_ready")
 	for _, d := range disks {
 		d.set(reserve - 1)
 	}
@@ -146,7 +146,7 @@ func testFullDiskOfOneNode(t *testing.T) {
 	}
 	_, err := full.Forwarding().CreateTopic(ctx, "more", 1)
 	kind(t, err, fault.DiskFull, "disk_full")
-	_, err = full.Forwarding().Transact(ctx, bus.Txn{Shard: all[1].Id, Puts: []bus.Doc{{Key: "k"}}})
+	_, err = full.Forwarding().Transact(ctx, bus.Txn{Shard: all[1].ID, Puts: []bus.Doc{{Key: "k"}}})
 	kind(t, err, fault.DiskFull, "disk_full")
 	if _, _, err := full.Forwarding().DeleteBefore(ctx, "orders", 0, 1); err != nil {
 		t.Errorf("what frees space is refused: %v", err)

@@ -29,19 +29,19 @@ type Documents struct {
 
 // Doc is DocContext with a context that ends when the node stops.
 func (d *Documents) Doc(shard uint64, key string) (bus.Doc, error) {
-	return d.DocContext(d.shards.Life(), shard, key)
+	return d.DocContext(d.shards.Context(), shard, key)
 }
 
 // DocContext returns a document. If there is none, its version is 0. It only waits if this node has no current replica
 // of the shard, see reads.Do.
 func (d *Documents) DocContext(ctx context.Context, shard uint64, key string) (bus.Doc, error) {
-	return reads.Do(ctx, d.shards.Of(shard).Contents, reads.Doc{Key: key})
+	return reads.Do(ctx, d.shards.Get(shard).Reader, reads.Doc{Key: key})
 }
 
 // NamespaceRevision returns a comparable value that changes whenever a document of the namespace with a prefix does.
 // It is nil if this node would have to ask another one.
 func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
-	if revision, ok := d.shards.Of(shard).Contents.NamespaceRevision(prefix); ok {
+	if revision, ok := d.shards.Get(shard).Reader.NamespaceRevision(prefix); ok {
 		return revision
 	}
 	return nil
@@ -49,7 +49,7 @@ func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
 
 // DocExpired reports whether a missing document has expired within the last five minutes of log time.
 func (d *Documents) DocExpired(shard uint64, key string) (bool, error) {
-	return reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, reads.Expired{Key: key})
+	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.Expired{Key: key})
 }
 
 // Docs returns the documents whose key begins with prefix, sorted by key.
@@ -61,32 +61,32 @@ func (d *Documents) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 // is false if the documents are larger, and some may then be missing.
 func (d *Documents) DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
 	read := reads.Docs{Prefix: prefix, Limit: math.MaxInt, MaxBytes: maxBytes}
-	docs, err = reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, read)
+	docs, err = reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, read)
 	return docs, read.Fitting(docs) == len(docs), err
 }
 
 // DocsPage returns up to limit documents whose key begins with prefix and is greater than after, sorted by key.
 func (d *Documents) DocsPage(shard uint64, prefix, after string, limit int) ([]bus.Doc, error) {
 	read := reads.Docs{Prefix: prefix, After: after, Limit: limit}
-	return reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, read)
+	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, read)
 }
 
 // DocChanges returns the changes after the version since of documents whose key begins with prefix, and the version
 // from which the next call continues. The first call can use the result of DocVersion. The error is OutOfRange
 // "changes_gone" if some of these changes have been dropped.
 func (d *Documents) DocChanges(shard, since uint64, prefix string) (changes []bus.DocChange, next uint64, err error) {
-	a, err := reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, reads.Changes{Since: since, Prefix: prefix})
+	a, err := reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.Changes{Since: since, Prefix: prefix})
 	return a.Changes, a.Next, err
 }
 
 // DocVersion returns the version of the last change of any document in a shard.
 func (d *Documents) DocVersion(shard uint64) (uint64, error) {
-	return reads.Do(d.shards.Life(), d.shards.Of(shard).Contents, reads.DocVersion(0))
+	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.DocVersion(0))
 }
 
 // DocsChanged returns a channel that is closed at the next change of any document of the shard, or earlier.
 func (d *Documents) DocsChanged(shard uint64) <-chan struct{} {
-	return d.shards.Of(shard).Contents.DocsChanged()
+	return d.shards.Get(shard).Reader.DocsChanged()
 }
 
 // DataShard returns the data shard for a name. It is the same on every call.
@@ -95,19 +95,19 @@ func (d *Documents) DataShard(hint string) uint64 { return d.shards.ForName(hint
 // NamespaceShard returns the shard of the documents with the prefix of a namespace. If the namespace moves, reads and
 // transactions fail with bus.CodeMoving until the result is the new shard.
 func (d *Documents) NamespaceShard(prefix string) uint64 {
-	return split.TableOf(d.shards.Meta().Store, d.shards.Named).ShardOf(prefix)
+	return split.TableOf(d.shards.Meta().Store, d.shards.InitialCount).ShardOf(prefix)
 }
 
 // NewShard returns a data shard for something new, whose shard the caller stores. Later calls may return another one.
 func (d *Documents) NewShard(name string) uint64 {
 	usable := d.shards.UsableShards()
-	return usable[shards.HashName(name)%uint64(len(usable))].Id
+	return usable[shards.HashName(name)%uint64(len(usable))].ID
 }
 
 // UsableShards returns the data shards among which NewShard chooses.
 func (d *Documents) UsableShards() (ids []uint64) {
 	for _, s := range d.shards.UsableShards() {
-		ids = append(ids, s.Id)
+		ids = append(ids, s.ID)
 	}
 	return ids
 }
@@ -115,13 +115,13 @@ func (d *Documents) UsableShards() (ids []uint64) {
 // DataShards returns all data shards.
 func (d *Documents) DataShards() (ids []uint64) {
 	for _, s := range d.shards.Data() {
-		ids = append(ids, s.Id)
+		ids = append(ids, s.ID)
 	}
 	return ids
 }
 
 // AddedShards returns the data shards that were added to the running cluster.
-func (d *Documents) AddedShards() []uint64 { return d.DataShards()[d.shards.Named:] }
+func (d *Documents) AddedShards() []uint64 { return d.DataShards()[d.shards.InitialCount:] }
 
 // Confirm waits until this node has applied everything that any node acknowledged in the shard before the call. Reads
 // of the shard after it are linearizable.
@@ -132,16 +132,16 @@ func (d *Documents) Confirm(ctx context.Context, shard uint64) error {
 	return d.shards.Confirm(ctx, shard)
 }
 
-// confirmOthersTime is how long ConfirmOthers waits for a majority. It is enough for several elections.
-const confirmOthersTime = 10 * time.Second
+// confirmOthersTimeout is how long ConfirmOthers waits for a majority. It is enough for several elections.
+const confirmOthersTimeout = 10 * time.Second
 
 // ConfirmOthers is like Confirm, but returns at once on a lone node that has started. Such a node has applied all that
 // has been acknowledged, because it acknowledges a write only after applying it.
 func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
-	if d.shards.IsLone() && d.shards.Of(shard).CaughtUp.Load() {
+	if d.shards.IsLone() && d.shards.Get(shard).CaughtUp.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, confirmOthersTime)
+	ctx, cancel := context.WithTimeout(ctx, confirmOthersTimeout)
 	defer cancel()
 	return d.Confirm(ctx, shard)
 }
@@ -149,7 +149,7 @@ func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
 // Settle is like Confirm, for reads that are allowed without a quorum: it returns at once while the shard has no
 // leader, and when ctx ends. The read may then be stale.
 func (d *Documents) Settle(ctx context.Context, shard uint64) {
-	d.shards.Settle(ctx, shard)
+	d.shards.TryConfirm(ctx, shard)
 }
 
 // Transact commits a set of writes in one shard, either all or none. If the fence does not match, the error is Conflict
@@ -160,7 +160,7 @@ func (d *Documents) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, err
 
 // transact is like Transact. If grows is true, the transaction is refused if a replica has no room for it.
 func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.TxnResult, error) {
-	s := d.shards.Of(t.Shard)
+	s := d.shards.Get(t.Shard)
 	c, size, err := d.resolve(&t)
 	if err != nil {
 		return bus.TxnResult{}, err
@@ -264,7 +264,7 @@ func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 		if err != nil {
 			return c, 0, err
 		}
-		p, err := d.shards.Status(trim.Topic, trim.Partition)
+		p, err := d.shards.PartitionStatus(trim.Topic, trim.Partition)
 		if err != nil {
 			return c, 0, err
 		}
@@ -331,7 +331,7 @@ func (d *Documents) inShard(topic string, partition int32, shard uint64) (state.
 	if err != nil {
 		return state.PartitionID{}, err
 	}
-	if s.Id != shard {
+	if s.ID != shard {
 		return state.PartitionID{}, raftfault.Moving()
 	}
 	return state.PartitionID{Topic: t.ID, Partition: partition}, nil

@@ -67,7 +67,7 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 			return false, err
 		}
 		for _, s := range c.shards.OfTopic(found) {
-			r, err := c.topics.follow.Call(ctx, s, len(group)+32, func(dst []byte) []byte {
+			r, err := c.topics.forwarding.Call(ctx, s, len(group)+32, func(dst []byte) []byte {
 				return proposal.EncodeDeleteGroup(dst, found.ID, group)
 			})
 			if err != nil {
@@ -81,8 +81,8 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 
 // admitGroup returns an error if the offset of a group would be one too many for its shard.
 func (c *Consumers) admitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error {
-	return c.shards.WithinQuota(ctx, s.Id, func() error {
-		have, err := reads.Do(ctx, s.Contents, reads.Committed{Group: id})
+	return c.shards.WithinQuota(ctx, s.ID, func() error {
+		have, err := reads.Do(ctx, s.Reader, reads.Committed{Group: id})
 		if err == nil && !have.Known && !have.Pending && have.Groups >= c.config.MaxGroups {
 			err = fault.New(fault.Exhausted, "quota_exceeded",
 				"There are %d group offsets in this shard, which is the limit", c.config.MaxGroups)
@@ -113,13 +113,13 @@ func (c *Consumers) trySetGroup(
 	if err := c.admitGroup(ctx, s, id); err != nil {
 		return 0, err
 	}
-	r, err := c.router.Add(ctx, s, len(g.Group)+size+64, func(dst []byte) []byte { return encode(dst, id) })
+	r, err := c.router.CallGrowing(ctx, s, len(g.Group)+size+64, func(dst []byte) []byte { return encode(dst, id) })
 	if err != nil {
 		return 0, fmt.Errorf("commit group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 	}
 	switch r.Code {
 	case proposal.NotOpen:
-		return 0, c.shards.NotOpen(ctx, topic, g.Partition, s)
+		return 0, c.shards.ExplainNotOpen(ctx, topic, g.Partition, s)
 	case proposal.Fenced:
 		return 0, raftfault.CommitFenced()
 	}
@@ -133,7 +133,7 @@ func (c *Consumers) Committed(g bus.GroupOffset) (offset log.Offset, ok bool, er
 	if err != nil {
 		return 0, false, nil //nolint:nilerr // there is no such partition
 	}
-	a, err := reads.Do(c.shards.Life(), s.Contents, reads.Committed{Group: groupID(topic, g)})
+	a, err := reads.Do(c.shards.Context(), s.Reader, reads.Committed{Group: groupID(topic, g)})
 	return a.Offset, a.Known, err
 }
 
@@ -145,7 +145,7 @@ func (c *Consumers) Groups(topic, after string, limit int) (names []string, err 
 		return nil, nil
 	}
 	for _, s := range c.shards.OfTopic(found) {
-		some, err := reads.Do(c.shards.Life(), s.Contents, reads.Groups{Topic: found.ID, After: after, Limit: limit})
+		some, err := reads.Do(c.shards.Context(), s.Reader, reads.Groups{Topic: found.ID, After: after, Limit: limit})
 		if err != nil {
 			return nil, err
 		}
@@ -188,7 +188,7 @@ func (c *Consumers) progress() (groups []reads.GroupProgress, stored map[uint64]
 	stored = make(map[uint64]int64)
 	shards := c.shards.Data()
 	for _, s := range shards {
-		a, err := reads.Do(c.shards.Life(), s.Contents, reads.Progress(0))
+		a, err := reads.Do(c.shards.Context(), s.Reader, reads.Progress(0))
 		if errors.Is(err, reads.ErrDown) {
 			continue // the lag in the other shards is still worth knowing
 		}

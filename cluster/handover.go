@@ -25,17 +25,17 @@ func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replic
 		return fault.New(fault.NotFound, "not_found", "There is no shard %d", shard)
 	}
 	if other := l.peers.Members().Others[replica]; other != nil && s.Leads() {
-		_ = l.peers.Ask(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
+		_ = l.peers.Poll(ctx, other) // an error is ignored here: CheckLeader refuses a node that does not answer
 	}
-	for begun := false; ; s = l.shards.Of(shard) {
+	for begun := false; ; s = l.shards.Get(shard) {
 		lead := s.Leader()
 		switch {
-		case lead.Id == replica && (lead.Id == s.Self || begun):
-			if local := s.Local(); local != nil && lead.Id == s.Self {
+		case lead.ID == replica && (lead.ID == s.Self || begun):
+			if local := s.Local(); local != nil && lead.ID == s.Self {
 				local.Pin()
 			}
 			return nil
-		case lead.Id == s.Self:
+		case lead.ID == s.Self:
 			if err := l.control.CheckLeader(shard, replica); err != nil {
 				return err
 			}
@@ -44,10 +44,10 @@ func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replic
 			}
 			l.control.Transfer(shard, replica)
 			begun = true
-		case lead.Id != 0 && lead.Id != replica && !r.Forwards():
-			return r.NotLeader(lead.Id)
-		case lead.Id != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
-			if err := l.forwardTransfer(ctx, lead.Id, shard, replica); fault.KindOf(err) != fault.NotLeader {
+		case lead.ID != 0 && lead.ID != replica && !r.Forwards():
+			return r.NotLeader(lead.ID)
+		case lead.ID != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
+			if err := l.forwardTransfer(ctx, lead.ID, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err
 			}
 		}
@@ -72,7 +72,7 @@ func (l *Leaders) handOver(ctx context.Context) {
 		defer close(asked)
 		var asking sync.WaitGroup
 		for _, other := range l.peers.Members().Others {
-			asking.Go(func() { _ = l.peers.Ask(ctx, other) }) // ask logs the error
+			asking.Go(func() { _ = l.peers.Poll(ctx, other) }) // ask logs the error
 		}
 		asking.Wait()
 	}()
@@ -81,21 +81,21 @@ func (l *Leaders) handOver(ctx context.Context) {
 	case <-time.After(members.PollEvery): // do not wait longer: the status from the last poll is recent enough
 	}
 	var leaving sync.WaitGroup
-	for _, s := range l.shards.Here() {
-		leaving.Go(func() { l.giveUp(ctx, s.Shard) })
+	for _, s := range l.shards.Locals() {
+		leaving.Go(func() { l.stepDown(ctx, s.Shard) })
 	}
 	leaving.Wait()
 	<-asked
 }
 
-// giveUp transfers the leadership of one shard. It returns under the same conditions as handOver.
-func (l *Leaders) giveUp(ctx context.Context, s *shards.Shard) {
+// stepDown transfers the leadership of one shard. It returns under the same conditions as handOver.
+func (l *Leaders) stepDown(ctx context.Context, s *shards.Shard) {
 	for ctx.Err() == nil {
 		lead := s.Leader()
-		if lead.Id != 0 && lead.Id != s.Self {
+		if lead.ID != 0 && lead.ID != s.Self {
 			return
 		}
-		if lead.Id == s.Self && !l.control.StepDown(s.Id) {
+		if lead.ID == s.Self && !l.control.StepDown(s.ID) {
 			return
 		}
 		select {

@@ -19,8 +19,8 @@ func testHandOver(t *testing.T) {
 	ending.HandOver(within(t, time.Minute))
 	kind(t, ending.Ready(), fault.Unavailable, "not_ready")
 	for _, s := range ending.shards.All() {
-		if lead := s.Leader().Id; lead == 0 || lead == ending.ID() {
-			t.Errorf("shard %d is led by %d", s.Id, lead)
+		if lead := s.Leader().ID; lead == 0 || lead == ending.ID() {
+			t.Errorf("shard %d is led by %d", s.ID, lead)
 		}
 	}
 	_, err := ending.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block("x")})

@@ -47,7 +47,7 @@ func testIdentityHasOneWriter(t *testing.T) {
 	})
 	for range 10 {
 		g.do(bus.MetaShard, func(n *running) error {
-			m, version, err := n.peers.Stored()
+			m, version, err := n.peers.StoredList()
 			if err != nil {
 				return err
 			}

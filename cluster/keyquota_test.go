@@ -35,7 +35,7 @@ func newKeySender(t *testing.T) *keySender {
 	if _, err := k.CreateTopic(within(t, 60*time.Second), "orders", 20); err != nil {
 		t.Fatal(err)
 	}
-	k.shard, k.topic = k.shards.Of(firstDataShard), k.Node.shards.Topic("orders").ID
+	k.shard, k.topic = k.shards.Get(firstDataShard), k.Node.shards.Topic("orders").ID
 	return k
 }
 
@@ -129,7 +129,7 @@ func testDroppedTopicsAreForgotten(t *testing.T) {
 	k.takes(0, "new")
 	k.takes(bus.AnyPartition, "")
 	remembered := func() (n int) {
-		k.shared.turns.Range(func(any, any) bool { n++; return true })
+		k.shared.roundRobins.Range(func(any, any) bool { n++; return true })
 		return n + k.shard.Keys.Len()
 	}
 	if remembered() != 2 {

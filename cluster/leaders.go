@@ -13,8 +13,8 @@ import (
 	"leat/internal/tick"
 )
 
-// successionPause is the time between the campaigns of two nodes after a leader has ended.
-const successionPause = 200 * time.Millisecond
+// campaignPause is the time between the campaigns of two nodes after a leader has ended.
+const campaignPause = 200 * time.Millisecond
 
 // Leaders tracks the leader of each shard. Its methods in handover.go change the leader on request.
 type Leaders struct {
@@ -32,34 +32,34 @@ func (l *Leaders) Leads(shard uint64) bool { return l.shards.Leads(shard) }
 // HasLeader reports whether this node knows a leader of a shard, and reaches it. Unlike Admin.Serving, it is false
 // during an election, and true while the node catches up.
 func (l *Leaders) HasLeader(shard uint64) bool {
-	s := l.shards.Of(shard)
-	return s.Leader().Id != 0 && !l.shards.Health.IsUnreached(s)
+	s := l.shards.Get(shard)
+	return s.Leader().ID != 0 && !l.shards.Health.IsLeaderUnreachable(s)
 }
 
 // LeaderName returns the name of the node that leads a shard. It is "" if no leader is known, and on a lone node.
 func (l *Leaders) LeaderName(shard uint64) string {
 	if s := l.shards.Find(shard); s != nil {
-		return l.peers.Name(s.Leader().Id)
+		return l.peers.Name(s.Leader().ID)
 	}
 	return ""
 }
 
 // TermBegan returns when this node learned of the present leader and raft term of a shard.
-func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.Of(shard).Leader().Began }
+func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.Get(shard).Leader().Began }
 
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
 func (l *Leaders) LeadersChanged() <-chan struct{} { return l.shards.LeadersChanged() }
 
-// watch logs changes of leaders until ctx ends.
-func (l *Leaders) watch(ctx context.Context) {
+// logChanges logs changes of leaders until ctx ends.
+func (l *Leaders) logChanges(ctx context.Context) {
 	ticker := time.NewTicker(members.PollEvery)
 	defer ticker.Stop()
 	logged := make(map[uint64]uint64) // term by shard
 	for {
-		for _, s := range l.shards.Here() {
-			if lead := s.Leader(); lead.Id != 0 && lead.Term != logged[s.Id] {
-				l.config.Logger.Info("a shard has a leader", "shard", s.Id, "node", l.peers.Name(lead.Id), "term", lead.Term)
-				logged[s.Id] = lead.Term
+		for _, s := range l.shards.Locals() {
+			if lead := s.Leader(); lead.ID != 0 && lead.Term != logged[s.ID] {
+				l.config.Logger.Info("a shard has a leader", "shard", s.ID, "node", l.peers.Name(lead.ID), "term", lead.Term)
+				logged[s.ID] = lead.Term
 			}
 		}
 		select {
@@ -70,10 +70,10 @@ func (l *Leaders) watch(ctx context.Context) {
 	}
 }
 
-// succeed campaigns for the shards of a leader whose process has ended, without waiting for an election timeout, until
+// replaceExitedLeaders campaigns for the shards of a leader whose process has ended, without waiting for an election timeout, until
 // ctx ends. The nodes campaign in turn: two that campaign at the same time may both lose, and a single one loses if it
 // lacks the last entries.
-func (l *Leaders) succeed(ctx context.Context) {
+func (l *Leaders) replaceExitedLeaders(ctx context.Context) {
 	var campaigns sync.WaitGroup
 	defer campaigns.Wait()
 	for {
@@ -81,10 +81,10 @@ func (l *Leaders) succeed(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case node := <-l.peers.Network.Ended:
-			l.peers.NoteEnded(node)
-			for _, s := range l.shards.Here() {
-				if lead := s.Leader(); l.peers.Name(lead.Id) == node {
-					campaigns.Go(func() { l.campaign(ctx, s.Shard, lead.Id) })
+			l.peers.NoteExited(node)
+			for _, s := range l.shards.Locals() {
+				if lead := s.Leader(); l.peers.Name(lead.ID) == node {
+					campaigns.Go(func() { l.campaign(ctx, s.Shard, lead.ID) })
 				}
 			}
 		}
@@ -94,7 +94,7 @@ func (l *Leaders) succeed(ctx context.Context) {
 // campaign makes this node campaign for a shard whose leader has ended. The voters take turns in the order of their
 // priority, starting after the old leader. If an earlier one has become the leader, campaign does nothing.
 func (l *Leaders) campaign(ctx context.Context, s *shards.Shard, ended uint64) {
-	all := l.peers.Members().VotersByPriority(s.Id)
+	all := l.peers.Members().VotersByPriority(s.ID)
 	at := func(replica uint64) int {
 		return slices.IndexFunc(all, func(m membership.Member) bool { return m.ReplicaID == replica })
 	}
@@ -102,12 +102,12 @@ func (l *Leaders) campaign(ctx context.Context, s *shards.Shard, ended uint64) {
 		return
 	}
 	before := (at(s.Self) - at(ended) + len(all) - 1) % len(all)
-	if tick.Sleep(ctx, time.Duration(before)*successionPause) != nil {
+	if tick.Sleep(ctx, time.Duration(before)*campaignPause) != nil {
 		return
 	}
-	if now := s.Leader(); (now.Id == 0 || now.Id == ended) && !l.life.ending.Load() {
-		if leader, keeps := l.peers.Members().ReplicaIn(ended, s.Id); keeps {
-			l.peers.Network.Campaign(s.Id, now.Term, leader, s.Replica)
+	if now := s.Leader(); (now.ID == 0 || now.ID == ended) && !l.life.stopping.Load() {
+		if leader, keeps := l.peers.Members().ReplicaIn(ended, s.ID); keeps {
+			l.peers.Network.Campaign(s.ID, now.Term, leader, s.ReplicaID)
 		}
 	}
 }

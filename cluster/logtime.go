@@ -78,8 +78,8 @@ type tickKey struct{}
 func (t *Topics) tickAll(ctx context.Context, shards []*shards.Shard) error {
 	var pending []<-chan struct{}
 	for _, s := range shards {
-		pending = append(pending, s.Contents.Watch(tickKey{}, func(ctx context.Context) error {
-			_, err := t.follow.Call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick)
+		pending = append(pending, s.Reader.Watch(tickKey{}, func(ctx context.Context) error {
+			_, err := t.forwarding.Call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick)
 			return err
 		}))
 	}

@@ -27,7 +27,7 @@ func TestGuardAlone(t *testing.T) {
 		for range 200 {
 			g.append("orders", 0, "x")
 		}
-		r.maintenance.Compact(within(t, testenv.Patience))
+		r.maintenance.CompactRaftLog(within(t, testenv.Patience))
 		must(t, r.stop())
 	}
 	testenv.VirtualTime(t, func(t *testing.T) {

@@ -70,7 +70,7 @@ func testNodeMakesImages(t *testing.T) {
 	size := int64(0)
 	testenv.Eventually(t, "an image is made and a checkpoint names it", func() bool {
 		files, err := filepath.Glob(images)
-		if err != nil || len(files) != 1 || filepath.Ext(files[0]) == ".tmp" || r.shards.FindHere(firstDataShard).Machine.CheckpointDue() {
+		if err != nil || len(files) != 1 || filepath.Ext(files[0]) == ".tmp" || r.shards.FindLocal(firstDataShard).Machine.CheckpointDue() {
 			return false
 		}
 		info, err := os.Stat(files[0])
@@ -81,7 +81,7 @@ func testNodeMakesImages(t *testing.T) {
 	})
 	put(docs)
 	testenv.Eventually(t, "what came after it is in a checkpoint", func() bool {
-		s := r.shards.Of(firstDataShard).Store.Status()
+		s := r.shards.Get(firstDataShard).Store.Status()
 		return s.Checkpointed == s.Applied
 	})
 	disk.dead.Store(true)
@@ -93,7 +93,7 @@ func testNodeMakesImages(t *testing.T) {
 	if got := again.docs(firstDataShard, "key-"); len(got) != docs+1 {
 		t.Errorf("%d of %d documents after a start", len(got), docs+1)
 	}
-	if replayed := again.shards.FindHere(firstDataShard).Machine.NextImageBytes() - size; replayed > imageEvery {
+	if replayed := again.shards.FindLocal(firstDataShard).Machine.NextImageBytes() - size; replayed > imageEvery {
 		t.Errorf("the start applied %d bytes of the state log", replayed)
 	}
 	if err := again.stop(); err != nil {
@@ -169,7 +169,7 @@ func testCompactionKeepsNeededEntries(t *testing.T) {
 	g := startLed(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
 	g.createTopic("orders", 1)
 	leader, shard := g.nodes[0], uint64(firstDataShard)
-	machine := leader.shards.FindHere(shard).Machine
+	machine := leader.shards.FindLocal(shard).Machine
 	value := strings.Repeat("x", 64<<10)
 	// write appends more than a compaction keeps otherwise, and returns the first entry in the log after a compaction.
 	write := func() (first uint64) {

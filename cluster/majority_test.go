@@ -37,7 +37,7 @@ func (g *group) index(name string) int {
 func (g *group) without(shard uint64) (found *running) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "a node keeps no replica", func() bool {
-		i := slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.FindHere(shard) == nil })
+		i := slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r.shards.FindLocal(shard) == nil })
 		if i >= 0 {
 			found = g.nodes[i]
 		}
@@ -76,11 +76,11 @@ func testCallsOutliveTheReplica(t *testing.T) {
 		if err != nil && fault.KindOf(err) != fault.Timeout { // a change of leaders may leave the outcome unknown
 			t.Fatalf("%s: a write: %v", when, err)
 		}
-		if _, err := reads.Do(t.Context(), old.Contents, reads.DocVersion(0)); err != nil {
+		if _, err := reads.Do(t.Context(), old.Reader, reads.DocVersion(0)); err != nil {
 			t.Fatalf("%s: a read: %v", when, err)
 		}
 	}
-	placeholder := r.shards.Of(id)
+	placeholder := r.shards.Get(id)
 	gone := g.voters(id)[0]
 	g.editList(func(l *membership.List) {
 		l.GiveUp(l.Node(gone).ReplicaID, 0)
@@ -88,25 +88,25 @@ func testCallsOutliveTheReplica(t *testing.T) {
 		l.Keep(l.Node(name), 0)
 	})
 	var replica *shards.Shard
-	testenv.Eventually(t, "the node has a replica", func() bool { replica = r.shards.Of(id); return replica.IsHere() })
+	testenv.Eventually(t, "the node has a replica", func() bool { replica = r.shards.Get(id); return replica.IsLocal() })
 	testenv.Succeeds(t, "another node than before leads", func() error {
 		g.do(id, func(n *running) error {
 			_ = n.Transfer(within(t, time.Second), id, r.ID()) // refused until the replica has caught up
 			return nil
 		})
-		if !replica.Leads() && r.shards.Of(id) == replica {
+		if !replica.Leads() && r.shards.Get(id) == replica {
 			return errors.New("the node does not lead yet")
 		}
 		return nil
 	})
 	check("with a replica", placeholder)
 	g.editList(func(l *membership.List) { l.GiveUp(l.Node(name).ReplicaID, 0) })
-	testenv.Eventually(t, "the replica is replaced", func() bool { return r.shards.Of(id) != replica })
+	testenv.Eventually(t, "the replica is replaced", func() bool { return r.shards.Get(id) != replica })
 	check("without the replica", replica)
 
-	unknown := r.shards.Of(uint64(len(r.shards.All())) + 1)
+	unknown := r.shards.Get(uint64(len(r.shards.All())) + 1)
 	confirmed := make(chan error, 1)
-	go func() { confirmed <- r.Confirm(within(t, 2*testenv.Patience), unknown.Id) }()
+	go func() { confirmed <- r.Confirm(within(t, 2*testenv.Patience), unknown.ID) }()
 	g.add("f")
 	must(t, <-confirmed)
 	check("in a shard that was added later", unknown)
@@ -164,7 +164,7 @@ func testShardWithoutMajority(t *testing.T) {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool {
 			return r != nil && slices.ContainsFunc(r.shards.Data(), func(s *shards.Shard) bool {
 				m := r.peers.Members()
-				return m.Keeps(m.Node(keepers[0]).ReplicaID, s.Id) && m.Keeps(m.Node(keepers[1]).ReplicaID, s.Id) &&
+				return m.Keeps(m.Node(keepers[0]).ReplicaID, s.ID) && m.Keeps(m.Node(keepers[1]).ReplicaID, s.ID) &&
 					!s.IsDown()
 			})
 		})
@@ -191,7 +191,7 @@ func testShardWithoutMajority(t *testing.T) {
 	g.add("f")
 	testenv.Eventually(t, "a new node votes and gets shards", func() bool {
 		added := other.peers.Members().Node("f")
-		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.Here()) > 1
+		return added != nil && added.State == membership.Voting && len(g.nodes[g.index("f")].shards.Locals()) > 1
 	})
 
 	g.open(second)

@@ -63,7 +63,7 @@ func (r *running) wantFull(t *testing.T) {
 	t.Helper()
 	var used, shards int64
 	for _, s := range r.shards.Data() {
-		must(t, r.Confirm(within(t, testenv.Patience), s.Id))
+		must(t, r.Confirm(within(t, testenv.Patience), s.ID))
 		used, shards = used+s.Store.Memory().Usage[state.Values], shards+1
 	}
 	if used < smallMemory/2-pageMemory || used > smallMemory/2+shards*pageMemory {
@@ -217,7 +217,7 @@ func TestSmallestReplicaDecides(t *testing.T) {
 			}
 			var used int64
 			for _, s := range g.nodes[2].shards.Data() {
-				testenv.Succeeds(t, "the node has caught up", func() error { return s.Reads.Wait(t.Context()) })
+				testenv.Succeeds(t, "the node has caught up", func() error { return s.ReadGate.Wait(t.Context()) })
 				used += s.Store.Memory().Usage[state.Values]
 			}
 			// A leader may lag in the other shards, so the bound is not as tight as on a single node.

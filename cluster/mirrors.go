@@ -36,7 +36,7 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	case existed:
 		return nil
 	default:
-		return t.storage.CompactNew(ctx, created, 0)
+		return t.storage.CompactNewPartitions(ctx, created, 0)
 	}
 }
 

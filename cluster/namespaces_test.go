@@ -159,9 +159,9 @@ func (r *running) awaitOnce(t *testing.T) {
 	t.Helper()
 	testenv.Succeeds(t, "the old shards have removed what has moved", func() error {
 		for _, s := range r.shards.Data() {
-			for _, doc := range r.docs(s.Id, kv.Prefix) {
-				if name, _, _ := strings.Cut(doc.Key, "\x00"); r.NamespaceShard(name+"\x00") != s.Id {
-					return fmt.Errorf("shard %d has %q", s.Id, doc.Key)
+			for _, doc := range r.docs(s.ID, kv.Prefix) {
+				if name, _, _ := strings.Cut(doc.Key, "\x00"); r.NamespaceShard(name+"\x00") != s.ID {
+					return fmt.Errorf("shard %d has %q", s.ID, doc.Key)
 				}
 			}
 		}

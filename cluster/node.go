@@ -87,14 +87,14 @@ type Services struct {
 
 // lifecycle is the state of a node between its start and its end.
 type lifecycle struct {
-	ready   atomic.Bool // the node has caught up and serves clients
-	serving atomic.Bool // the node answers other nodes
-	ending  atomic.Bool // the node transfers its leaderships to others and accepts none
-	failure chan error  // the first reason why the node has to shut down
+	ready    atomic.Bool // the node has caught up and serves clients
+	serving  atomic.Bool // the node answers other nodes
+	stopping atomic.Bool // the node transfers its leaderships to others and accepts none
+	failure  chan error  // the first reason why the node has to shut down
 }
 
 // isReady reports whether the node serves clients and is not shutting down.
-func (l *lifecycle) isReady() bool { return l.ready.Load() && !l.ending.Load() }
+func (l *lifecycle) isReady() bool { return l.ready.Load() && !l.stopping.Load() }
 
 // awaitFailure returns the reason for which the node has to shut down, or nil when ctx ends.
 func (l *lifecycle) awaitFailure(ctx context.Context) error {
@@ -140,8 +140,8 @@ func (n *Node) Run(ctx context.Context) error {
 	for _, task := range tasks {
 		group.Go(func() error { return task(ctx) })
 	}
-	err := n.maintenance.Run(ctx, func() { n.Topics.shared.forgetTurns(n.shards.MetaStore().Topics()) })
-	if !n.life.ending.Load() {
+	err := n.maintenance.Run(ctx, func() { n.Topics.shared.pruneRoundRobins(n.shards.MetaStore().Topics()) })
+	if !n.life.stopping.Load() {
 		leaving, left := context.WithTimeout(context.Background(), handOverTimeout)
 		n.HandOver(leaving)
 		left()
@@ -162,11 +162,11 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { watchdog.Run(ctx, c.Logger) },
 		func(ctx context.Context) { watchdog.Probe(ctx, c.FS, membership.LockFile(c.Dir), c.Logger) },
 		func(ctx context.Context) { n.shards.Health.Monitor(ctx, c.Logger) },
-		n.maintenance.Expire, n.maintenance.WatchDisk, n.maintenance.TendPayloads, n.Storage.Enforce,
-		func(ctx context.Context) { n.Storage.Compact(ctx, c.CheckpointEvery) },
-		n.reconcileTopics, n.Topics.dropStrays, n.checkRecords, n.endTransactions, n.watchOrphans,
+		n.maintenance.ExpireDocuments, n.maintenance.WatchDisk, n.maintenance.MaintainPayloads, n.Storage.RunTrimming,
+		func(ctx context.Context) { n.Storage.RunCompaction(ctx, c.CheckpointEvery) },
+		n.reconcileTopics, n.Topics.sweepDeleted, n.checkRecords, n.runCoordinator, n.watchOrphans,
 	}
-	for _, s := range n.shards.Here() {
+	for _, s := range n.shards.Locals() {
 		tasks = append(tasks, func(ctx context.Context) { n.runShard(ctx, s.Shard) })
 	}
 	if !n.config.clustered() {
@@ -176,7 +176,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { n.control.Reconfigure(ctx, memberStore{n.Admin}) },
 		func(ctx context.Context) { n.control.Fill(ctx, memberStore{n.Forwarding.Admin}, n.Filler) },
 		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin}, c.Logger) },
-		n.control.Rebalance, n.followMembers, n.Leaders.watch, n.Leaders.succeed,
+		n.control.Rebalance, n.followMembers, n.Leaders.logChanges, n.Leaders.replaceExitedLeaders,
 		func(ctx context.Context) { n.comparison.Run(ctx, c.CompareEvery) },
 		n.maintenance.RemoveLateSnapshots, n.Freezes.Run,
 	)
@@ -187,7 +187,7 @@ func (n *Node) runShard(ctx context.Context, s *shards.Shard) {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() { s.Coalescer.Run(ctx, n.config.Depth) })
-	running.Go(func() { s.Reads.Run(ctx) })
+	running.Go(func() { s.ReadGate.Run(ctx) })
 	select {
 	case <-ctx.Done():
 	case <-s.Replaced:
@@ -200,7 +200,7 @@ func (n *Node) runShard(ctx context.Context, s *shards.Shard) {
 // for a data shard that has lost its majority, and catches up with that shard when it returns.
 func (n *Node) start(ctx context.Context) error {
 	waiting, failed := errgroup.WithContext(ctx)
-	own := n.shards.Here()
+	own := n.shards.Locals()
 	for _, s := range own {
 		waiting.Go(func() error { return n.awaitLeader(failed, s.Shard) })
 	}
@@ -212,12 +212,12 @@ func (n *Node) start(ctx context.Context) error {
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if n.shards.Meta().CaughtUp.Load() && n.Forwarding.Admin.agreeOnID(failed) {
-			n.version.Settle(failed)
+			n.version.FinishStartup(failed)
 			break
 		}
 	}
 	awaited := func(s *shards.Local) bool {
-		return !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(n.peers.List(), s.Id)
+		return !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(n.peers.List(), s.ID)
 	}
 	for range tick.Every(failed, leaderPoll) {
 		if !slices.ContainsFunc(own, awaited) && failed.Err() == nil {
@@ -234,8 +234,8 @@ func (n *Node) startAlone(ctx context.Context) error {
 	if err := n.Topics.reconcile(ctx); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("finish changes of topics: %w", err)
 	}
-	for _, s := range n.shards.Here() {
-		s.Reads.Open.Store(ctx.Err() == nil)
+	for _, s := range n.shards.Locals() {
+		s.ReadGate.Open.Store(ctx.Err() == nil)
 	}
 	n.life.ready.Store(ctx.Err() == nil)
 	return nil
@@ -249,17 +249,17 @@ func (n *Node) awaitLeader(ctx context.Context, s *shards.Shard) error {
 	ticker := time.NewTicker(leaderPoll)
 	defer ticker.Stop()
 	for ctx.Err() == nil && !s.Store.Closed() {
-		if s.Leader().Id != 0 {
-			err := s.Reads.Wait(ctx)
+		if s.Leader().ID != 0 {
+			err := s.ReadGate.Wait(ctx)
 			if err == nil {
 				s.CaughtUp.Store(true)
-				s.Contents.SetLacking(false)
+				s.Reader.SetLacking(false)
 			}
 			if err == nil || fault.KindOf(err) != fault.Unavailable {
 				return err
 			}
 		} else if !n.config.clustered() {
-			n.alone.Campaign(s.Id, s.Replica)
+			n.alone.Campaign(s.ID, s.ReplicaID)
 		}
 		select {
 		case <-ctx.Done():
@@ -276,7 +276,7 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 	for ctx.Err() == nil {
 		lead, pause := meta.Leader(), n.config.CompareEvery
 		var err error
-		if lead.Id == meta.Self {
+		if lead.ID == meta.Self {
 			// reconcile blocks other changes of topics, so it must not wait long for a shard that has just gone down.
 			attempt, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 			if err = n.Forwarding.Topics.reconcile(attempt); err != nil {
@@ -297,6 +297,6 @@ func (n *Node) reconcileTopics(ctx context.Context) {
 // this is done, when no other node can be the leader, or when ctx ends. From the call on, the node is not ready and
 // receives no leadership back. It continues to replicate, and redirects clients to the new leaders.
 func (n *Node) HandOver(ctx context.Context) {
-	n.life.ending.Store(true)
+	n.life.stopping.Store(true)
 	n.Leaders.handOver(ctx)
 }

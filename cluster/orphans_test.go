@@ -22,7 +22,7 @@ func testOrphanedTransaction(t *testing.T) {
 
 	topic := r.shards.Topic("t")
 	targets := proposal.TxnTargets(state.PartitionID{Topic: topic.ID}, state.PartitionID{Topic: topic.ID, Partition: 1})
-	s, others := r.shards.Of(topic.Shards[0]), proposal.Begin(nil)
+	s, others := r.shards.Get(topic.Shards[0]), proposal.Begin(nil)
 	for id := range int64(state.ActiveProducers) {
 		txn := state.TxnRef{Transactor: bus.Transactor{Producer: id}}
 		others = (&proposal.TxnStep{Txn: txn, Action: proposal.TxnAbort, Targets: targets}).Encode(others)

@@ -83,7 +83,7 @@ func testPackedBatches(t *testing.T) {
 		g.wantValues(0, "moving", p, want)
 		r.wantPacked(t, "moving", p, deleted)
 	}
-	frames, err := r.Topics.readElsewhere("moving", 1, reads.Records{From: 3, MaxBytes: 1, Unpacked: true})
+	frames, err := r.Topics.readRemote("moving", 1, reads.Records{From: 3, MaxBytes: 1, Unpacked: true})
 	c := frames.Records(3)
 	if err != nil || frames.Packed() {
 		t.Errorf("a read for another node: %v", err)
@@ -101,7 +101,7 @@ func testPackedBatchesAreRefused(t *testing.T) {
 	a := bus.Append{Topic: "t", Packed: packedOf("a", "b")}
 	kept := []bool{r.KeepsPacked("t", 0)}
 
-	must(t, proposeCompact(ctx, r.Topics.router, r.shards.Of(firstDataShard), state.PartitionID{Topic: topic.ID}, 0, 0))
+	must(t, proposeCompact(ctx, r.Topics.router, r.shards.Get(firstDataShard), state.PartitionID{Topic: topic.ID}, 0, 0))
 	if kept = append(kept, r.KeepsPacked("t", 0)); !slices.Equal(kept, []bool{true, false}) {
 		t.Errorf("batches are kept: %v", kept)
 	}

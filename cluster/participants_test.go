@@ -196,9 +196,9 @@ func testTransactionsInCompactedTopics(t *testing.T) {
 	r.beginUncoordinated(t, "t", 3, "c").end(t, r, true)
 	compactsTo("c")
 
-	_, _, kept := r.Node.Admin.Records(s.Id)
+	_, _, kept := r.Node.Admin.Records(s.ID)
 	_, _, err = r.DeleteBefore(ctx, "t", 0, p.Next())
-	if _, _, left := r.Node.Admin.Records(s.Id); err != nil || kept["t"] != 1 || len(left) > 0 {
+	if _, _, left := r.Node.Admin.Records(s.ID); err != nil || kept["t"] != 1 || len(left) > 0 {
 		t.Errorf("the ranges are %v after compaction, and %v after a deletion: %v", kept, left, err)
 	}
 }

@@ -106,11 +106,11 @@ func (g *payloadTrial) kill(i int) {
 // awaitRepair waits until the raft log of a node has no damage.
 func (g *payloadTrial) awaitRepair(i int) {
 	g.t.Helper()
-	s := g.nodes[i].shards.FindHere(firstDataShard)
+	s := g.nodes[i].shards.FindLocal(firstDataShard)
 	testenv.Eventually(g.t, "the payload file is repaired", func() bool {
-		g.nodes[i].raftLog.DB().VerifyPayloads(s.Id, s.Replica, s.Store.Applied())
+		g.nodes[i].raftLog.DB().VerifyPayloads(s.ID, s.ReplicaID, s.Store.Applied())
 		_, repaired := g.nodes[i].repairs()
-		return repaired > 0 && len(g.nodes[i].raftLog.DB().Damaged(s.Id, s.Replica, 0, math.MaxUint64)) == 0
+		return repaired > 0 && len(g.nodes[i].raftLog.DB().Damaged(s.ID, s.ReplicaID, 0, math.MaxUint64)) == 0
 	})
 }
 
@@ -226,7 +226,7 @@ func testPayloadWithoutACopy(t *testing.T) {
 		testenv.Eventually(t, "only the raft log has the deleted record", func() bool {
 			return len(payloadFiles(filepath.Join(g.configs[i].Dir, "shards"))) == 1
 		})
-		n.maintenance.Compact(within(t, testenv.Patience)) // raft takes no further snapshot without a new entry
+		n.maintenance.CompactRaftLog(within(t, testenv.Patience)) // raft takes no further snapshot without a new entry
 		harmPayload(t, g.configs[i].Dir, 99, payloadHarms()["truncated"])
 	}
 	g.restart(2)
@@ -248,7 +248,7 @@ func testStartWaitsForACopy(t *testing.T) {
 	g.kill(1)
 	harmPayload(t, g.configs[1].Dir, record, payloadHarms()["wrong byte"])
 	leader := g.nodes[0]
-	s := leader.shards.FindHere(firstDataShard)
+	s := leader.shards.FindLocal(firstDataShard)
 	_, err := s.Call(within(t, testenv.Patience), proposal.CommandHeaderBytes, proposal.EncodeTick)
 	must(t, err)
 	testenv.Eventually(t, "the leader has removed the entries", func() bool {

@@ -114,7 +114,7 @@ func testLargeAppendsAreWrittenOnce(t *testing.T) {
 		must(t, err)
 	}
 	testenv.Eventually(t, "the raft log has no payload files", func() bool {
-		r.maintenance.Compact(ctx)
+		r.maintenance.CompactRaftLog(ctx)
 		return len(payloadFiles(filepath.Join(c.Dir, "raft"))) == 0
 	})
 	must(t, r.stop())

@@ -61,7 +61,7 @@ func TestDeletingFreesPayloads(t *testing.T) {
 			}
 			for _, n := range g.nodes {
 				testenv.Eventually(t, "the raft log is compacted", func() bool {
-					n.maintenance.Compact(t.Context())
+					n.maintenance.CompactRaftLog(t.Context())
 					reader, err := n.host.GetLogReader(firstDataShard)
 					must(t, err)
 					first, last := reader.GetRange()

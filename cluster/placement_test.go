@@ -27,7 +27,7 @@ func (g *group) placed(shards int, members ...string) {
 			return false
 		}
 		for _, s := range r.shards.Data() {
-			voters := g.voters(s.Id)
+			voters := g.voters(s.ID)
 			if len(voters) != r.peers.Replicas() {
 				return false
 			}
@@ -249,11 +249,11 @@ func testNewReplicaAfterAbsence(t *testing.T) {
 	absent := g.add("d")
 	g.settled("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
-	shard := slices.IndexFunc(g.nodes[absent].shards.Data(), (*shards.Shard).IsHere)
-	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.Data()[shard].Replica
+	shard := slices.IndexFunc(g.nodes[absent].shards.Data(), (*shards.Shard).IsLocal)
+	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.Data()[shard].ReplicaID
 	g.stop(absent)
 	testenv.Eventually(t, "the planner cannot choose the member", func() bool {
-		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.Unreachable() == "" })
+		return !slices.ContainsFunc(g.nodes[:absent], func(r *running) bool { return r.peers.UnreachableSuffix() == "" })
 	})
 	g.editList(func(l *membership.List) { l.GiveUp(l.Node("d").ReplicaID, shard) })
 	testenv.Eventually(t, "the others keep the shard", func() bool {

@@ -38,7 +38,7 @@ func testProducerThroughFollower(t *testing.T) {
 		Partition: state.PartitionID{Topic: topics.shards.Topic("t").ID}, Block: a.Block,
 		Producer: &proposal.Producer{ID: 7, Sequence: 40, Resumes: true, Legacy: true},
 	}
-	r, err := topics.router.Add(ctx, topics.shards.Of(at.Shard), old.SizeBytes(), old.Encode)
+	r, err := topics.router.CallGrowing(ctx, topics.shards.Get(at.Shard), old.SizeBytes(), old.Encode)
 	if err != nil || r.Code != proposal.UnknownProducer {
 		t.Errorf("the command for older nodes has code %d, %v", r.Code, err)
 	}
@@ -48,7 +48,7 @@ func testProducerThroughFollower(t *testing.T) {
 		}
 	}
 
-	topics.shards.Of(at.Shard).Contents.SetLacking(true)
+	topics.shards.Get(at.Shard).Reader.SetLacking(true)
 	want := log.Timestamped{Offset: 1, TimestampMs: 3000}
 	for _, ms := range []int64{1500, log.LargestTimestamp} {
 		if got, err := topics.OffsetAtTimestamp(ctx, "t", 0, ms); err != nil || got != want {

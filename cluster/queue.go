@@ -27,7 +27,7 @@ func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) 
 // Leasable returns how many records of a partition Lease can lease, at most limit, as far as this node knows. If they
 // are fewer, dueMs is the time until the next lease ends, 0 if there is none.
 func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs int64, err error) {
-	a, _, err := c.leasable(c.shards.Life(), g, limit)
+	a, _, err := c.leasable(c.shards.Context(), g, limit)
 	return a.Records, a.DueMs, err
 }
 
@@ -51,12 +51,12 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 		return nil, fault.New(fault.Exhausted, "quota_exceeded",
 			"Work queues have handed out %d records of this shard, which is the limit", maxLeases)
 	}
-	r, err := c.router.Add(ctx, s, len(g.Group)+64, lease.Encode)
+	r, err := c.router.CallGrowing(ctx, s, len(g.Group)+64, lease.Encode)
 	if err != nil {
 		return nil, fmt.Errorf("lease records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
 	if r.Code == proposal.NotOpen {
-		return nil, c.shards.NotOpen(ctx, topic, g.Partition, s)
+		return nil, c.shards.ExplainNotOpen(ctx, topic, g.Partition, s)
 	}
 	w := &wire.Reader{Rest: r.Body}
 	var records []bus.Leased
@@ -87,7 +87,7 @@ func (c *Consumers) tryEndLeases(ctx context.Context, g bus.GroupOffset, s bus.S
 		return 0, fmt.Errorf("settle records of %s/%d: %w", g.Topic, g.Partition, err)
 	}
 	if r.Code == proposal.NotOpen {
-		return 0, c.shards.NotOpen(ctx, topic, g.Partition, shard)
+		return 0, c.shards.ExplainNotOpen(ctx, topic, g.Partition, shard)
 	}
 	w := &wire.Reader{Rest: r.Body}
 	return int(w.Uint()), w.Err

@@ -99,7 +99,7 @@ func testQueue(t *testing.T) {
 		}
 		q.want("a failed record", q.lease(1, 1), bus.Leased{Offset: 3, Attempt: round + 2})
 		if round == 1 {
-			if err := r.shards.FindHere(q.shard()).Machine.SaveImage(nil); err != nil {
+			if err := r.shards.FindLocal(q.shard()).Machine.SaveImage(nil); err != nil {
 				t.Fatal(err)
 			}
 		}

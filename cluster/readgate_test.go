@@ -21,8 +21,8 @@ func testReadsOfOneNode(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s, asked := n.shards.Of(bus.MetaShard), atomic.Int64{}
-		s.Reads = batch.NewReadGate(func(ctx context.Context) error { asked.Add(1); return s.ReadIndex(ctx) })
+		s, asked := n.shards.Get(bus.MetaShard), atomic.Int64{}
+		s.ReadGate = batch.NewReadGate(func(ctx context.Context) error { asked.Add(1); return s.ReadIndex(ctx) })
 		ctx, cancel := context.WithCancel(t.Context())
 		ended := make(chan error, 1)
 		go func() { ended <- n.Run(ctx) }()

@@ -20,7 +20,7 @@ func testDelayIsLoggedOnce(t *testing.T) {
 	leader := g.nodes[0]
 	testenv.Eventually(t, "it is noticed", func() bool { return leader.peers.Status(2) == nil })
 	g.do(bus.MetaShard, func(n *running) error {
-		m, version, err := n.peers.Stored()
+		m, version, err := n.peers.StoredList()
 		if err != nil {
 			return err
 		}

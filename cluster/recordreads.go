@@ -41,8 +41,8 @@ func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte
 		return log.Frames{}, err
 	}
 	r.ID = state.PartitionID{Topic: found.ID, Partition: partition}
-	if !s.Contents.IsCurrent() || s.Contents.MayLack(r.ID) {
-		return t.readElsewhere(topic, partition, r)
+	if !s.Reader.IsCurrent() || s.Reader.MayLack(r.ID) {
+		return t.readRemote(topic, partition, r)
 	}
 	p, err := s.Partition(found, partition)
 	if err != nil {
@@ -55,9 +55,9 @@ func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte
 	return frames, nil
 }
 
-// readElsewhere is read at the leader of the partition's shard.
-func (t *Topics) readElsewhere(topic string, p int32, r reads.Records) (log.Frames, error) {
-	stored, _, err := shards.ReadPartition(t.shards.Life(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
+// readRemote is read at the leader of the partition's shard.
+func (t *Topics) readRemote(topic string, p int32, r reads.Records) (log.Frames, error) {
+	stored, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
 		r.ID = id
 		return r
 	})
@@ -84,8 +84,8 @@ func (t *Topics) wait(topic string, partition int32, after log.Offset, i reads.I
 		return nil, err
 	}
 	id := state.PartitionID{Topic: found.ID, Partition: partition}
-	if !s.Contents.IsCurrent() {
-		return s.Contents.Arrival(id, after, i), nil
+	if !s.Reader.IsCurrent() {
+		return s.Reader.Arrival(id, after, i), nil
 	}
 	p, err := s.Partition(found, partition)
 	if err != nil {
@@ -106,13 +106,13 @@ func (t *Topics) Lag(topic string, p bus.Partition, from log.Offset) (int64, err
 		return int64(p.Next - from), nil
 	}
 	read := func(id state.PartitionID) reads.Hidden { return reads.Hidden{ID: id, From: from, To: p.Next} }
-	hidden, _, err := shards.ReadPartition(t.shards.Life(), t.shards, topic, p.Partition, read)
+	hidden, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p.Partition, read)
 	return int64(p.Next-from) - hidden, err
 }
 
 // OffsetAtTime returns the offset of the first record whose append time is ms or later, see reads.OffsetAtTime.
 func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
-	offset, _, err := shards.ReadPartition(t.shards.Life(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
+	offset, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
 		return reads.OffsetAtTime{ID: id, Ms: ms}
 	})
 	return offset, err

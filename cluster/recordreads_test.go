@@ -37,9 +37,9 @@ func testReadsOfTransactions(t *testing.T) {
 		p, s, err := r.shards.Partition(topic, 0)
 		must(t, err)
 		_, heldMs, _ := p.Tail()
-		testenv.Eventually(t, "the clock moves", func() bool { return s.Contents.Replica().Clock.NowMs() > heldMs })
+		testenv.Eventually(t, "the clock moves", func() bool { return s.Reader.Replica().Clock.NowMs() > heldMs })
 		r.beginUncoordinated(t, topic, 3, "committed").end(t, r, true)
-		s.Contents.SetLacking(topic == "remote")
+		s.Reader.SetLacking(topic == "remote")
 
 		want("committed", values(topics.Read(topic, 0, 0, 1<<10, nil)), "next 2")
 		want("uncommitted", values(topics.ReadUncommitted(topic, 0, 0, 1<<10, nil, true)), "aborted, open, committed, next 4")

@@ -58,16 +58,16 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 			ID: p.ID, Epoch: p.Epoch, Sequence: p.Sequence, Resumes: p.Resumes, Transactional: p.Transactional,
 		}
 	}
-	s := t.shards.Of(topic.Shards[partition])
+	s := t.shards.Get(topic.Shards[partition])
 	var keyed *routing.Keyed
 	if c.Keyed {
 		keyed = &routing.Keyed{Topic: topic.ID, Partition: partition, Key: c.Key}
 	}
-	if lead := s.Leader(); a.Async && lead.Id == s.Self && s.Store.Moves().State(c.Partition) == state.Settled {
+	if lead := s.Leader(); a.Async && lead.ID == s.Self && s.Store.Moves().State(c.Partition) == state.Settled {
 		err := t.router.Submit(ctx, s, lead, routing.Command{Size: c.SizeBytes(), Encode: c.Encode, Keyed: keyed, Append: &c})
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
-	encode := noting(a.Queued, c.Encode)
+	encode := withCallback(a.Queued, c.Encode)
 	r, err := t.router.Do(ctx, s, routing.Command{Size: c.SizeBytes(), Encode: encode, Grows: true, Keyed: keyed, Append: &c})
 	if err == nil && r.Code == proposal.NotOpen {
 		if err = t.finishCreation(ctx, a.Topic); err == nil {
@@ -81,7 +81,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		return bus.Appended{}, err
 	}
 	if a.Everywhere {
-		if err := t.router.AwaitEverywhere(ctx, s, r.Outcome.Index); err != nil {
+		if err := t.router.AwaitVoters(ctx, s, r.Outcome.Index); err != nil {
 			return bus.Appended{}, err
 		}
 	}
@@ -97,8 +97,8 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}, w.Err
 }
 
-// noting returns encode, which calls queued in addition. A command is encoded when it enters the queue of its shard.
-func noting(queued func(), encode func([]byte) []byte) func([]byte) []byte {
+// withCallback returns encode, which calls queued in addition. A command is encoded when it enters the queue of its shard.
+func withCallback(queued func(), encode func([]byte) []byte) func([]byte) []byte {
 	if queued == nil {
 		return encode
 	}
@@ -230,16 +230,16 @@ func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
 		}
 	}
 	for i := range count {
-		if next := (partition + i) % count; !s.Of(topic.Shards[next]).IsDown() {
+		if next := (partition + i) % count; !s.Get(topic.Shards[next]).IsDown() {
 			return next
 		}
 	}
 	return partition
 }
 
-// turn is the round-robin state of a topic: in the upper half the batch of the last append, in the lower half its
+// roundRobin is the round-robin state of a topic: in the upper half the batch of the last append, in the lower half its
 // partition.
-type turn struct{ last atomic.Uint64 }
+type roundRobin struct{ last atomic.Uint64 }
 
 // nextPartition distributes appends round-robin, but all appends of one batch go to the same partition. So many small
 // appends are stored in few frames. For a client that waits for each response, the partition changes with every append.
@@ -247,13 +247,13 @@ type turn struct{ last atomic.Uint64 }
 // It only uses the partitions that this node leads. If there are none, it uses all, and the partition changes with
 // every append, because the batches are made by other nodes.
 func (t *Topics) nextPartition(topic *state.Topic) int32 {
-	have, ok := t.shared.turns.Load(topic.ID)
+	have, ok := t.shared.roundRobins.Load(topic.ID)
 	if !ok {
-		have, _ = t.shared.turns.LoadOrStore(topic.ID, new(turn))
+		have, _ = t.shared.roundRobins.LoadOrStore(topic.ID, new(roundRobin))
 	}
-	shardOf := func(partition int32) *shards.Shard { return t.shards.Of(topic.Shards[partition]) }
+	shardOf := func(partition int32) *shards.Shard { return t.shards.Get(topic.Shards[partition]) }
 	partitions := int32(len(topic.Shards))
-	for last := &have.(*turn).last; ; {
+	for last := &have.(*roundRobin).last; ; {
 		old := last.Load()
 		partition := int32(old) % partitions
 		if s := shardOf(partition); s.Leads() && s.Coalescer.NextBatch() == uint32(old>>32) {
@@ -266,15 +266,15 @@ func (t *Topics) nextPartition(topic *state.Topic) int32 {
 	}
 }
 
-// forgetTurns removes the round-robin state of deleted topics. topics has those that exist.
-func (s *topicState) forgetTurns(topics []*state.Topic) {
+// pruneRoundRobins removes the round-robin state of deleted topics. topics has those that exist.
+func (s *topicState) pruneRoundRobins(topics []*state.Topic) {
 	known := make(map[uint64]bool)
 	for _, topic := range topics {
 		known[topic.ID] = true
 	}
-	s.turns.Range(func(id, _ any) bool {
+	s.roundRobins.Range(func(id, _ any) bool {
 		if !known[id.(uint64)] {
-			s.turns.Delete(id)
+			s.roundRobins.Delete(id)
 		}
 		return true
 	})
@@ -287,15 +287,15 @@ func (t *Topics) Locate(topic string, partition int32) (bus.Location, bool) {
 		return bus.Location{}, false
 	}
 	return bus.Location{
-		Shard: s.Id, Leader: s.Leader().Id, Local: !t.shards.Health.DiskHangs() && s.Contents.IsCurrent(),
-		Offline: s.IsDown() && t.shards.Meta().Leader().Id != 0,
+		Shard: s.ID, Leader: s.Leader().ID, Local: !t.shards.Health.DiskHangs() && s.Reader.IsCurrent(),
+		Offline: s.IsDown() && t.shards.Meta().Leader().ID != 0,
 	}, true
 }
 
 // HasReplica reports whether this node has a replica of a partition, even if that is behind.
 func (t *Topics) HasReplica(topic string, partition int32) bool {
 	_, s, err := t.shards.Locate(topic, partition)
-	return err == nil && s.IsHere()
+	return err == nil && s.IsLocal()
 }
 
 // Distant reports whether the other nodes are so far away that even small appends should overlap.
@@ -307,7 +307,7 @@ func (t *Topics) Distant() bool { return t.shards.IsDistant() }
 //
 // Admin.Version is up to date afterwards. If ctx has a readscope.Scope, its start counts as that of the call.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
-	ctx = t.shards.Together(ctx, readscope.All)
+	ctx = t.shards.WithScope(ctx, readscope.All)
 	if err := t.shards.ConfirmShard(ctx, bus.MetaShard); err != nil {
 		return err
 	}

@@ -15,10 +15,10 @@ func testReadsForOthersReleaseMemory(t *testing.T) {
 	g.append("orders", 0, "record")
 	testenv.Succeeds(t, "a follower reads at the leader", func() error {
 		follower := g.nodes[(g.leader(firstDataShard)+1)%3]
-		contents := follower.shards.Of(firstDataShard).Contents
+		contents := follower.shards.Get(firstDataShard).Reader
 		contents.SetLacking(true)
 		defer contents.SetLacking(false)
-		_, err := follower.Topics.readElsewhere("orders", 0, reads.Records{MaxBytes: 1 << 20})
+		_, err := follower.Topics.readRemote("orders", 0, reads.Records{MaxBytes: 1 << 20})
 		return err
 	})
 	for _, c := range g.configs {

@@ -12,7 +12,7 @@ import (
 // checkRecords checks the records of all shards in the background, until ctx ends.
 func (n *Node) checkRecords(ctx context.Context) {
 	repair.Check(ctx, func() (all []*repair.Shard) {
-		for _, s := range n.shards.Here() {
+		for _, s := range n.shards.Locals() {
 			all = append(all, s.Repairs)
 		}
 		return all

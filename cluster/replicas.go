@@ -23,7 +23,7 @@ func (n *Node) followMembers(ctx context.Context) {
 	defer running.Wait()
 	var cleaned bool
 	open := func(m *members.View) {
-		err := n.keepShards(ctx, m, &running)
+		err := n.reconcileReplicas(ctx, m, &running)
 		if err == nil && !cleaned {
 			err, cleaned = n.removeLeftovers(), true
 		}
@@ -41,47 +41,47 @@ func (n *Node) followMembers(ctx context.Context) {
 	n.peers.Follow(ctx, open, polled, n.life.Fail)
 }
 
-// keepShards opens the replicas that this node is to keep according to the list, and removes the data of those that
+// reconcileReplicas opens the replicas that this node is to keep according to the list, and removes the data of those that
 // were removed from their shards. It starts tasks in running, which end with ctx.
-func (n *Node) keepShards(ctx context.Context, m *members.View, running *sync.WaitGroup) error {
-	for len(n.shards.Data()) < n.shards.Named+len(m.Shards) {
+func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *sync.WaitGroup) error {
+	for len(n.shards.Data()) < n.shards.InitialCount+len(m.Shards) {
 		n.shards.Add(n.absentShard(bus.MetaShard + uint64(len(n.shards.All()))))
 	}
 	for i, s := range n.shards.Data() {
 		replica, keeps := m.ReplicaOf(s.Self, i)
 		switch {
-		case s.IsHere() && replica != s.Replica:
+		case s.IsLocal() && replica != s.ReplicaID:
 			if s.Leads() {
 				continue // another node has to lead first
 			}
-			s.Contents.SetLacking(true)
+			s.Reader.SetLacking(true)
 			// Wait until raft has removed the replica. That is certain if raft has closed its state machine, if the
 			// leader says so, or if the list already gives this member a new replica.
-			if !keeps && !s.Store.Closed() && !n.peers.HasSettled(s.Id, m.Version) {
+			if !keeps && !s.Store.Closed() && !n.peers.HasSettled(s.ID, m.Version) {
 				continue
 			}
-			n.shards.Put(n.absentShard(s.Id))
+			n.shards.Put(n.absentShard(s.ID))
 			if err := n.removeReplica(ctx, s.Local()); err != nil && ctx.Err() == nil {
-				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.Id, "error", err)
+				n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.ID, "error", err)
 			}
-		case keeps && !s.IsHere():
-			s, err := n.openShard(&m.List, s.Id)
+		case keeps && !s.IsLocal():
+			s, err := n.openShard(&m.List, s.ID)
 			if err != nil {
 				return err
 			}
 			s.AddedLive = true
-			s.Use(n.host)
+			s.UseHost(n.host)
 			n.shards.Put(s)
 			running.Go(func() { n.runShard(ctx, s) })
 			running.Go(func() {
 				if err := n.awaitLeader(ctx, s); err != nil && ctx.Err() == nil {
-					n.config.Logger.Error("a new replica cannot catch up", "shard", s.Id, "error", err)
+					n.config.Logger.Error("a new replica cannot catch up", "shard", s.ID, "error", err)
 				}
 			})
 			if err := n.startShard(s.Local(), m.Shards); err != nil {
 				return err
 			}
-			n.config.Logger.Info("this node keeps another shard", "shard", s.Id)
+			n.config.Logger.Info("this node keeps another shard", "shard", s.ID)
 		}
 	}
 	return nil
@@ -91,19 +91,19 @@ func (n *Node) keepShards(ctx context.Context, m *members.View, running *sync.Wa
 func (n *Node) removeReplica(ctx context.Context, s *shards.Local) error {
 	ctx, cancel := context.WithTimeout(ctx, control.ChangeTimeout)
 	defer cancel()
-	n.peers.Network.RefuseSnapshots(s.Id)
-	if err := n.host.StopReplica(s.Id, s.Replica); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
-		return fmt.Errorf("stop the replica of shard %d: %w", s.Id, host.RequestError(err))
+	n.peers.Network.RefuseSnapshots(s.ID)
+	if err := n.host.StopReplica(s.ID, s.ReplicaID); err != nil && !errors.Is(err, dragonboat.ErrShardNotFound) {
+		return fmt.Errorf("stop the replica of shard %d: %w", s.ID, host.RequestError(err))
 	}
-	if err := n.host.SyncRemoveData(ctx, s.Id, s.Replica); err != nil {
-		return fmt.Errorf("remove the raft log of shard %d: %w", s.Id, host.RequestError(err))
+	if err := n.host.SyncRemoveData(ctx, s.ID, s.ReplicaID); err != nil {
+		return fmt.Errorf("remove the raft log of shard %d: %w", s.ID, host.RequestError(err))
 	}
 	s.Machine.AfterSnapshots(func() { // a backup may still read the files
 		if err := s.Machine.Remove(); err != nil {
-			n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.Id, "error", err)
+			n.config.Logger.Warn("what is left of a shard is removed at the next start", "shard", s.ID, "error", err)
 		}
 	})
-	n.config.Logger.Info("this node has given up a shard", "shard", s.Id)
+	n.config.Logger.Info("this node has given up a shard", "shard", s.ID)
 	return nil
 }
 
@@ -114,11 +114,11 @@ func (n *Node) removeLeftovers() error {
 		return err
 	}
 	kept := make(map[string]bool)
-	for _, s := range n.shards.Here() {
-		kept[filepath.Base(n.replicaDir(s.Id, s.Replica))] = true
+	for _, s := range n.shards.Locals() {
+		kept[filepath.Base(n.replicaDir(s.ID, s.ReplicaID))] = true
 	}
 	for _, r := range stored {
-		if s := n.shards.FindHere(r.ShardID); s != nil && s.Replica == r.ReplicaID {
+		if s := n.shards.FindLocal(r.ShardID); s != nil && s.ReplicaID == r.ReplicaID {
 			continue
 		}
 		if err := n.host.RemoveData(r.ShardID, r.ReplicaID); err != nil {

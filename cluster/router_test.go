@@ -50,7 +50,7 @@ func testLeaderThatEnds(t *testing.T) {
 	}
 	over, end := context.WithCancel(t.Context())
 	end()
-	ending.shards.Of(firstDataShard).Coalescer.Run(over, 0) // which closes it
+	ending.shards.Get(firstDataShard).Coalescer.Run(over, 0) // which closes it
 	write := func(n *running, d time.Duration) error {
 		_, err := n.Forwarding().Append(within(t, d), bus.Append{Topic: "orders", Block: block("x")})
 		return err
@@ -75,7 +75,7 @@ func testHungLeader(t *testing.T) {
 	hung, next, other := g.nodes[0], g.nodes[1], g.nodes[2]
 	_, err := other.AwaitPartition(within(t, testenv.Patience), "orders", 0)
 	must(t, err)
-	queue := hung.shards.Of(firstDataShard).Coalescer
+	queue := hung.shards.Get(firstDataShard).Coalescer
 	must(t, queue.Hold(t.Context(), 20*time.Second))
 	answers := map[string]chan error{"": make(chan error, 1), "key": make(chan error, 1)}
 	for key, answer := range answers {
@@ -103,10 +103,10 @@ func testLatePollIsNoHang(t *testing.T) {
 	cancelled, cancel := context.WithCancel(t.Context())
 	cancel()
 	testenv.Eventually(t, "the leader counts as working without a status", func() bool {
-		return peers.Ask(cancelled, other) != nil && !peers.Hangs(leader) && other.Status() == nil
+		return peers.Poll(cancelled, other) != nil && !peers.IsHung(leader) && other.Status() == nil
 	})
 	g.stop(0)
-	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.Hangs(leader) })
+	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.IsHung(leader) })
 }
 
 // TestNothingIsHandedBack: a node that is shutting down is made the leader of no shard, even if it is preferred.
@@ -121,13 +121,13 @@ func testNothingIsHandedBack(t *testing.T) {
 	if !prefers() {
 		t.Error("it does not want what belongs to it")
 	}
-	ending.life.ending.Store(true)
+	ending.life.stopping.Store(true)
 	if prefers() {
 		t.Error("it wants it while it ends")
 	}
-	ending.life.ending.Store(false)
+	ending.life.stopping.Store(false)
 	g.stop(0)
-	if !ending.life.ending.Load() {
+	if !ending.life.stopping.Load() {
 		t.Error("it has ended, and has not told the others")
 	}
 }

@@ -26,7 +26,7 @@ func (a *Admin) ScramSeed(ctx context.Context) string {
 	if d, found := meta.Store.Doc(scramSeedKey); found {
 		return string(d.Value)
 	}
-	if meta.Leader().Id == 0 || !a.Version().Has(feature.ScramSeed) {
+	if meta.Leader().ID == 0 || !a.Version().Has(feature.ScramSeed) {
 		return ""
 	}
 	// The callers are not authenticated yet, so they share one write. After an error the next login tries again.
@@ -43,6 +43,6 @@ func (a *Admin) storeScramSeed(ctx context.Context) error {
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: scramSeedKey},
 		Puts: []bus.Doc{{Key: scramSeedKey, Value: []byte(rand.Text())}},
 	}, false)
-	a.shards.Settle(ctx, bus.MetaShard)
+	a.shards.TryConfirm(ctx, bus.MetaShard)
 	return err
 }

@@ -37,7 +37,7 @@ func testLoginsDoNotWaitForALeader(t *testing.T) {
 	n := g.nodes[0]
 	g.stop(1)
 	g.stop(2)
-	testenv.Eventually(t, "there is no leader", func() bool { return n.shards.Meta().Leader().Id == 0 })
+	testenv.Eventually(t, "there is no leader", func() bool { return n.shards.Meta().Leader().ID == 0 })
 	if began := time.Now(); n.Forwarding().Admin.ScramSeed(t.Context()) != "" || time.Since(began) > 0 {
 		t.Error("a login has waited for a seed")
 	}

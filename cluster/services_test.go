@@ -182,7 +182,7 @@ func testTopicChangesAreFinished(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	meta := r.shards.Of(bus.MetaShard)
+	meta := r.shards.Get(bus.MetaShard)
 	if _, err := meta.Call(ctx, 64, func(b []byte) []byte { return proposal.EncodeDeleteTopic(b, "gone") }); err != nil {
 		t.Fatal(err)
 	}

@@ -109,7 +109,7 @@ func testCompactionBeginsAndEnds(t *testing.T) {
 
 	// Release 0.3 changed only the policy when a topic went back to "delete".
 	topic := r.shards.Topic("t")
-	id, shard := state.PartitionID{Topic: topic.ID}, r.shards.Of(topic.Shards[0])
+	id, shard := state.PartitionID{Topic: topic.ID}, r.shards.Get(topic.Shards[0])
 	must(t, proposeCompact(ctx, r.Documents.router, shard, id, 0, 0))
 	testenv.Succeeds(t, "the partition follows the policy", func() error {
 		_, err := r.Append(ctx, bus.Append{Topic: "t", Block: block("no key")})

@@ -63,7 +63,7 @@ func TestReadersDuringASnapshot(t *testing.T) {
 	t.Parallel()
 	meta, data := metaWithTopic(t), dataWithDoc(t, 6, "old", "a")
 	both := shards.NewSet(nil)
-	both.Named = 1
+	both.InitialCount = 1
 	both.Add(both.NewLocal(bus.MetaShard, 1, 1, meta, nil, nil, nil))
 	both.Add(both.NewLocal(2, 1, 1, data, nil, nil, nil))
 	n := services{Topics: &Topics{shards: both}, Documents: &Documents{shards: both}}

@@ -23,10 +23,10 @@ func testOutdatedLeaderForwardsNothing(t *testing.T) {
 	g.createTopic("orders", 1)
 	_, err := g.nodes[1].LatestPartition(within(t, testenv.Patience), "orders", 0)
 	must(t, err)
-	s := g.nodes[1].shards.Of(firstDataShard)
+	s := g.nodes[1].shards.Get(firstDataShard)
 	lead := s.Leader()
 	setLeader := func(id uint64) {
-		g.nodes[1].shards.LeaderUpdated(raftio.LeaderInfo{ShardID: s.Id, ReplicaID: s.Replica, LeaderID: id, Term: lead.Term})
+		g.nodes[1].shards.LeaderUpdated(raftio.LeaderInfo{ShardID: s.ID, ReplicaID: s.ReplicaID, LeaderID: id, Term: lead.Term})
 	}
 	setLeader(s.Self)
 	answer := make(chan error, 1)
@@ -35,7 +35,7 @@ func testOutdatedLeaderForwardsNothing(t *testing.T) {
 		answer <- err
 	}()
 	time.Sleep(2 * shards.TickMs * time.Millisecond) // raft handles the proposal
-	setLeader(lead.Id)
+	setLeader(lead.ID)
 	kind(t, <-answer, fault.Unavailable, "no_quorum")
 }
 
@@ -46,11 +46,11 @@ func testWritesOfAnEndedTerm(t *testing.T) {
 	g := startLed(t)
 	g.createTopic("orders", 1)
 	first, second := g.nodes[0], g.nodes[1]
-	queue := first.shards.Of(firstDataShard).Coalescer
+	queue := first.shards.Get(firstDataShard).Coalescer
 	moveTo := func(n *running) {
 		must(t, first.Forwarding().Transfer(within(t, testenv.Patience), firstDataShard, n.ID()))
 		testenv.Eventually(t, "the first node knows the leader", func() bool {
-			return first.shards.Of(firstDataShard).Leader().Id == n.ID()
+			return first.shards.Get(firstDataShard).Leader().ID == n.ID()
 		})
 	}
 	var want []string
@@ -112,7 +112,7 @@ func testLateForwardedCommand(t *testing.T) {
 		command := routing.Forwarded{
 			Shard: firstDataShard, Body: proposal.EncodeTick(nil), TimeoutMs: testenv.Patience.Milliseconds(), Ticket: ticket,
 		}
-		var a routing.Answer
+		var a routing.Reply
 		must(t, sender.Network.Call(within(t, testenv.Patience), sender.Name(leader), "Do", &command, &a))
 		if a.Refusal.Code != c.refusal || (a.Outcome.Index == 0) != (c.refusal != "") {
 			t.Errorf("%s: got %+v, want the refusal %q", name, a, c.refusal)

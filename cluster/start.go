@@ -108,7 +108,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := id.CheckRaftLog(settings); err != nil {
 		return err
 	}
-	n.shards.Named = id.DataShards
+	n.shards.InitialCount = id.DataShards
 	list := id.Members(n.config.Members)
 	for range 1 + id.DataShards + len(id.AddedShards()) {
 		s, err := n.nextShard(&list)
@@ -141,7 +141,7 @@ func (n *Node) connect(ctx context.Context, isNew bool) error {
 	if n.config.clustered() {
 		reads.Register()
 	}
-	err := n.peers.Connect(n.shards, n.version, n.version.Supported, &service{n}, n.life.Fail)
+	err := n.peers.Connect(n.shards, n.version, n.version.Supported, &rpcService{n}, n.life.Fail)
 	if err != nil || n.peers.IsLone() {
 		return err
 	}
@@ -202,15 +202,15 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 	if !keeps {
 		return n.absentShard(id), nil
 	}
-	repairs := repair.New(n.shards.Life(), id, n.copies(), n.config.Logger)
-	stored := payloads.New(n.shards.Life(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
+	repairs := repair.New(n.shards.Context(), id, n.copies(), n.config.Logger)
+	stored := payloads.New(n.shards.Context(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
 	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
 	stored.UseStore(m.Store())
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
-	clock := batch.NewClock(n.config.Clock, n.peers.AgreedMs, m.Store().LogTimeMs())
+	clock := batch.NewClock(n.config.Clock, n.peers.MedianClockMs, m.Store().LogTimeMs())
 	s := n.shards.NewLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
 	s.Coalescer.LimitQueue(n.buffers.Limit)
 	return s, nil
@@ -218,7 +218,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 
 // absentShard returns a shard of which this node keeps no replica.
 func (n *Node) absentShard(id uint64) *shards.Shard {
-	clock := batch.NewClock(n.config.Clock, n.peers.AgreedMs, 0)
+	clock := batch.NewClock(n.config.Clock, n.peers.MedianClockMs, 0)
 	return n.shards.NewAbsent(id, n.identity.ReplicaID, clock)
 }
 
@@ -294,22 +294,22 @@ func engineConfig() dbconfig.EngineConfig {
 // before raft starts. Package raftlog detects damaged files and some missing ends of the log. The checks here compare
 // the end of the log with the state of the shards, the identity of the directory, and what the other nodes know.
 func (n *Node) startRaft(ctx context.Context) error {
-	askOthers := func() error { return n.askOthers(ctx) }
-	for _, check := range []func() error{n.checkEnds, askOthers, n.noteRaftLog} {
+	askOthers := func() error { return n.checkEndsWithPeers(ctx) }
+	for _, check := range []func() error{n.checkEnds, askOthers, n.markRaftLog} {
 		if err := check(); err != nil {
 			return err
 		}
 	}
-	for _, s := range n.shards.Here() {
+	for _, s := range n.shards.Locals() {
 		if err := s.Payloads.RepairUnapplied(ctx); err != nil {
 			return err
 		}
-		if err := n.raftLog.DB().RestoreCommit(s.Id, s.Replica, s.Store.Applied()); err != nil {
+		if err := n.raftLog.DB().RestoreCommit(s.ID, s.ReplicaID, s.Store.Applied()); err != nil {
 			return err
 		}
 	}
-	for _, s := range n.shards.Here() {
-		s.Use(n.host)
+	for _, s := range n.shards.Locals() {
+		s.UseHost(n.host)
 		if err := n.startShard(s, n.identity.AddedShards()); err != nil {
 			return err
 		}
@@ -317,8 +317,8 @@ func (n *Node) startRaft(ctx context.Context) error {
 	return nil
 }
 
-// noteRaftLog records in the identity that the directory has a raft log from now on.
-func (n *Node) noteRaftLog() error {
+// markRaftLog records in the identity that the directory has a raft log from now on.
+func (n *Node) markRaftLog() error {
 	if n.identity.HasRaftLog {
 		return nil
 	}
@@ -330,16 +330,16 @@ func (n *Node) noteRaftLog() error {
 // applied entries that the raft log has already removed.
 func (n *Node) checkEnds() error {
 	db := n.raftLog.DB()
-	for _, s := range n.shards.Here() {
-		id := s.Id
-		applied, last := s.Store.Applied(), db.DurableIndex(id, s.Replica)
+	for _, s := range n.shards.Locals() {
+		id := s.ID
+		applied, last := s.Store.Applied(), db.DurableIndex(id, s.ReplicaID)
 		if last < applied {
 			dir := filepath.Join(n.config.Dir, "raft")
 			return fault.New(fault.Corrupt, "log_truncated",
 				"the raft log in %s ends for shard %d at entry %d, and the shard has applied entry %d",
 				dir, id, last, applied).With("file", dir)
 		}
-		snapshot, err := db.GetSnapshot(id, s.Replica)
+		snapshot, err := db.GetSnapshot(id, s.ReplicaID)
 		if err != nil {
 			return err
 		}
@@ -352,16 +352,16 @@ func (n *Node) checkEnds() error {
 	return nil
 }
 
-// askOthers asks the other nodes whether this one had more entries before. Then its directory is an old copy, and
+// checkEndsWithPeers asks the other nodes whether this one had more entries before. Then its directory is an old copy, and
 // askOthers returns an error. Nodes that do not answer are ignored.
-func (n *Node) askOthers(ctx context.Context) error {
+func (n *Node) checkEndsWithPeers(ctx context.Context) error {
 	if n.peers.IsLone() {
 		return nil
 	}
 	db := n.raftLog.DB()
 	ends := make(map[uint64]uint64)
-	for _, s := range n.shards.Here() {
-		ends[s.Id] = db.DurableIndex(s.Id, s.Replica)
+	for _, s := range n.shards.Locals() {
+		ends[s.ID] = db.DurableIndex(s.ID, s.ReplicaID)
 	}
 	return n.peers.Probe(ctx, endsProbeTimeout, ends)
 }
@@ -370,7 +370,7 @@ func (n *Node) askOthers(ctx context.Context) error {
 func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 	create := func(uint64, uint64) sm.IOnDiskStateMachine {
 		if n.config.intercept != nil {
-			return n.config.intercept(s.Id, s.Machine)
+			return n.config.intercept(s.ID, s.Machine)
 		}
 		return s.Machine
 	}
@@ -383,8 +383,8 @@ func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 	heartbeat, election := shards.RaftTicks(n.peers.IsLone())
 	err = n.host.StartOnDiskReplica(first, joined, create, dbconfig.Config{
 		IsNonVoting:        joined && !votes,
-		ReplicaID:          s.Replica,
-		ShardID:            s.Id,
+		ReplicaID:          s.ReplicaID,
+		ShardID:            s.ID,
 		CheckQuorum:        true,
 		PreVote:            true,
 		ElectionRTT:        election,
@@ -393,10 +393,10 @@ func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 		WaitReady:          true,
 	})
 	if err != nil {
-		return fmt.Errorf("start shard %d: %w", s.Id, err)
+		return fmt.Errorf("start shard %d: %w", s.ID, err)
 	}
 	if !n.peers.IsLone() {
-		n.peers.Network.AcceptSnapshots(s.Id, s.Replica)
+		n.peers.Network.AcceptSnapshots(s.ID, s.ReplicaID)
 	}
 	return nil
 }
@@ -404,11 +404,11 @@ func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 // firstReplicas returns the replicas that a shard began with, if this node has one of them. Otherwise it returns nil,
 // and the node learns the replicas from a snapshot.
 func (n *Node) firstReplicas(s *shards.Shard, added []membership.Shard) map[uint64]dragonboat.Target {
-	if s.Replica != s.Self { // the replica was added to the running shard
+	if s.ReplicaID != s.Self { // the replica was added to the running shard
 		return nil
 	}
 	first := make(map[uint64]dragonboat.Target)
-	if at := n.shards.Added(s); at >= 0 {
+	if at := n.shards.AddedIndex(s); at >= 0 {
 		for _, r := range added[at].Replicas {
 			first[r.ReplicaID] = r.ID
 		}
@@ -430,10 +430,10 @@ func (n *Node) firstReplicas(s *shards.Shard, added []membership.Shard) map[uint
 // votesInSnapshot reports whether this replica is a voter according to the newest snapshot of a shard. Otherwise the
 // entry that makes it a voter has not been applied yet, and raft has to start the replica as non-voting.
 func (n *Node) votesInSnapshot(s *shards.Shard) (bool, error) {
-	snapshot, err := n.raftLog.DB().GetSnapshot(s.Id, s.Replica)
+	snapshot, err := n.raftLog.DB().GetSnapshot(s.ID, s.ReplicaID)
 	if err != nil {
 		return false, err
 	}
-	_, votes := snapshot.Membership.Addresses[s.Replica]
+	_, votes := snapshot.Membership.Addresses[s.ReplicaID]
 	return votes, nil
 }

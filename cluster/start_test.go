@@ -123,7 +123,7 @@ func readToStart(t *testing.T, records int) int64 {
 	}
 	db := r.raftLog.DB()
 	testenv.Eventually(t, "the node has caught up with its housekeeping", func() bool {
-		s := r.shards.Of(firstDataShard).Store.Status()
+		s := r.shards.Get(firstDataShard).Store.Status()
 		return db.ReplayBytes() <= c.RaftLogBytes && db.TailBytes() <= host.IndexBytes && s.Checkpointed == s.Applied
 	})
 	disk.dead.Store(true)

@@ -34,21 +34,21 @@ const internalPrefix = "$"
 
 // Topics creates and deletes topics, and appends and reads records.
 type Topics struct {
-	router    *routing.Router
-	follow    *routing.Router // always forwards to the leader, as changes also affect shards of other leaders
-	shards    *shards.Set
-	storage   *retention.Storage
-	version   *version.Tracker
-	admitter  *admission.Admitter
-	obstacles *control.Obstacles
-	config    *Config
-	shared    *topicState
+	router     *routing.Router
+	forwarding *routing.Router // always forwards to the leader, as changes also affect shards of other leaders
+	shards     *shards.Set
+	storage    *retention.Storage
+	version    *version.Tracker
+	admitter   *admission.Admitter
+	obstacles  *control.Obstacles
+	config     *Config
+	shared     *topicState
 }
 
 // topicState is shared by all Topics of a node.
 type topicState struct {
-	changes changeLock // of the topic table
-	turns   sync.Map   // topic ID → *turn
+	changes     changeLock // of the topic table
+	roundRobins sync.Map   // topic ID → *turn
 }
 
 // changeLock serializes changes of topics, except that several topics may be created at the same time. Callers stop
@@ -122,7 +122,7 @@ func (t *Topics) InternalTopics() map[string]uint64 {
 // CreateTopic creates a topic. If it already exists with the same number of partitions, that is not an error; with
 // another number, the error is Conflict "topic_exists".
 func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32) (bus.Topic, error) {
-	return t.createOpen(ctx, name, partitions, bus.XXHash)
+	return t.createUserTopic(ctx, name, partitions, bus.XXHash)
 }
 
 // CreateHashedTopic is CreateTopic with a hash function for keys. If the topic exists with another one, the error is
@@ -130,7 +130,7 @@ func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32)
 func (t *Topics) CreateHashedTopic(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
-	topic, err := t.createOpen(ctx, name, partitions, hash)
+	topic, err := t.createUserTopic(ctx, name, partitions, hash)
 	if err == nil && topic.KeyHash != hash {
 		err = fault.New(fault.Conflict, "topic_exists", "Topic %q exists with the hash function %s, not %s",
 			name, topic.KeyHash, hash)
@@ -138,7 +138,7 @@ func (t *Topics) CreateHashedTopic(
 	return topic, err
 }
 
-func (t *Topics) createOpen(
+func (t *Topics) createUserTopic(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
 	if t.shards.Topic(name) == nil {
@@ -160,7 +160,7 @@ func (t *Topics) placement(name string, partitions int32) []uint64 {
 	first := int(shards.HashName(name) % uint64(len(data)))
 	shards := make([]uint64, partitions)
 	for i := range shards {
-		shards[i] = data[(first+i)%len(data)].Id
+		shards[i] = data[(first+i)%len(data)].ID
 	}
 	return shards
 }
@@ -209,7 +209,7 @@ func (t *Topics) grow(
 			return fail(err)
 		}
 	}
-	answer, err := t.router.Add(ctx, t.shards.Meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
+	answer, err := t.router.CallGrowing(ctx, t.shards.Meta(), len(name)+10*len(shards)+32, func(dst []byte) []byte {
 		return proposal.EncodeGrowTopic(dst, name, shards)
 	})
 	if err != nil {
@@ -227,7 +227,7 @@ func (t *Topics) grow(
 	if err := t.openPartitions(ctx, topic); err != nil {
 		return fail(err)
 	}
-	if err := t.storage.CompactNew(ctx, topic, before); err != nil {
+	if err := t.storage.CompactNewPartitions(ctx, topic, before); err != nil {
 		return fail(err)
 	}
 	t.router.AwaitMetadata(ctx)
@@ -247,9 +247,9 @@ func (t *Topics) CheckPartitions(ctx context.Context, more int) error {
 				"There are %d partitions, and %d more would exceed the limit of %d", have, more, t.config.MaxPartitions)
 		}
 		meta, growth := t.shards.Meta(), fsm.Growth{Cause: fsm.NewMetadata, Added: int64(more) * state.PartitionBytes}
-		err := t.admitter.Reserve(ctx, meta.Growing, growth)
+		err := t.admitter.Reserve(ctx, meta.Growth, growth)
 		if err == nil {
-			meta.Growing.Release(growth)
+			meta.Growth.Release(growth)
 		}
 		return err
 	})
@@ -285,7 +285,7 @@ func (t *Topics) proposeTopic(
 		return fail(err)
 	}
 	defer t.shared.changes.slots.Release(oneCreation)
-	answer, err := t.router.Add(ctx, t.shards.Meta(), size, encode)
+	answer, err := t.router.CallGrowing(ctx, t.shards.Meta(), size, encode)
 	if err != nil {
 		return fail(err)
 	}
@@ -320,12 +320,12 @@ func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 		if shard.IsDown() {
 			continue
 		}
-		partitions := byShard[shard.Id]
+		partitions := byShard[shard.ID]
 		last := state.PartitionID{Topic: topic.ID, Partition: partitions[len(partitions)-1]}
-		if _, err := reads.Do(ctx, shard.Contents, reads.Partition{ID: last}); err == nil {
+		if _, err := reads.Do(ctx, shard.Reader, reads.Partition{ID: last}); err == nil {
 			continue
 		}
-		_, err := t.follow.Call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
+		_, err := t.forwarding.Call(ctx, shard, 10*len(partitions)+32, func(dst []byte) []byte {
 			return proposal.EncodeOpen(dst, topic.ID, partitions)
 		})
 		if err != nil {
@@ -411,13 +411,13 @@ func (t *Topics) deleteWith(
 }
 
 // drop removes the remains of a topic that has been deleted from the table: its partitions in the given shards, even if
-// this node does not know them yet, and its retention policies. It leaves a shard that is down to dropStrays.
+// this node does not know them yet, and its retention policies. It leaves a shard that is down to sweepDeleted.
 func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shards.Shard) error {
 	for _, s := range shards {
 		if s.IsDown() {
 			continue
 		}
-		_, err := t.follow.Call(ctx, s, 16, func(dst []byte) []byte {
+		_, err := t.forwarding.Call(ctx, s, 16, func(dst []byte) []byte {
 			return proposal.EncodeDrop(dst, topic)
 		})
 		if err != nil {
@@ -461,18 +461,18 @@ func (t *Topics) reconcile(ctx context.Context) error {
 // Partition returns the status of a partition on this node. The error is also NotFound "unknown_topic" if this node
 // does not know the partition yet.
 func (t *Topics) Partition(topic string, partition int32) (bus.Partition, error) {
-	return t.shards.Status(topic, partition)
+	return t.shards.PartitionStatus(topic, partition)
 }
 
 // AwaitPartition is Partition, but if this node does not know the partition, it first waits for everything that was
 // acknowledged before the call. After that "unknown_topic" and "invalid_partition" are certain.
 func (t *Topics) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	return t.shards.AwaitStatus(ctx, topic, partition)
+	return t.shards.AwaitPartition(ctx, topic, partition)
 }
 
 // LatestPartition is like AwaitPartition, but the status includes everything that was acknowledged before the call.
 func (t *Topics) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	return t.shards.LatestStatus(ctx, topic, partition)
+	return t.shards.LatestPartition(ctx, topic, partition)
 }
 
 // CreateTopicWith creates a topic together with its settings, so that no client or crash finds it without them. If the
@@ -495,7 +495,7 @@ func (t *Topics) CreateTopicWith(
 		return bus.Topic{}, errTopicExists(name)
 	}
 	if created := t.shards.Topic(name); created != nil {
-		err = t.storage.CompactNew(ctx, created, 0)
+		err = t.storage.CompactNewPartitions(ctx, created, 0)
 	}
 	return topic, err
 }

@@ -24,10 +24,10 @@ func startLed(t *testing.T, change ...func(*Config)) *group {
 	for _, shard := range []uint64{bus.MetaShard, firstDataShard} {
 		// Another node may win the first election. The nodes learn one by one that it has handed over.
 		testenv.Eventually(t, "all nodes know that the first one leads", func() bool {
-			first := g.nodes[0].shards.Of(shard).Leader()
+			first := g.nodes[0].shards.Get(shard).Leader()
 			return !slices.ContainsFunc(g.nodes, func(r *running) bool {
-				known := r.shards.Of(shard).Leader()
-				return known.Id != g.nodes[0].ID() || known.Term != first.Term
+				known := r.shards.Get(shard).Leader()
+				return known.ID != g.nodes[0].ID() || known.Term != first.Term
 			})
 		})
 	}
@@ -90,7 +90,7 @@ func testNewTopicElsewhere(t *testing.T) {
 	g := startLed(t)
 	behind := g.nodes[1]
 	for _, s := range behind.shards.All() {
-		id := s.Id
+		id := s.ID
 		name := fmt.Sprint("topic-", id)
 		release := behind.hold(t, id)
 		g.createTopic(name, 2)
@@ -188,7 +188,7 @@ func testDeletedEverywhere(t *testing.T) {
 	for i, n := range g.nodes {
 		testenv.Eventually(t, fmt.Sprintf("node %d has dropped its partitions", i), func() bool {
 			must(t, n.Barrier(within(t, testenv.Patience), bus.MetaShard))
-			return !slices.Contains(n.shards.Of(firstDataShard).Store.TopicIDs(), made.ID)
+			return !slices.Contains(n.shards.Get(firstDataShard).Store.TopicIDs(), made.ID)
 		})
 	}
 }

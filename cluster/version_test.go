@@ -76,7 +76,7 @@ func (g *group) wantHeldBack(want string) {
 // storeVersion overwrites the stored version, and waits until the running nodes have applied that.
 func (g *group) storeVersion(v feature.Version) {
 	g.do(bus.MetaShard, func(n *running) error {
-		_, err := n.Transact(within(g.t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{version.VersionDoc(v)}})
+		_, err := n.Transact(within(g.t, testenv.Patience), bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{version.Doc(v)}})
 		return err
 	})
 	for _, n := range g.nodes {
@@ -218,14 +218,14 @@ func testVersionIsAwaited(t *testing.T) {
 	g := newGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	for i := range 2 {
 		g.open(i)
-		g.nodes[i].life.ending.Store(true) // it answers no polls, so the founders cannot agree on a version
+		g.nodes[i].life.stopping.Store(true) // it answers no polls, so the founders cannot agree on a version
 	}
 	a := g.nodes[0]
 	must(t, a.shards.ConfirmShard(within(t, testenv.Patience), bus.MetaShard))
 	kind(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
 	kind(t, a.Topics.Barrier(within(t, time.Second), bus.MetaShard), fault.Unavailable, "no_quorum")
 	for i := range 2 {
-		g.nodes[i].life.ending.Store(false)
+		g.nodes[i].life.stopping.Store(false)
 	}
 	g.wantVersion(feature.Latest)
 }

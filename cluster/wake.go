@@ -31,9 +31,9 @@ func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch 
 	if s == nil || s.Leads() || l.peers.IsLone() {
 		return
 	}
-	if leader := s.Leader().Id; !l.peers.Hangs(leader) {
+	if leader := s.Leader().ID; !l.peers.IsHung(leader) {
 		hint := Wake{id, watch.Milliseconds()}
-		delivered := s.Contents.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
+		delivered := s.Reader.Watch(wakeCall{leader, hint}, func(ctx context.Context) error {
 			return l.peers.Network.Call(ctx, l.peers.Name(leader), "Wake", &hint, new(bool))
 		})
 		select {
@@ -44,7 +44,7 @@ func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch 
 }
 
 // Wake receives a hint for a job on this node.
-func (s *service) Wake(w *Wake, found *bool) error {
+func (s *rpcService) Wake(w *Wake, found *bool) error {
 	if s.node.life.serving.Load() && s.node.Leaders.wake != nil {
 		*found = s.node.Leaders.wake(w.ID, time.Duration(w.WatchMs)*time.Millisecond)
 	}

@@ -49,7 +49,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
 	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
 
-	n.control = &control.Controller{View: view{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
+	n.control = &control.Controller{View: controlView{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
 	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}
 	n.Filler = &Filler{direct: direct, copyRate: c.CopyRate}
 	n.Moments = moments.New(n.shards, n.peers, forwarding, n.version)
@@ -81,7 +81,7 @@ func (n *Node) newServices(r, forwarding *routing.Router, shared *topicState) Se
 		Disk: n.disk, Memory: c.Memory, Logger: c.Logger,
 	})
 	topics := &Topics{
-		router: r, follow: forwarding, shards: n.shards, storage: storage, version: n.version, admitter: n.admitter,
+		router: r, forwarding: forwarding, shards: n.shards, storage: storage, version: n.version, admitter: n.admitter,
 		obstacles: n.obstacles, config: c, shared: shared,
 	}
 	return Services{

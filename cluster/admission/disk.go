@@ -27,8 +27,8 @@ import (
 type ShardMemory interface {
 	// LastID returns the ID of the last shard. The IDs are consecutive, and begin with bus.MetaShard.
 	LastID() uint64
-	// Memory returns the memory of this node's replica of a shard. isHere is false if the node has none.
-	Memory(shard uint64) (m fsm.Memory, isHere bool)
+	// Memory returns the memory of this node's replica of a shard. isLocal is false if the node has none.
+	Memory(shard uint64) (m fsm.Memory, isLocal bool)
 }
 
 // Admitter checks writes against the disk space and the memory of all replicas. It is safe for concurrent use.
@@ -58,32 +58,32 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 			}
 			return errNodeFull(other.ID, shard, status.Disk.Free)
 		}
-		if err := a.admitAt(ctx, other, shard, disk.Cost(size)); err != nil {
+		if err := a.checkPeerDisk(ctx, other, shard, disk.Cost(size)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// admitAt returns a DiskFull error if another node has no space for cost more bytes in a shard.
+// checkPeerDisk returns a DiskFull error if another node has no space for cost more bytes in a shard.
 //
 // The free space comes from the node's last status. The leaders of all its shards write to the same disk, so each may
 // use only its share of that space. A leader that has used up its share asks for a new status.
-func (a *Admitter) admitAt(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
+func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
 	status := other.Status()
 	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
 		return nil
 	}
-	if room := roomFor(status, shard); room > 0 {
+	if room := diskRoom(status, shard); room > 0 {
 		if status.AddAdmitted(cost) <= room/int64(max(1, len(status.Applied))) {
 			return nil
 		}
-		a.peers.AskAgain(ctx, other)
+		a.peers.PollNow(ctx, other)
 		if status = other.Status(); status == nil {
 			return nil
 		}
 		// The last write may reach a little into the reserve. Otherwise the node would never notice that it is full.
-		if room = roomFor(status, shard); room > 0 && status.AddAdmitted(cost) <= room+status.Disk.Reserve/4 {
+		if room = diskRoom(status, shard); room > 0 && status.AddAdmitted(cost) <= room+status.Disk.Reserve/4 {
 			return nil
 		}
 	}
@@ -95,9 +95,9 @@ func errNodeFull(node string, shard uint64, freeBytes int64) error {
 		"reads go on, and writes will once records are deleted or a node is added", node, shard, freeBytes>>20)
 }
 
-// roomFor returns how many bytes of a shard the node can store. Every node keeps the metadata, which is small. It may
+// diskRoom returns how many bytes of a shard the node can store. Every node keeps the metadata, which is small. It may
 // use half of the reserve, so that one full node does not stop the whole cluster from creating topics.
-func roomFor(s *members.Status, shard uint64) int64 {
+func diskRoom(s *members.Status, shard uint64) int64 {
 	switch {
 	case shard == bus.MetaShard:
 		return s.Disk.Free - s.Disk.Reserve/2
@@ -119,9 +119,9 @@ func (a *Admitter) DiskOf(m *members.View, member uint64) (state bus.Disk, full,
 	return bus.Disk{}, false, false
 }
 
-// Spare returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
+// SpareBytes returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
 // is DiskFull if one of them is full already.
-func (a *Admitter) Spare(shard uint64) (int64, error) {
+func (a *Admitter) SpareBytes(shard uint64) (int64, error) {
 	m, least := a.peers.Members(), int64(math.MaxInt64)
 	for _, member := range m.Keepers(shard) {
 		state, full, known := a.DiskOf(m, member)

@@ -33,8 +33,8 @@ const (
 	memoryWait = 4 * time.Second
 	// memoryRetryEvery is the interval at which the first waiting write checks the memory again.
 	memoryRetryEvery = 10 * time.Millisecond
-	// reportLife is how long a MemoryReport is not requested again, however full the node is.
-	reportLife = 20 * time.Millisecond
+	// minReportAge is how long a MemoryReport is not requested again, however full the node is.
+	minReportAge = 20 * time.Millisecond
 	// retainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
 	retainedShare = 16
 )
@@ -90,8 +90,8 @@ type peerShortage struct{ error }
 func (e peerShortage) Unwrap() error { return e.error }
 
 var (
-	errOldReport = errors.New("the report of a node's memory is too old")
-	errQueued    = errors.New("earlier writes wait for memory")
+	errStaleReport = errors.New("the report of a node's memory is too old")
+	errQueued      = errors.New("earlier writes wait for memory")
 )
 
 // ReserveUnlessQueued is like tryReserve, but does not pass waiting writes.
@@ -123,34 +123,34 @@ func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.G
 // tryReserve is like reserve, but only waits for new reports.
 func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	err := a.reserveByReports(f, g, true)
-	if !errors.Is(err, errOldReport) {
+	if !errors.Is(err, errStaleReport) {
 		return err
 	}
 	for _, other := range a.peers.Members().OthersIn(f.shard) {
-		if room, known := a.roomAt(other, g.Cause); known && room.needsNewReport(g) {
-			a.peers.AskAgain(ctx, other)
+		if room, known := a.peerRoom(other, g.Cause); known && room.needsNewReport(g) {
+			a.peers.PollNow(ctx, other)
 		}
 	}
 	return a.reserveByReports(f, g, false)
 }
 
 // reserveByReports checks all replicas, and counts the growth as in flight. With wantsFresh, it may return
-// errOldReport.
+// errStaleReport.
 func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	inFlight := &f.bytes[g.Cause.Part()]
-	own := a.roomHere(g.Cause)
+	own := a.localRoom(g.Cause)
 	if err := own.check(g, *inFlight); err != nil {
 		return err
 	}
 	for _, other := range a.peers.Members().OthersIn(f.shard) {
-		room, known := a.roomAt(other, g.Cause)
+		room, known := a.peerRoom(other, g.Cause)
 		if !known {
 			continue
 		}
 		if wantsFresh && room.needsNewReport(g) {
-			return errOldReport
+			return errStaleReport
 		}
 		if err := room.check(g, *inFlight); err != nil {
 			return peerShortage{err}
@@ -171,9 +171,9 @@ type memoryRoom struct {
 	report             *members.MemoryReport // nil for this node
 }
 
-// reserveFor returns how far growth may exceed the limit of its pool on a node with total bytes. So keys, values and
+// headroomFor returns how far growth may exceed the limit of its pool on a node with total bytes. So keys, values and
 // the state of queries, which stop at their limits, leave memory for producers, consumers and administration.
-func reserveFor(cause fsm.Cause, total int64) int64 {
+func headroomFor(cause fsm.Cause, total int64) int64 {
 	switch cause {
 	case fsm.NewValues:
 		return 0
@@ -207,7 +207,7 @@ func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.s
 
 // needsNewReport reports whether this node has used up its share since the last report of another one.
 func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
-	return !r.down && r.report.AdmittedBytes()+g.Added > r.share(g) && r.report.Age() > reportLife
+	return !r.down && r.report.AdmittedBytes()+g.Added > r.share(g) && r.report.Age() > minReportAge
 }
 
 // check returns an error unless the node has memory for g besides the bytes that its shard has in flight.

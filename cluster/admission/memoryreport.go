@@ -15,22 +15,22 @@ func (a *Admitter) ReportMemory() *members.MemoryReport {
 		r.Limits[part], r.Maxima[part] = pool.Limit(), pool.Max()
 	}
 	for id := bus.MetaShard; id <= a.shards.LastID(); id++ {
-		if own, isHere := a.shards.Memory(id); isHere {
+		if own, isLocal := a.shards.Memory(id); isLocal {
 			r.Shards[id] = own
 		}
 	}
 	return r
 }
 
-// roomHere returns the memory of this node.
-func (a *Admitter) roomHere(cause fsm.Cause) memoryRoom {
+// localRoom returns the memory of this node.
+func (a *Admitter) localRoom(cause fsm.Cause) memoryRoom {
 	room := memoryRoom{total: a.memory.Total()}
 	if !a.peers.IsLone() {
 		room.node = a.peers.NodeName()
 	}
-	room.limit = fsm.PoolOf(a.memory, cause.Part()).Limit() + reserveFor(cause, room.total)
+	room.limit = fsm.PoolOf(a.memory, cause.Part()).Limit() + headroomFor(cause, room.total)
 	for id := bus.MetaShard; id <= a.shards.LastID(); id++ {
-		if own, isHere := a.shards.Memory(id); isHere {
+		if own, isLocal := a.shards.Memory(id); isLocal {
 			room.used += own.Usage[cause.Part()]
 			room.retained += own.Retained
 			room.shards++
@@ -39,9 +39,9 @@ func (a *Admitter) roomHere(cause fsm.Cause) memoryRoom {
 	return room
 }
 
-// roomAt returns the memory that another node has once it has applied what this one has. known is false if it has not
+// peerRoom returns the memory that another node has once it has applied what this one has. known is false if it has not
 // reported its memory since this node started.
-func (a *Admitter) roomAt(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
+func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
 	r, part, m := other.Memory(), cause.Part(), a.peers.Members()
 	if r == nil {
 		return room, false
@@ -63,6 +63,6 @@ func (a *Admitter) roomAt(other *members.Remote, cause fsm.Cause) (room memoryRo
 	if room.down { // it returns with nothing but its replicas
 		room.limit, room.retained = r.Maxima[part], 0
 	}
-	room.limit += reserveFor(cause, r.Total)
+	room.limit += headroomFor(cause, r.Total)
 	return room, true
 }

@@ -43,9 +43,9 @@ type Lifecycle interface {
 
 // NewDetector returns the comparison of a node. settings name the data directory that it marks after a divergence.
 func NewDetector(
-	settings *membership.Settings, all *shards.Set, peers *members.Peers, life Lifecycle, logger *slog.Logger,
+	settings *membership.Settings, set *shards.Set, peers *members.Peers, life Lifecycle, logger *slog.Logger,
 ) *Detector {
-	return &Detector{settings: settings, shards: all, peers: peers, life: life, logger: logger}
+	return &Detector{settings: settings, shards: set, peers: peers, life: life, logger: logger}
 }
 
 // Run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
@@ -53,16 +53,16 @@ func NewDetector(
 func (c *Detector) Run(ctx context.Context, every time.Duration) {
 	compared := make(map[uint64]uint64)
 	for range tick.Every(ctx, every) {
-		for _, s := range c.shards.Here() {
-			if !s.Leads() || s.Store.Applied() == compared[s.Id] {
+		for _, s := range c.shards.Locals() {
+			if !s.Leads() || s.Store.Applied() == compared[s.ID] {
 				continue
 			}
 			r, err := s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeCompare)
 			switch {
 			case err == nil:
-				compared[s.Id] = r.Outcome.Index
+				compared[s.ID] = r.Outcome.Index
 			case ctx.Err() == nil:
-				c.logger.Warn("replicas not compared", "shard", s.Id, "error", err)
+				c.logger.Warn("replicas not compared", "shard", s.ID, "error", err)
 			}
 		}
 	}
@@ -71,7 +71,7 @@ func (c *Detector) Run(ctx context.Context, every time.Duration) {
 // Check looks for nodes whose state differs from that of the majority. For each shard it uses the latest raft index at
 // which a majority has the same digest.
 func (c *Detector) Check(ctx context.Context) {
-	for _, s := range c.shards.Here() {
+	for _, s := range c.shards.Locals() {
 		for _, d := range slices.Backward(s.Machine.Digests()) {
 			if c.checkAt(ctx, s.Shard, d) {
 				break
@@ -90,7 +90,7 @@ func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest)
 		if status == nil {
 			continue
 		}
-		for _, d := range status.Digests[s.Id] {
+		for _, d := range status.Digests[s.ID] {
 			if d.Index == own.Index {
 				others[other] = d.Sum
 				votes[d.Sum]++
@@ -98,22 +98,22 @@ func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest)
 		}
 	}
 	for sum, count := range votes {
-		if count <= len(m.Keepers(s.Id))/2 {
+		if count <= len(m.Keepers(s.ID))/2 {
 			continue
 		}
 		if sum != own.Sum {
 			// The polls of several nodes call check at once. The others do not wait, since stop uses the network.
 			if !c.stopping.Swap(true) {
-				c.stop(ctx, s.Id, own.Index)
+				c.stop(ctx, s.ID, own.Index)
 			}
 			return true
 		}
-		s.Compared.Store(own.Index)
+		s.ComparedIndex.Store(own.Index)
 		for other, theirs := range others {
 			if theirs == sum {
-				other.Diverged.Delete(s.Id)
+				other.Diverged.Delete(s.ID)
 			} else {
-				c.NoteDiverged(other, s.Id, own.Index)
+				c.NoteDiverged(other, s.ID, own.Index)
 			}
 		}
 		return true

@@ -11,9 +11,9 @@ import (
 	"leat/cluster/shards"
 )
 
-// claimLife is how long space stays claimed for a snapshot that raft has not accepted. Raft ignores the snapshot of a
+// reservationTimeout is how long space stays claimed for a snapshot that raft has not accepted. Raft ignores the snapshot of a
 // former leader, for example.
-const claimLife = 10 * time.Second
+const reservationTimeout = 10 * time.Second
 
 // Backlog is what this node has accepted and has yet to write: raft entries that are not applied, and snapshots that
 // are not unpacked. The node can no longer refuse them, so the space that they will take does not count as free.
@@ -23,17 +23,17 @@ type Backlog struct {
 	disk    *disk.Space
 	now     func() time.Time
 
-	mu     sync.Mutex // guards claims. It is held during a measurement, which would otherwise undo a new claim.
-	claims []claim
+	mu           sync.Mutex // guards claims. It is held during a measurement, which would otherwise undo a new claim.
+	reservations []reservation
 }
 
 // NewBacklog returns an empty backlog. now is the clock by which claims expire.
-func NewBacklog(all *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *Backlog {
-	return &Backlog{shards: all, raftLog: raftLog, disk: space, now: now}
+func NewBacklog(set *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *Backlog {
+	return &Backlog{shards: set, raftLog: raftLog, disk: space, now: now}
 }
 
-// claim is the space for unpacking a snapshot whose file is complete.
-type claim struct {
+// reservation is the space for unpacking a snapshot whose file is complete.
+type reservation struct {
 	shard  *shards.Local
 	index  uint64 // see peer.Chunk
 	bytes  int64  // size of the snapshot
@@ -50,7 +50,7 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// Raft unpacks a snapshot once, even if it is sent again.
-	repeated := slices.ContainsFunc(b.claims, func(c claim) bool { return c.shard == s && c.index == chunk.Index })
+	repeated := slices.ContainsFunc(b.reservations, func(c reservation) bool { return c.shard == s && c.index == chunk.Index })
 	if repeated {
 		growth = 0
 	}
@@ -60,7 +60,7 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	b.disk.Take(chunk.Bytes)
 	if chunk.Last && !repeated {
 		b.disk.Take(growth)
-		b.claims = append(b.claims, claim{shard: s, index: chunk.Index, bytes: size, growth: growth, made: b.now()})
+		b.reservations = append(b.reservations, reservation{shard: s, index: chunk.Index, bytes: size, growth: growth, made: b.now()})
 	}
 	return true
 }
@@ -73,9 +73,9 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total int64)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.claims = slices.DeleteFunc(b.claims, b.isOver)
+	b.reservations = slices.DeleteFunc(b.reservations, b.isFinished)
 	var unwritten int64
-	for _, c := range b.claims {
+	for _, c := range b.reservations {
 		switch progress := c.shard.Machine.Unpacking(); {
 		case progress.Deleting:
 			return nil
@@ -85,8 +85,8 @@ func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total
 			unwritten += c.growth
 		}
 	}
-	for _, s := range b.shards.Here() {
-		unwritten += b.raftLog.DB().BytesAfter(s.Id, s.Replica, s.Store.Applied())
+	for _, s := range b.shards.Locals() {
+		unwritten += b.raftLog.DB().BytesAfter(s.ID, s.ReplicaID, s.Store.Applied())
 	}
 	free, total, err := files.Space(dir)
 	if err == nil {
@@ -95,8 +95,8 @@ func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total
 	return err
 }
 
-// isOver reports whether the snapshot of a claim has been unpacked, or never will be.
-func (b *Backlog) isOver(c claim) bool {
+// isFinished reports whether the snapshot of a claim has been unpacked, or never will be.
+func (b *Backlog) isFinished(c reservation) bool {
 	s := c.shard
 	applied := s.Store.Applied()
 	switch {
@@ -106,10 +106,10 @@ func (b *Backlog) isOver(c claim) bool {
 		return false
 	case applied >= c.index:
 		return true
-	case b.now().Sub(c.made) < claimLife:
+	case b.now().Sub(c.made) < reservationTimeout:
 		return false
 	}
 	// A snapshot that raft has accepted may wait for long while others are unpacked.
-	accepted, err := b.raftLog.DB().GetSnapshot(s.Id, s.Replica)
+	accepted, err := b.raftLog.DB().GetSnapshot(s.ID, s.ReplicaID)
 	return err != nil || accepted.OnDiskIndex < c.index
 }

@@ -23,16 +23,16 @@ import (
 
 // Gate decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
 type Gate struct {
-	peers     *members.Peers
-	shards    *shards.Set
-	disk      *disk.Space
-	memory    *memory.Budget
-	obstacles *control.Obstacles
-	backlog   *Backlog
-	buffers   *shards.Buffers
-	dropping  atomic.Bool               // the last entries were refused
-	refused   atomic.Pointer[time.Time] // when entries or a snapshot were last refused
-	outgrown  atomic.Pointer[time.Time] // the same for lack of memory
+	peers         *members.Peers
+	shards        *shards.Set
+	disk          *disk.Space
+	memory        *memory.Budget
+	obstacles     *control.Obstacles
+	backlog       *Backlog
+	buffers       *shards.Buffers
+	dropping      atomic.Bool               // the last entries were refused
+	diskRefused   atomic.Pointer[time.Time] // when entries or a snapshot were last refused
+	memoryRefused atomic.Pointer[time.Time] // the same for lack of memory
 }
 
 // New returns the intake of a node.
@@ -48,8 +48,8 @@ func New(
 const (
 	// refusalPause is how long a node waits before it refuses a snapshot. The leader sends the next one at once.
 	refusalPause = time.Second
-	// refusalLife is how long a node counts as refusing. A leader tries again after about a second.
-	refusalLife = 5 * time.Second
+	// refusingPeriod is how long a node counts as refusing. A leader tries again after about a second.
+	refusingPeriod = 5 * time.Second
 )
 
 // The tasks for which intake reports obstacles.
@@ -59,17 +59,17 @@ const (
 	taskHold    = "hold its replica"
 )
 
-// IsRefusing reports whether this node has recently refused entries or a snapshot for lack of space.
-func (i *Gate) IsRefusing() bool { return isRecentRefusal(i.refused.Load()) }
+// LacksDisk reports whether this node has recently refused entries or a snapshot for lack of space.
+func (i *Gate) LacksDisk() bool { return isRecentRefusal(i.diskRefused.Load()) }
 
 // LacksMemory reports whether this node has recently refused entries or a snapshot for lack of memory.
-func (i *Gate) LacksMemory() bool { return isRecentRefusal(i.outgrown.Load()) }
+func (i *Gate) LacksMemory() bool { return isRecentRefusal(i.memoryRefused.Load()) }
 
-func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) < refusalLife }
+func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) < refusingPeriod }
 
 // refuse records a refusal and returns its reason.
 func (i *Gate) refuse(task string, shard uint64) error {
-	i.refused.Store(new(time.Now()))
+	i.diskRefused.Store(new(time.Now()))
 	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
 		i.disk.State().Free>>20)
 	i.obstacles.Report(task, shard, err)
@@ -79,26 +79,26 @@ func (i *Gate) refuse(task string, shard uint64) error {
 // checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
 // metadata is always accepted, because the node needs it to give up replicas.
 func (i *Gate) checkMemory(s *shards.Shard) error {
-	if s.Id == bus.MetaShard {
+	if s.ID == bus.MetaShard {
 		return nil
 	}
 	err := i.checkReplicaFits(s)
 	if err != nil {
-		i.outgrown.Store(new(time.Now()))
+		i.memoryRefused.Store(new(time.Now()))
 	}
-	if i.outgrown.Load() != nil {
-		i.obstacles.Report(taskHold, s.Id, err)
+	if i.memoryRefused.Load() != nil {
+		i.obstacles.Report(taskHold, s.ID, err)
 	}
 	return err
 }
 
 // HasMemory implements peer.Intake.
 func (i *Gate) HasMemory(shard, committed uint64, bytes int) bool {
-	s := i.shards.FindHere(shard)
+	s := i.shards.FindLocal(shard)
 	if s == nil {
 		return true // raft drops them
 	}
-	ctx := i.shards.Life()
+	ctx := i.shards.Context()
 	if i.checkMemory(s.Shard) != nil || !i.buffers.AcceptsEntries(ctx, s) {
 		return false
 	}
@@ -124,12 +124,12 @@ func (i *Gate) Entries(bytes int, urgent bool) bool {
 // deleted, and the file is unpacked.
 func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	shard := chunk.Shard
-	s := i.shards.FindHere(shard)
+	s := i.shards.FindLocal(shard)
 	if s == nil {
 		return nil // the network refuses it
 	}
 	size := chunk.Offset + chunk.Bytes
-	if status := i.peers.Status(s.Leader().Id); status != nil && chunk.Offset == 0 && !chunk.Last {
+	if status := i.peers.Status(s.Leader().ID); status != nil && chunk.Offset == 0 && !chunk.Last {
 		size = max(size, status.Sizes[shard])
 	}
 	err := i.checkMemory(s.Shard)
@@ -152,11 +152,11 @@ const maxStatePercent = 80
 // the first report, it checks the present state.
 func (i *Gate) checkReplicaFits(s *shards.Shard) error {
 	total, needed := i.memory.Total(), int64(0)
-	if status := i.peers.Status(s.Leader().Id); status != nil {
+	if status := i.peers.Status(s.Leader().ID); status != nil {
 		if status.Memory == nil {
 			return nil
 		}
-		theirs, own := status.Memory.Shards[s.Id], s.Store.Memory()
+		theirs, own := status.Memory.Shards[s.ID], s.Store.Memory()
 		if needed = theirs.Usage.Sum() - own.Usage.Sum(); theirs.Applied <= own.Applied || needed <= total/100 {
 			return nil // a replica that is about current continues, so that it gets deletions
 		}

@@ -29,7 +29,7 @@ func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
 	if !e.participants.MaySpanShards(e.partitions) {
 		return
 	}
-	ctx, e.stop = context.WithTimeout(ctx, lockStepTime)
+	ctx, e.stop = context.WithTimeout(ctx, stepTimeout)
 	e.running.Go(func() (err error) {
 		e.leastMs, err = e.participants.Prepare(ctx, txn, e.partitions, false)
 		return err
@@ -50,7 +50,7 @@ func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 	}
 	ms := e.leastMs
 	for _, shard := range slices.Compact(slices.Sorted(slices.Values(e.shardIDs))) {
-		now, err := reads.Do(ctx, e.shards.Of(shard).Contents, reads.Ends{})
+		now, err := reads.Do(ctx, e.shards.Get(shard).Reader, reads.Ends{})
 		if err != nil {
 			return 0
 		}

@@ -24,8 +24,8 @@ import (
 const (
 	// renewalsPerTimeout is how often a lock is renewed within its timeout.
 	renewalsPerTimeout = 5
-	// abortTime is how long Abort tries. The timer of the transaction does the rest.
-	abortTime = 3 * time.Second
+	// abortTimeout is how long Abort tries. The timer of the transaction does the rest.
+	abortTimeout = 3 * time.Second
 	// outcomeEvery is the interval at which Committed checks whether the transactions of producers have ended.
 	outcomeEvery = 10 * time.Millisecond
 )
@@ -50,9 +50,9 @@ type heldLock struct {
 
 // newHeldLock begins to renew a transaction.
 func newHeldLock(
-	topics Topics, all *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
+	topics Topics, set *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
-	ctx, cancel := context.WithCancel(all.Life())
+	ctx, cancel := context.WithCancel(set.Context())
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for tick.Sleep(ctx, timeout/renewalsPerTimeout) == nil {
@@ -60,7 +60,7 @@ func newHeldLock(
 		}
 	})
 	return &heldLock{
-		topics: topics, shards: all, topic: topic, txn: txn, sequences: make(map[int32]int32),
+		topics: topics, shards: set, topic: topic, txn: txn, sequences: make(map[int32]int32),
 		stopRenewing: func() {
 			cancel()
 			renewing.Wait()
@@ -75,7 +75,7 @@ func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
 func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
 func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
-	ctx, cancel := context.WithTimeout(ctx, lockStepTime)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	producer := &bus.Producer{ID: l.txn.Ref.Producer, Epoch: l.txn.Ref.Epoch, Transactional: true}
 	l.mu.Lock()
@@ -85,7 +85,7 @@ func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block)
 	done, err := l.topics.Append(ctx, bus.Append{
 		Topic: l.topic.Name, Partition: partition, Block: block, Producer: producer,
 	})
-	return done.Base, explainLost(err)
+	return done.Base, asLockLost(err)
 }
 
 func (l *heldLock) Committed(
@@ -131,7 +131,7 @@ func (l *heldLock) find(
 			return nil, err
 		}
 		if frames.Next() <= from {
-			return nil, explainLost(raftfault.UnknownOutcome(errNotApplied))
+			return nil, asLockLost(raftfault.UnknownOutcome(errNotApplied))
 		}
 		records := frames.Records(from)
 		for r, ok := records.Next(); ok && r.Offset < in.To; r, ok = records.Next() {
@@ -176,7 +176,7 @@ func (l *heldLock) countHidden(ctx context.Context, partition int32, from, to lo
 
 func (l *heldLock) Commit(ctx context.Context) error {
 	defer l.end(func() {})
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lockStepTime)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), stepTimeout)
 	defer cancel()
 	commit := func() error { return l.txn.End(ctx, true) }
 	if ms := l.early.commitMs(ctx); ms != 0 {
@@ -185,7 +185,7 @@ func (l *heldLock) Commit(ctx context.Context) error {
 	for {
 		err := commit()
 		if err == nil || fault.CodeOf(err) == bus.CodeProducerFenced {
-			return explainLost(err)
+			return asLockLost(err)
 		}
 		// The abort fails if an earlier attempt has decided the commit, which the next one then completes.
 		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
@@ -200,9 +200,9 @@ func (l *heldLock) Commit(ctx context.Context) error {
 
 func (l *heldLock) Abort() {
 	l.end(func() {
-		ctx, cancel := context.WithTimeout(l.shards.Life(), abortTime)
+		ctx, cancel := context.WithTimeout(l.shards.Context(), abortTimeout)
 		defer cancel()
-		_ = l.txn.End(ctx, false) // see abortTime
+		_ = l.txn.End(ctx, false) // see abortTimeout
 	})
 }
 

@@ -39,8 +39,8 @@ const (
 	unorderedAttempts = 5
 	// maxLockPause limits the random pause between two attempts to lock a shard.
 	maxLockPause = 16 * time.Millisecond
-	// lockStepTime limits each step of a lock that waits for a majority. It is enough for several elections.
-	lockStepTime = 10 * time.Second
+	// stepTimeout limits each step of a lock that waits for a majority. It is enough for several elections.
+	stepTimeout = 10 * time.Second
 )
 
 // Manager gives out the locks under which statements write to several shards. It always forwards its writes, and is safe
@@ -63,11 +63,11 @@ type Topics interface {
 
 // NewManager returns the Locks of a node. forwarding has to forward commands to other leaders.
 func NewManager(
-	topics Topics, all *shards.Set, forwarding *routing.Router, version *version.Tracker,
+	topics Topics, set *shards.Set, forwarding *routing.Router, version *version.Tracker,
 	participants *participants.Partitions, coordinator *transactions.Coordinator,
 ) *Manager {
 	return &Manager{
-		topics: topics, shards: all, router: forwarding, version: version,
+		topics: topics, shards: set, router: forwarding, version: version,
 		participants: participants, coordinator: coordinator,
 	}
 }
@@ -89,7 +89,7 @@ func (l *Manager) BeginPassing(ctx context.Context, topic bus.Topic, partitions 
 }
 
 func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, partitions []int32) (bus.Lock, error) {
-	ctx, cancel := context.WithTimeout(ctx, lockStepTime)
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	if err := l.CheckLocks(ctx); err != nil {
 		return nil, err
@@ -106,7 +106,7 @@ func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, par
 	for ; ; serial++ {
 		txn, err := l.coordinator.BeginStatement(ctx, prefix, ids, shardIDs, lockTimeout.Milliseconds())
 		if err != nil {
-			return nil, explainLost(err)
+			return nil, asLockLost(err)
 		}
 		held := newHeldLock(l.topics, l.shards, topic, txn, lockTimeout)
 		held.early = earlyPrepare{participants: l.participants, shards: l.shards, partitions: ids, shardIDs: shardIDs}
@@ -115,14 +115,14 @@ func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, par
 		}
 		held.Abort()
 		if !errors.Is(err, errLockOrder) {
-			return nil, explainLost(err)
+			return nil, asLockLost(err)
 		}
 	}
 }
 
 // seemsLocked reports whether this node's replica of a partition has a lock.
 func (l *Manager) seemsLocked(id state.PartitionID) bool {
-	s := l.shards.FindHere(l.shardOf(id))
+	s := l.shards.FindLocal(l.shardOf(id))
 	return s != nil && s.Store.IsLocked(id)
 }
 
@@ -145,7 +145,7 @@ func (l *Manager) open(
 	ends, until := make(map[int32]log.Offset, len(ids)), time.Now().Add(lockWait)
 	var held []uint64
 	for pause, unordered := time.Millisecond, 0; ; {
-		parts := l.unlocked(ids, ends)
+		parts := l.remainingParts(ids, ends)
 		if len(parts) == 0 {
 			return ends, nil
 		}
@@ -196,11 +196,11 @@ type lockPart struct {
 
 func (l *Manager) lacksLeader(part *lockPart) bool {
 	s := l.shards.Find(part.shard)
-	return s == nil || s.Leader().Id == 0
+	return s == nil || s.Leader().ID == 0
 }
 
-// unlocked groups the partitions that have no end yet by their shards, in ascending order.
-func (l *Manager) unlocked(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
+// remainingParts groups the partitions that have no end yet by their shards, in ascending order.
+func (l *Manager) remainingParts(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
 	byShard := make(map[uint64][]state.PartitionID)
 	for _, id := range ids {
 		if _, locked := ends[id.Partition]; !locked {
@@ -230,7 +230,7 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
 		encoded := c.Encode(nil)
-		r, err := l.router.Call(ctx, l.shards.Of(shard), len(encoded), func(dst []byte) []byte {
+		r, err := l.router.Call(ctx, l.shards.Get(shard), len(encoded), func(dst []byte) []byte {
 			return append(dst, encoded...)
 		})
 		if err != nil {
@@ -242,7 +242,7 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 		if err := l.shards.Confirm(ctx, bus.MetaShard); err != nil {
 			return err
 		}
-		return l.participants.NotOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)
+		return l.participants.ExplainNotOpen(ctx, proposal.TxnOpen, c.Partitions[0], shard)
 	}
 	if err := cmp.Or(raftfault.RefusedExpectation(code), raftfault.RefusedTxnStep(code, c.Txn.Producer)); err != nil {
 		return err
@@ -254,9 +254,9 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 	return r.Err
 }
 
-// explainLost converts an error before the commit of a lock. A step with an unknown outcome can only have added to a
+// asLockLost converts an error before the commit of a lock. A step with an unknown outcome can only have added to a
 // transaction that will be aborted.
-func explainLost(err error) error {
+func asLockLost(err error) error {
 	code := fault.CodeOf(err)
 	if fault.KindOf(err) == fault.Timeout || code == bus.CodeProducerFenced ||
 		code == bus.CodeTransactionState || code == bus.CodeTransactionEnding {

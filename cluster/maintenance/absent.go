@@ -28,32 +28,32 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
 		return needed
 	}
-	for _, other := range m.peers.Members().OthersIn(s.Id) {
-		if status := other.Status(); status != nil && !status.StaysBehind() {
+	for _, other := range m.peers.Members().OthersIn(s.ID) {
+		if status := other.Status(); status != nil && !status.RefusesEntries() {
 			continue
 		}
-		has := m.peers.Admission.Applied(other.ReplicaID, s.Id)
+		has := m.peers.Admission.Applied(other.ReplicaID, s.ID)
 		if has == 0 { // it has not answered since this node started, so it may need any entry that is left
 			has = max(first, 1) - 1
 		}
 		most := min(m.config.CatchUpBytes, catchUpFactor*s.Store.Moves().SizeBytes())
-		if has+1 >= first && has+db.EntriesWithin(s.Id, s.Replica, most) >= s.Store.Applied() {
+		if has+1 >= first && has+db.EntriesWithin(s.ID, s.ReplicaID, most) >= s.Store.Applied() {
 			needed = min(needed, has)
 		}
 	}
 	return needed
 }
 
-// releaseSurplus removes many entries that were kept for another member and are no longer needed. A compaction would do
+// removeSurplusEntries removes many entries that were kept for another member and are no longer needed. A compaction would do
 // that too, but only after further writes.
-func (m *Tasks) releaseSurplus(ctx context.Context, s *shards.Local) {
+func (m *Tasks) removeSurplusEntries(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
-		return m.raftLog.DB().ExceedsUpTo(s.Id, s.Replica, end, m.config.RaftLogBytes)
+		return m.raftLog.DB().ExceedsUpTo(s.ID, s.ReplicaID, end, m.config.RaftLogBytes)
 	}
 	if m.peers.IsLone() || !isLarge(s.Store.Applied()) {
 		return
 	}
-	if end := m.removable(s); isLarge(end) {
+	if end := m.removableIndex(s); isLarge(end) {
 		m.RemoveEntries(ctx, s, end)
 	}
 }

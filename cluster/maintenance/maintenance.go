@@ -63,11 +63,11 @@ type Config struct {
 
 // New returns the maintenance of a node. forwarding has to forward commands to other leaders.
 func New(
-	config Config, all *shards.Set, peers *members.Peers, forwarding *routing.Router,
+	config Config, set *shards.Set, peers *members.Peers, forwarding *routing.Router,
 	space *disk.Space, backlog *intake.Backlog, raftLog *host.RaftLog,
 ) *Tasks {
 	return &Tasks{
-		config: config, shards: all, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,
+		config: config, shards: set, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,
 	}
 }
 
@@ -88,16 +88,16 @@ func (m *Tasks) Run(ctx context.Context, eachRound func()) error {
 				return err
 			}
 		}
-		for _, s := range m.shards.Here() {
+		for _, s := range m.shards.Locals() {
 			s.Machine.ComputeDigests()
 			s.Keys.ForgetDropped(s.Store)
 		}
 		eachRound()
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
-			m.Compact(ctx)
+			m.CompactRaftLog(ctx)
 		} else {
-			for _, s := range m.shards.Here() {
-				m.releaseSurplus(ctx, s)
+			for _, s := range m.shards.Locals() {
+				m.removeSurplusEntries(ctx, s)
 			}
 		}
 		if err := m.raftLog.Tend(); err != nil {
@@ -109,7 +109,7 @@ func (m *Tasks) Run(ctx context.Context, eachRound func()) error {
 
 // Checkpoint writes a checkpoint of every shard that has changed since its last one.
 func (m *Tasks) Checkpoint() error {
-	for _, s := range m.shards.Here() {
+	for _, s := range m.shards.Locals() {
 		if !s.Machine.CheckpointDue() || s.Store.Closed() {
 			continue
 		}
@@ -122,17 +122,17 @@ func (m *Tasks) Checkpoint() error {
 
 // partitionSyncs returns the sum of fsm.Machine.PartitionSyncs.
 func (m *Tasks) partitionSyncs() (total int64) {
-	for _, s := range m.shards.Here() {
+	for _, s := range m.shards.Locals() {
 		total += s.Machine.PartitionSyncs()
 	}
 	return total
 }
 
-// Compact requests a snapshot of every shard from raft, which then removes older entries from its log. For a state
+// CompactRaftLog requests a snapshot of every shard from raft, which then removes older entries from its log. For a state
 // machine on disk, such a snapshot has no data: it only records a raft index.
-func (m *Tasks) Compact(ctx context.Context) {
-	for _, s := range m.shards.Here() {
-		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: m.removable(s)}
+func (m *Tasks) CompactRaftLog(ctx context.Context) {
+	for _, s := range m.shards.Locals() {
+		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: m.removableIndex(s)}
 		if option.CompactionIndex == 0 {
 			option.CompactionOverhead = math.MaxUint64 // remove nothing
 		}
@@ -144,23 +144,23 @@ func (m *Tasks) Compact(ctx context.Context) {
 func (m *Tasks) snapshot(ctx context.Context, s *shards.Local, option dragonboat.SnapshotOption) (rejected bool) {
 	timeout, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
-	_, err := m.host.SyncRequestSnapshot(timeout, s.Id, option)
+	_, err := m.host.SyncRequestSnapshot(timeout, s.ID, option)
 	rejected = errors.Is(err, dragonboat.ErrRejected)
 	if err != nil && !rejected && !errors.Is(err, dragonboat.ErrSystemBusy) && ctx.Err() == nil {
-		m.config.Logger.Warn("raft log not compacted", "shard", s.Id, "error", err)
+		m.config.Logger.Warn("raft log not compacted", "shard", s.ID, "error", err)
 	}
 	return rejected
 }
 
-// TendPayloads repairs damaged payload files until ctx ends. It removes the entries whose payloads cannot be repaired,
+// MaintainPayloads repairs damaged payload files until ctx ends. It removes the entries whose payloads cannot be repaired,
 // so that a node that lacks them gets a snapshot instead. It also removes entries that keep many obsolete payloads,
 // once no replica needs them.
-func (m *Tasks) TendPayloads(ctx context.Context) {
+func (m *Tasks) MaintainPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		for _, s := range m.shards.Here() {
-			end := s.Payloads.RepairFound(ctx)
-			wasteful := m.raftLog.DB().LastWasteful(s.Id, s.Replica)
-			if wasteful > end && wasteful <= s.Store.Applied() && m.allAnswer(s) && wasteful <= m.needed(s, 0) {
+		for _, s := range m.shards.Locals() {
+			end := s.Payloads.RepairReported(ctx)
+			wasteful := m.raftLog.DB().LastWasteful(s.ID, s.ReplicaID)
+			if wasteful > end && wasteful <= s.Store.Applied() && m.allReachable(s) && wasteful <= m.neededByPeers(s, 0) {
 				end = wasteful
 			}
 			if end > 0 && ctx.Err() == nil {
@@ -183,49 +183,49 @@ func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) 
 	}
 }
 
-// allAnswer reports whether the status of all other replicas of a shard is known.
-func (m *Tasks) allAnswer(s *shards.Local) bool {
+// allReachable reports whether the status of all other replicas of a shard is known.
+func (m *Tasks) allReachable(s *shards.Local) bool {
 	isSilent := func(other *members.Remote) bool { return other.Status() == nil }
-	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.Id), isSilent)
+	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.ID), isSilent)
 }
 
-// removable returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
+// removableIndex returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
 // quarter of them, so that a follower that was briefly unavailable needs no snapshot. It keeps fewer if they are large,
 // because they would fill the disk. It also keeps what other nodes need, even absent ones.
 //
 // If the disk is short of space, it keeps no extra entries for a node that lags, and none that all replicas have.
-func (m *Tasks) removable(s *shards.Local) uint64 {
+func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
-	if reader, err := m.host.GetLogReader(s.Id); err == nil && !m.peers.IsLone() {
+	if reader, err := m.host.GetLogReader(s.ID); err == nil && !m.peers.IsLone() {
 		var last uint64
 		first, last = reader.GetRange()
 		kept = max(least, (max(first, last)-first)/share)
 	}
-	kept = max(1, min(kept, m.raftLog.DB().EntriesWithin(s.Id, s.Replica, max(leastBytes, m.config.RaftLogBytes))))
+	kept = max(1, min(kept, m.raftLog.DB().EntriesWithin(s.ID, s.ReplicaID, max(leastBytes, m.config.RaftLogBytes))))
 	applied := s.Store.Applied()
 	end := applied - min(kept, applied)
 	if m.disk.Lack() == 0 {
-		return min(end, m.needed(s, first), m.neededByAbsent(s, first))
+		return min(end, m.neededByPeers(s, first), m.neededByAbsent(s, first))
 	}
-	if applied == 0 || !m.allAnswer(s) {
+	if applied == 0 || !m.allReachable(s) {
 		return end
 	}
-	return max(end, min(applied-1, m.needed(s, first)))
+	return max(end, min(applied-1, m.neededByPeers(s, first)))
 }
 
-// needed returns the raft index after which other nodes still need entries. first is the first entry in the log.
+// neededByPeers returns the raft index after which other nodes still need entries. first is the first entry in the log.
 //
 // A node that restores a snapshot needs the entries after it. Without them it would need another snapshot, and never
 // catch up with a busy cluster.
-func (m *Tasks) needed(s *shards.Local, first uint64) uint64 {
+func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.Machine.Streamed(), false
 	for _, other := range m.peers.Members().Others {
 		status := other.Status()
-		if status == nil || status.StaysBehind() {
+		if status == nil || status.RefusesEntries() {
 			continue
 		}
-		if applied, keeps := status.Applied[s.Id]; keeps {
+		if applied, keeps := status.Applied[s.ID]; keeps {
 			restoring = restoring || applied < streamed
 			if applied+1 >= first {
 				needed = min(needed, applied)
@@ -238,19 +238,19 @@ func (m *Tasks) needed(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// Expire proposes an entry that advances log time when a document is due to expire, in the shards whose leader is this
+// ExpireDocuments proposes an entry that advances log time when a document is due to expire, in the shards whose leader is this
 // node. Without it, documents would not expire while there are no writes. After the machine has slept, log time has to
 // catch up.
-func (m *Tasks) Expire(ctx context.Context) {
+func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
-		for _, s := range m.shards.Here() {
+		for _, s := range m.shards.Locals() {
 			s.Clock.CatchUp()
 			s.Clock.Follow(s.Store.LogTimeMs()) // a follower's clock tells queries when to ask for the log time
 			if at := s.Store.NextExpiryMs(); !s.Leads() || at == 0 || at > s.Clock.NowMs() {
 				continue
 			}
 			if _, err := s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil && ctx.Err() == nil {
-				m.config.Logger.Warn("documents not expired in time", "shard", s.Id, "error", err)
+				m.config.Logger.Warn("documents not expired in time", "shard", s.ID, "error", err)
 			}
 		}
 	}
@@ -261,14 +261,14 @@ func (m *Tasks) Expire(ctx context.Context) {
 // read and how much is on disk: about three times the size of the state, for two images and the state log between them.
 func (m *Tasks) SaveImages(ctx context.Context) error {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		for _, s := range m.shards.Here() {
+		for _, s := range m.shards.Locals() {
 			if !s.Machine.ImageDue() || !m.disk.HasSpaceForImage(s.Machine.NextImageBytes()) {
 				continue
 			}
 			switch err := s.Machine.SaveImage(ctx.Done()); {
 			case err == nil || ctx.Err() != nil || s.Store.Closed():
 			case errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT):
-				m.config.Logger.Warn("no space for an image of the state", "shard", s.Id, "error", err)
+				m.config.Logger.Warn("no space for an image of the state", "shard", s.ID, "error", err)
 			default:
 				return fmt.Errorf("make the state durable: %w", err)
 			}
@@ -302,7 +302,7 @@ func (m *Tasks) WatchDisk(ctx context.Context) {
 			if short%compactMeasurements == 0 && !compacting.Swap(true) { // in the background, so that measuring goes on
 				compaction.Go(func() {
 					defer compacting.Store(false)
-					m.Compact(ctx)
+					m.CompactRaftLog(ctx)
 				})
 			}
 			short++
@@ -317,11 +317,11 @@ func (m *Tasks) WatchDisk(ctx context.Context) {
 
 // MeasureDisk measures the free disk space once.
 func (m *Tasks) MeasureDisk(files disk.StatFS) error {
-	return m.backlog.Measure(files, m.config.Dir, m.measured)
+	return m.backlog.Measure(files, m.config.Dir, m.recordMeasurement)
 }
 
-// measured records a measurement, and logs when the node starts or stops refusing writes.
-func (m *Tasks) measured(free, total int64) {
+// recordMeasurement records a measurement, and logs when the node starts or stops refusing writes.
+func (m *Tasks) recordMeasurement(free, total int64) {
 	was := m.disk.Full()
 	m.disk.Set(free, total)
 	switch full := m.disk.Full(); {
@@ -336,9 +336,9 @@ func (m *Tasks) measured(free, total int64) {
 // RemoveLateSnapshots removes outdated snapshots periodically, until ctx ends.
 func (m *Tasks) RemoveLateSnapshots(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		for _, s := range m.shards.Here() {
-			if err := host.RemoveLateSnapshots(m.config.FS, m.config.Dir, s.Id, s.Replica, s.Store.Applied()); err != nil {
-				m.config.Logger.Warn("late snapshot not removed", "shard", s.Id, "error", err)
+		for _, s := range m.shards.Locals() {
+			if err := host.RemoveLateSnapshots(m.config.FS, m.config.Dir, s.ID, s.ReplicaID, s.Store.Applied()); err != nil {
+				m.config.Logger.Warn("late snapshot not removed", "shard", s.ID, "error", err)
 			}
 		}
 	}

@@ -23,7 +23,7 @@ const (
 type roundTrip struct {
 	mu      sync.Mutex
 	samples []time.Duration // oldest first
-	least   time.Duration
+	minimum time.Duration
 }
 
 // add records the duration of a successful poll.
@@ -34,21 +34,21 @@ func (r *roundTrip) add(took time.Duration) {
 	if last := r.samples[max(0, len(r.samples)-steadySamples):]; 4*slices.Max(last) <= 5*slices.Min(last) {
 		r.samples = last
 	}
-	r.least = slices.Min(r.samples)
+	r.minimum = slices.Min(r.samples)
 }
 
 // estimate returns 0 before the first poll.
 func (r *roundTrip) estimate() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return r.least
+	return r.minimum
 }
 
 // isNear reports whether the node is known to answer as quickly as one on the same local network.
 func (r *roundTrip) isNear() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	return len(r.samples) > 0 && r.least < batch.MinRoundTrip && r.samples[len(r.samples)-1] < slowPoll
+	return len(r.samples) > 0 && r.minimum < batch.MinRoundTrip && r.samples[len(r.samples)-1] < slowPoll
 }
 
 // MajorityRoundTrip returns the time in which this node hears from enough of the other replicas of a shard to form a
@@ -69,5 +69,5 @@ func MajorityRoundTrip(others []*Remote) time.Duration {
 
 // AllNear reports whether all other members answer as quickly as nodes on the same local network.
 func (m *View) AllNear() bool {
-	return !slices.ContainsFunc(m.EveryOther, func(other *Remote) bool { return !other.roundTrip.isNear() })
+	return !slices.ContainsFunc(m.OtherList, func(other *Remote) bool { return !other.roundTrip.isNear() })
 }

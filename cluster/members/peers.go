@@ -29,12 +29,12 @@ import (
 const (
 	// PollEvery is the interval at which a node polls the status of the others.
 	PollEvery = 500 * time.Millisecond
-	// hangsAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
+	// hungAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
 	// shorter than an election timeout.
-	hangsAfter = PollEvery + 150*time.Millisecond
-	// neverReached is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
+	hungAfter = PollEvery + 150*time.Millisecond
+	// unreachedWarningPolls is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
 	// it may still be starting.
-	neverReached = 5
+	unreachedWarningPolls = 5
 	// maxLag is how many entries a node may be behind to become the leader or a voter. A shard accepts no writes until
 	// its new leader has caught up.
 	maxLag = 100
@@ -83,7 +83,7 @@ type Peers struct {
 	shards   LocalShards
 	versions Versions
 	current  atomic.Pointer[View]
-	using    sync.Mutex     // held while current is replaced
+	useMu    sync.Mutex     // held while current is replaced
 	probes   sync.WaitGroup // those that are left after a refusal end when the network is closed
 }
 
@@ -180,7 +180,7 @@ func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fa
 			if ends[replica] == nil {
 				life, end := context.WithCancel(ctx)
 				ends[replica] = end
-				polls.Go(func() { p.poll(life, other, polled) })
+				polls.Go(func() { p.pollLoop(life, other, polled) })
 			}
 		}
 		for replica, end := range ends {
@@ -204,19 +204,19 @@ func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fa
 	}
 }
 
-// poll asks a node for its status until ctx ends.
-func (p *Peers) poll(ctx context.Context, other *Remote, polled func()) {
+// pollLoop asks a node for its status until ctx ends.
+func (p *Peers) pollLoop(ctx context.Context, other *Remote, polled func()) {
 	tick := time.NewTicker(PollEvery)
 	defer tick.Stop()
 	defer p.Links.Forget(other.ID)
 	reached := false
 	for polls := 1; ctx.Err() == nil; polls++ {
 		began := time.Now()
-		err := p.Ask(ctx, other)
+		err := p.Poll(ctx, other)
 		if err != nil {
 			p.Links.Failed(other.ID, began, p.suspectsLink(other.ID, err))
 		}
-		if reached = reached || err == nil; !reached && polls == neverReached && ctx.Err() == nil {
+		if reached = reached || err == nil; !reached && polls == unreachedWarningPolls && ctx.Err() == nil {
 			address, _ := p.Admission.Address(other.ID)
 			p.config.Logger.Warn("a node has not been reached since the start",
 				"node", other.ID, "address", address, "error", err)
@@ -229,23 +229,23 @@ func (p *Peers) poll(ctx context.Context, other *Remote, polled func()) {
 	}
 }
 
-// Ask asks a node for its status.
-func (p *Peers) Ask(ctx context.Context, other *Remote) error {
+// Poll asks a node for its status.
+func (p *Peers) Poll(ctx context.Context, other *Remote) error {
 	status, err := p.FetchStatus(ctx, other)
 	other.diskHangs.Store(reportsHangingDisk(err))
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
-		other.ended.Store(false)
+		other.exited.Store(false)
 	}
 	if err != nil {
 		p.shards.HearOfLeaders(other.ReplicaID, nil)
 		now := time.Now()
-		other.silent.CompareAndSwap(nil, &now)
+		other.silentSince.CompareAndSwap(nil, &now)
 		if other.status.Swap(nil) != nil {
 			p.config.Logger.Warn("a node is no longer reachable", "node", other.ID, "error", err)
 		}
 		return err
 	}
-	other.silent.Store(nil)
+	other.silentSince.Store(nil)
 	p.Links.Answered(other.ID, status.Links)
 	if status.Memory != nil {
 		status.Memory.arrived = time.Now()
@@ -254,7 +254,7 @@ func (p *Peers) Ask(ctx context.Context, other *Remote) error {
 	other.services.Store(&status.Services)
 	p.Admission.NoteApplied(other.ReplicaID, status.Applied)
 	other.replicas.Store(int32(status.Replicas))
-	status.own, status.asked = p.shards.Applied(), p.config.Clock()
+	status.localApplied, status.arrived = p.shards.Applied(), p.config.Clock()
 	p.shards.HearOfLeaders(other.ReplicaID, status)
 	if other.status.Swap(status) == nil {
 		p.config.Logger.Info("a node is reachable", "node", other.ID)
@@ -262,11 +262,11 @@ func (p *Peers) Ask(ctx context.Context, other *Remote) error {
 	return nil
 }
 
-// AskAll asks all other members for their status. Those that do not answer have none afterwards.
-func (p *Peers) AskAll(ctx context.Context) {
+// PollAll asks all other members for their status. Those that do not answer have none afterwards.
+func (p *Peers) PollAll(ctx context.Context) {
 	var asking sync.WaitGroup
-	for _, other := range p.Members().EveryOther {
-		asking.Go(func() { _ = p.Ask(ctx, other) })
+	for _, other := range p.Members().OtherList {
+		asking.Go(func() { _ = p.Poll(ctx, other) })
 	}
 	asking.Wait()
 }
@@ -286,11 +286,11 @@ func (p *Peers) FetchStatus(ctx context.Context, other *Remote) (*Status, error)
 	return status, nil
 }
 
-// NoteEnded records that the process of a node has ended.
-func (p *Peers) NoteEnded(node string) {
+// NoteExited records that the process of a node has ended.
+func (p *Peers) NoteExited(node string) {
 	for _, other := range p.Members().Others {
 		if other.ID == node {
-			other.ended.Store(true)
+			other.exited.Store(true)
 		}
 	}
 }
@@ -303,18 +303,18 @@ func (p *Peers) Status(member uint64) *Status {
 	return nil
 }
 
-// Hangs reports whether another node seems to hang: it has not answered the last poll, and has sent no raft message
+// IsHung reports whether another node seems to hang: it has not answered the last poll, and has sent no raft message
 // meanwhile. The poll alone does not tell, because it is often late on a busy machine.
-func (p *Peers) Hangs(replica uint64) bool {
-	if status := p.Status(replica); status != nil && p.config.Clock().Sub(status.asked) <= hangsAfter {
+func (p *Peers) IsHung(replica uint64) bool {
+	if status := p.Status(replica); status != nil && p.config.Clock().Sub(status.arrived) <= hungAfter {
 		return false
 	}
-	return !p.Network.HeardWithin(p.Name(replica), hangsAfter)
+	return !p.Network.HeardWithin(p.Name(replica), hungAfter)
 }
 
-// Unreachable returns a text with the names of the unreachable members, to be appended to a message; "" if there are
+// UnreachableSuffix returns a text with the names of the unreachable members, to be appended to a message; "" if there are
 // none.
-func (p *Peers) Unreachable() string {
+func (p *Peers) UnreachableSuffix() string {
 	var names []string
 	for _, other := range p.Members().Others {
 		if other.Status() == nil {
@@ -328,15 +328,15 @@ func (p *Peers) Unreachable() string {
 	return fmt.Sprintf("; not reached: %s", strings.Join(names, ", "))
 }
 
-// AgreedMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of clocks,
+// MedianClockMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of clocks,
 // it is the earlier of the two middle ones. As long as fewer than half of the clocks are wrong, the result is not ahead
 // of the correct ones. ok is false if there are other nodes but none has answered.
-func (p *Peers) AgreedMs(now time.Time) (ms int64, ok bool) {
+func (p *Peers) MedianClockMs(now time.Time) (ms int64, ok bool) {
 	all := []int64{now.UnixMilli()}
 	m := p.Members()
 	for _, other := range m.Others {
 		if status := other.Status(); status != nil && status.WallMs != 0 {
-			all = append(all, status.WallMs+now.Sub(status.asked).Milliseconds())
+			all = append(all, status.WallMs+now.Sub(status.arrived).Milliseconds())
 		}
 	}
 	slices.Sort(all)
@@ -350,12 +350,12 @@ func (p *Peers) WallMsAt(member uint64) int64 {
 	if status == nil {
 		return 0
 	}
-	return status.WallMs + p.config.Clock().Sub(status.asked).Milliseconds()
+	return status.WallMs + p.config.Clock().Sub(status.arrived).Milliseconds()
 }
 
-// AskAgain asks a node for its status before the next poll. Concurrent callers share one request.
-func (p *Peers) AskAgain(ctx context.Context, other *Remote) {
-	_, _, _ = other.asking.Do("", func() (any, error) { return nil, p.Ask(context.WithoutCancel(ctx), other) })
+// PollNow asks a node for its status before the next poll. Concurrent callers share one request.
+func (p *Peers) PollNow(ctx context.Context, other *Remote) {
+	_, _, _ = other.polling.Do("", func() (any, error) { return nil, p.Poll(context.WithoutCancel(ctx), other) })
 }
 
 // ErrDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
@@ -371,7 +371,7 @@ func (p *Peers) suspectsLink(node string, err error) bool {
 		return false
 	}
 	// A congested link delays polls, but keeps its connections and delivers raft's messages.
-	return errors.Is(err, peer.ErrNotSent) || !p.Network.HeardWithin(node, hangsAfter)
+	return errors.Is(err, peer.ErrNotSent) || !p.Network.HeardWithin(node, hungAfter)
 }
 
 // CollectHellos returns the hellos of the other members that answer in time, by replica.
@@ -402,5 +402,5 @@ func (p *Peers) CollectHellos(ctx context.Context, timeout time.Duration) map[ui
 
 // ErrNoLeader returns the error for a call that needs the leader of a shard that has none.
 func (p *Peers) ErrNoLeader(shard uint64) error {
-	return raftfault.NoQuorum(fmt.Errorf("shard %d has no leader%s", shard, p.Unreachable()))
+	return raftfault.NoQuorum(fmt.Errorf("shard %d has no leader%s", shard, p.UnreachableSuffix()))
 }

@@ -4,7 +4,7 @@ import "math"
 
 // ClaimedLeader returns the other member that claims to lead a shard in the latest term, or the zero Leader.
 func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
-	for _, other := range p.Members().EveryOther {
+	for _, other := range p.Members().OtherList {
 		if status := other.Status(); status != nil && status.Leads[shard] > claim.Term {
 			claim = Leader{Member: other.ReplicaID, Term: status.Leads[shard]}
 		}
@@ -12,9 +12,9 @@ func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
 	return claim
 }
 
-// Survivor returns the reachable member whose replica of a shard has applied the most entries, and at least the one at
+// MostCurrent returns the reachable member whose replica of a shard has applied the most entries, and at least the one at
 // index. It returns 0 if there is none.
-func (p *Peers) Survivor(shard, index uint64) (member uint64) {
+func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	most := max(index, 1) - 1
 	for _, other := range p.Members().OthersIn(shard) {
 		if status := other.Status(); status != nil && status.Applied[shard] > most {
@@ -40,26 +40,26 @@ func (m *View) HasCaughtUp(member, shard uint64, status *Status) bool {
 	applied, keeps := status.Applied[shard]
 	wanted, _ := m.ReplicaIn(member, shard)
 	keeps = keeps && status.Numbers[shard] == wanted // it may still have a replica that was removed
-	return keeps && applied+maxLag >= status.own[shard]
+	return keeps && applied+maxLag >= status.localApplied[shard]
 }
 
 // Lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
 //
 // The members reported their raft indexes at different times, so each index is compared with the one that this node had
 // at that time. A node without a replica cannot do that, and uses the figures of the leader where it has them.
-func (p *Peers) Lags(m *View, shard, leader uint64, isHere bool) map[uint64]int64 {
+func (p *Peers) Lags(m *View, shard, leader uint64, isLocal bool) map[uint64]int64 {
 	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
 	if m.Keeps(p.Identity.ReplicaID, shard) {
 		ahead[p.Identity.ReplicaID], most = 0, 0
 	}
 	for _, other := range m.OthersIn(shard) {
 		if status := other.Status(); status != nil {
-			ahead[other.ReplicaID] = int64(status.Applied[shard]) - int64(status.own[shard])
+			ahead[other.ReplicaID] = int64(status.Applied[shard]) - int64(status.localApplied[shard])
 			most = max(most, ahead[other.ReplicaID])
 		}
 	}
 	var told map[uint64]int64
-	if status := p.Status(leader); status != nil && !isHere {
+	if status := p.Status(leader); status != nil && !isLocal {
 		told = status.Led[shard].Lag
 	}
 	lags := make(map[uint64]int64, len(ahead))

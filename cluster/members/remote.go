@@ -20,13 +20,13 @@ type Remote struct {
 	replicas  atomic.Int32                 // its Config.Replicas at the last answer
 	Diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
 	diskHangs atomic.Bool                  // it has answered the last poll with ErrDiskHangs
-	// ended is true if the node has closed its connection and then refused a new one, until it answers a poll or its
+	// exited is true if the node has closed its connection and then refused a new one, until it answers a poll or its
 	// machine falls silent. A refusal alone may come from a firewall.
-	ended atomic.Bool
-	// silent is the time since which the node has not answered this one, nil if it answers.
-	silent atomic.Pointer[time.Time]
-	Missed atomic.Uint64      // raft index of the metadata that the node has not applied in time, see AwaitMetadata
-	asking singleflight.Group // merges the status requests of concurrent writes, see AskAgain
+	exited atomic.Bool
+	// silentSince is the time since which the node has not answered this one, nil if it answers.
+	silentSince atomic.Pointer[time.Time]
+	MissedIndex atomic.Uint64      // raft index of the metadata that the node has not applied in time, see AwaitMetadata
+	polling     singleflight.Group // merges the status requests of concurrent writes, see PollNow
 
 	roundTrip roundTrip
 	// services is from its last status, also while it is not reachable.
@@ -48,10 +48,10 @@ func (r *Remote) Services() map[string]string {
 }
 
 // SilentSince returns the time of the first poll in the current series of failed ones, or nil if the node answers.
-func (r *Remote) SilentSince() *time.Time { return r.silent.Load() }
+func (r *Remote) SilentSince() *time.Time { return r.silentSince.Load() }
 
-// HasEnded reports whether the node's process is known to have exited.
-func (r *Remote) HasEnded() bool { return r.ended.Load() }
+// HasExited reports whether the node's process is known to have exited.
+func (r *Remote) HasExited() bool { return r.exited.Load() }
 
 // HasHangingDisk reports whether the node answered the last poll with ErrDiskHangs.
 func (r *Remote) HasHangingDisk() bool { return r.diskHangs.Load() }

@@ -44,13 +44,13 @@ type Status struct {
 	// Unserved has the shards that the node cannot serve. Nodes of release 0.6 and earlier report none.
 	Unserved map[uint64]bus.Reason
 
-	own      map[uint64]uint64 // Applied of the polling node at the same time
-	asked    time.Time         // when the status arrived, by the clock of the polling node
-	admitted atomic.Int64      // bytes that the polling node has admitted for that disk since then
+	localApplied map[uint64]uint64 // Applied of the polling node at the same time
+	arrived      time.Time         // when the status arrived, by the clock of the polling node
+	admitted     atomic.Int64      // bytes that the polling node has admitted for that disk since then
 }
 
-// StaysBehind reports whether the node refuses entries for lack of disk space or memory.
-func (s *Status) StaysBehind() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
+// RefusesEntries reports whether the node refuses entries for lack of disk space or memory.
+func (s *Status) RefusesEntries() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
 
 // AddAdmitted counts bytes that this node has admitted for the member's disk. It returns their total since the status
 // arrived.

@@ -13,16 +13,16 @@ type View struct {
 	membership.List
 	Version uint64             // version of the document with the list
 	Others  map[uint64]*Remote // by replica ID
-	// EveryOther has the values of others. placed has, for each entry of Placements, those of them that keep the shard.
-	EveryOther []*Remote
-	placed     [][]*Remote
+	// OtherList has the values of others. placed has, for each entry of Placements, those of them that keep the shard.
+	OtherList []*Remote
+	placed    [][]*Remote
 }
 
 // OthersIn returns the other nodes that keep a replica of a shard. The caller must not change the result.
 func (m *View) OthersIn(shard uint64) []*Remote {
 	switch at := int(shard) - int(membership.FirstDataShard); {
 	case at < 0 || m.Placements == nil:
-		return m.EveryOther
+		return m.OtherList
 	case at < len(m.placed):
 		return m.placed[at]
 	}
@@ -32,8 +32,8 @@ func (m *View) OthersIn(shard uint64) []*Remote {
 // Members returns the member list that this node currently uses.
 func (p *Peers) Members() *View { return p.current.Load() }
 
-// leastReplicas is the minimum number of members that keep a data shard, if the cluster has as many.
-const leastReplicas = 3
+// minReplicas is the minimum number of members that keep a data shard, if the cluster has as many.
+const minReplicas = 3
 
 // List returns the member list in the form that package control uses.
 func (p *Peers) List() control.List {
@@ -44,7 +44,7 @@ func (p *Peers) List() control.List {
 // Replicas returns how many members should keep a data shard. It is the highest setting of any node, so that shards
 // lose no replicas when a node that lacks the setting becomes the leader of the metadata shard.
 func (p *Peers) Replicas() int {
-	most := max(leastReplicas, p.config.Replicas)
+	most := max(minReplicas, p.config.Replicas)
 	for _, other := range p.Members().Others {
 		most = max(most, int(other.replicas.Load()))
 	}
@@ -56,8 +56,8 @@ func (p *Peers) Replicas() int {
 // The list from the invitation or the identity file has no version. While the node replays the metadata shard, it finds
 // lists that lack some of those members. With one of them it could refuse the leader, and so never get the next list.
 func (p *Peers) Use(list membership.List, version uint64) {
-	p.using.Lock()
-	defer p.using.Unlock()
+	p.useMu.Lock()
+	defer p.useMu.Unlock()
 	old := p.Members()
 	if old != nil && (version <= old.Version || old.Version == 0 && list.Predates(&old.List)) {
 		return
@@ -72,10 +72,10 @@ func (p *Peers) Use(list membership.List, version uint64) {
 		if old != nil && old.Others[m.ReplicaID] != nil {
 			next.Others[m.ReplicaID] = old.Others[m.ReplicaID]
 		}
-		next.EveryOther = append(next.EveryOther, next.Others[m.ReplicaID])
+		next.OtherList = append(next.OtherList, next.Others[m.ReplicaID])
 	}
 	for at := range next.Placements {
-		next.placed = append(next.placed, slices.DeleteFunc(slices.Clone(next.EveryOther), func(other *Remote) bool {
+		next.placed = append(next.placed, slices.DeleteFunc(slices.Clone(next.OtherList), func(other *Remote) bool {
 			return next.Rank(other.ReplicaID, at) < 0
 		}))
 	}
@@ -93,8 +93,8 @@ func (p *Peers) Use(list membership.List, version uint64) {
 	}
 }
 
-// Stored returns the member list from the metadata shard, as applied on this node, and its version.
-func (p *Peers) Stored() (membership.List, uint64, error) {
+// StoredList returns the member list from the metadata shard, as applied on this node, and its version.
+func (p *Peers) StoredList() (membership.List, uint64, error) {
 	d, ok := p.shards.MetaStore().Doc(membership.DocumentKey)
 	if !ok {
 		return p.Members().Clone(), 0, nil
@@ -105,7 +105,7 @@ func (p *Peers) Stored() (membership.List, uint64, error) {
 
 // Refresh makes the node use the member list from the metadata shard, as applied on this node.
 func (p *Peers) Refresh() {
-	list, version, err := p.Stored()
+	list, version, err := p.StoredList()
 	if err != nil {
 		p.config.Logger.Error("the list of members could not be read", "error", err)
 		return
@@ -117,7 +117,7 @@ func (p *Peers) Refresh() {
 // already been saved. It returns the saved version. After an error, the next call tries again. Only one goroutine may
 // call it, because there is only one temporary file.
 func (p *Peers) save(saved uint64) uint64 {
-	list, version, err := p.Stored()
+	list, version, err := p.StoredList()
 	if err != nil || version <= saved {
 		return saved
 	}
@@ -138,8 +138,8 @@ func (p *Peers) Name(replica uint64) string {
 	return ""
 }
 
-// Url returns the address at which clients reach a member, "" if it is not known.
-func (p *Peers) Url(replica uint64) string {
+// URL returns the address at which clients reach a member, "" if it is not known.
+func (p *Peers) URL(replica uint64) string {
 	if replica == p.Identity.ReplicaID {
 		return p.config.URL
 	}

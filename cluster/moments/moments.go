@@ -35,14 +35,14 @@ const (
 type Service struct {
 	shards  *shards.Set
 	peers   *members.Peers
-	follow  *routing.Router // forwards to the leader
+	router  *routing.Router // forwards to the leader
 	version *version.Tracker
 	pins    pinTable
 }
 
 // New returns the Moments of a node. forwarding has to forward commands to other leaders.
-func New(all *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Service {
-	return &Service{shards: all, peers: peers, follow: forwarding, version: version}
+func New(set *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Service {
+	return &Service{shards: set, peers: peers, router: forwarding, version: version}
 }
 
 // HasMoments reports whether the version of the cluster has moments. The other methods may be called only then.
@@ -64,7 +64,7 @@ type shardEnds struct {
 // are current, and does not wait for a moment to come.
 func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{Offsets: make(map[string][]log.Offset, len(topics))}
-	parts, err := m.divide(ctx, topics, &ends)
+	parts, err := m.groupByShard(ctx, topics, &ends)
 	if err != nil {
 		return ends, err
 	}
@@ -94,7 +94,7 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 	}
 	for _, part := range parts {
 		if part.found.DecidedMs < ends.AwaitedMs && (part.shared || atMs != bus.Present) {
-			ends.Awaited = append(ends.Awaited, part.in.Id)
+			ends.Awaited = append(ends.Awaited, part.in.ID)
 		}
 	}
 	return ends, nil
@@ -106,7 +106,7 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 	for i := range parts {
 		part := &parts[i]
 		part.read.AtMs = atMs
-		if i == len(parts)-1 || !part.in.Contents.IsLacking() {
+		if i == len(parts)-1 || !part.in.Reader.IsLacking() {
 			part.load(ctx)
 		} else {
 			remote.Go(func() { part.load(ctx) })
@@ -115,10 +115,10 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 	remote.Wait()
 }
 
-func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.Contents, s.read) }
+func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.Reader, s.read) }
 
-// divide groups the partitions of topics by their shards, and makes room for their offsets in ends.
-func (m *Service) divide(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
+// groupByShard groups the partitions of topics by their shards, and makes room for their offsets in ends.
+func (m *Service) groupByShard(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
 	for _, name := range topics {
 		t := m.shards.Topic(name)
 		if t == nil {
@@ -130,12 +130,12 @@ func (m *Service) divide(ctx context.Context, topics []string, ends *bus.Ends) (
 		offsets := make([]log.Offset, len(t.Shards))
 		ends.Offsets[name] = offsets
 		for p, shard := range t.Shards {
-			at := slices.IndexFunc(parts, func(part shardEnds) bool { return part.in.Id == shard })
+			at := slices.IndexFunc(parts, func(part shardEnds) bool { return part.in.ID == shard })
 			if at < 0 {
-				at, parts = len(parts), append(parts, shardEnds{in: m.shards.Of(shard)})
+				at, parts = len(parts), append(parts, shardEnds{in: m.shards.Get(shard)})
 			}
 			part, id := &parts[at], state.PartitionID{Topic: t.ID, Partition: int32(p)}
-			if err := part.in.Contents.ExpectPartition(ctx, id); err != nil {
+			if err := part.in.Reader.ExpectPartition(ctx, id); err != nil {
 				return nil, err
 			}
 			part.read.IDs, part.into = append(part.read.IDs, id), append(part.into, &offsets[p])
@@ -167,7 +167,7 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 		ends.Cuts = map[string]bus.CutDoc{}
 	}
 	for i, doc := range s.found.Cuts {
-		cut := bus.CutDoc{Doc: doc, Shard: s.in.Id}
+		cut := bus.CutDoc{Doc: doc, Shard: s.in.ID}
 		if i < len(s.found.Bases) {
 			cut.Base = s.found.Bases[i]
 		}
@@ -184,13 +184,13 @@ func (m *Service) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 		if s.IsDown() || !m.shards.IsOpen(s) {
 			continue
 		}
-		e, err := reads.Do(ctx, s.Contents, reads.Ends{})
+		e, err := reads.Do(ctx, s.Reader, reads.Ends{})
 		if err != nil {
 			return ends, err
 		}
 		ends.LogMs = max(ends.LogMs, e.LogMs)
 		if e.LogMs < atMs {
-			ends.Awaited = append(ends.Awaited, s.Id)
+			ends.Awaited = append(ends.Awaited, s.ID)
 		}
 	}
 	return ends, nil
@@ -214,10 +214,10 @@ type advance struct{ toMs int64 }
 // moves its log time there, Advance does. seenMs is the log time of another shard, which this one then gets at least.
 // So a shard whose clock is behind does not delay moments.
 func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
-	s := m.shards.Of(shard)
-	return s.Contents.Watch(advance{toMs}, func(ctx context.Context) error {
+	s := m.shards.Get(shard)
+	return s.Reader.Watch(advance{toMs}, func(ctx context.Context) error {
 		for ticked := false; ; ticked = true {
-			e, err := reads.Do(ctx, s.Contents, reads.Ends{})
+			e, err := reads.Do(ctx, s.Reader, reads.Ends{})
 			if err != nil || e.LogMs >= toMs && ticked {
 				return err
 			}
@@ -235,7 +235,7 @@ func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 				return nil
 			}
 			encode := func(dst []byte) []byte { return proposal.EncodeAdvance(dst, min(toMs, seenMs)) }
-			if _, err := m.follow.Call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
+			if _, err := m.router.Call(ctx, s, 2*proposal.CommandHeaderBytes, encode); err != nil {
 				return err
 			}
 		}

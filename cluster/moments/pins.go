@@ -25,8 +25,8 @@ const (
 	pinLease = 15 * time.Second
 	// pinRenewal is the interval at which a pin is sent again.
 	pinRenewal = 2 * time.Second
-	// pinCallTime limits how long a node waits for another one to take a pin.
-	pinCallTime = time.Second
+	// pinCallTimeout limits how long a node waits for another one to take a pin.
+	pinCallTimeout = time.Second
 )
 
 // pinTable has the pins that a node knows. It is safe for concurrent use.
@@ -88,7 +88,7 @@ func (m *Service) Pinned(id string) []int64 {
 }
 
 // Pin pins a moment until release is called, and for bus.MaxPinTime at most. It returns when the other nodes have
-// acknowledged the pin, or after pinCallTime.
+// acknowledged the pin, or after pinCallTimeout.
 func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 	return m.hold(ctx, pin, m.send)
 }
@@ -96,7 +96,7 @@ func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 // PinEverywhere is like Pin for all queries. reachedMs is the highest log time that any node had seen when it got the
 // pin. It is not complete if a node is too old or too slow to report that.
 func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
-	var reached shards.Watermark
+	var reached shards.HighWater
 	var unreported atomic.Bool
 	release = m.hold(ctx, bus.Pin{Ms: ms}, func(ctx context.Context, call PinCall, members []uint64) {
 		reached.Raise(m.shards.SeenLogMs())
@@ -125,12 +125,12 @@ func (m *Service) hold(
 	if m.peers.IsLone() {
 		return func() { m.pins.set(call.ID, pin, 0) }
 	}
-	told := m.concerned(pin)
+	told := m.recipients(pin)
 	announce(ctx, call, told)
-	held, stop := context.WithTimeout(m.shards.Life(), bus.MaxPinTime)
+	held, stop := context.WithTimeout(m.shards.Context(), bus.MaxPinTime)
 	m.shards.Start(func(ctx context.Context) {
 		for tick.Sleep(held, pinRenewal) == nil {
-			told = m.concerned(pin)
+			told = m.recipients(pin)
 			m.send(ctx, call, told)
 		}
 		m.send(ctx, PinCall{ID: call.ID}, told)
@@ -141,14 +141,14 @@ func (m *Service) hold(
 	}
 }
 
-// concerned returns the other members that have to know a pin.
-func (m *Service) concerned(pin bus.Pin) (members []uint64) {
+// recipients returns the other members that have to know a pin.
+func (m *Service) recipients(pin bus.Pin) (members []uint64) {
 	for _, other := range m.peers.Members().Others {
 		runs := pin.Queries == nil
 		for _, shard := range pin.Queries {
-			runs = runs || m.shards.Of(shard).Leader().Id == other.ReplicaID
+			runs = runs || m.shards.Get(shard).Leader().ID == other.ReplicaID
 		}
-		if runs && !m.peers.Hangs(other.ReplicaID) {
+		if runs && !m.peers.IsHung(other.ReplicaID) {
 			members = append(members, other.ReplicaID)
 		}
 	}
@@ -162,9 +162,9 @@ func (m *Service) send(ctx context.Context, call PinCall, members []uint64) {
 	})
 }
 
-// callEach calls some members in parallel, within pinCallTime.
+// callEach calls some members in parallel, within pinCallTimeout.
 func (m *Service) callEach(ctx context.Context, members []uint64, call func(ctx context.Context, node string)) {
-	ctx, cancel := context.WithTimeout(ctx, pinCallTime)
+	ctx, cancel := context.WithTimeout(ctx, pinCallTimeout)
 	defer cancel()
 	var calls sync.WaitGroup
 	for _, member := range members {

@@ -43,8 +43,8 @@ type Host interface {
 }
 
 // New returns the participants of a node. forwarding has to forward commands to other leaders.
-func New(all *shards.Set, forwarding *routing.Router, version *version.Tracker, host Host) *Partitions {
-	return &Partitions{shards: all, router: forwarding, version: version, host: host}
+func New(set *shards.Set, forwarding *routing.Router, version *version.Tracker, host Host) *Partitions {
+	return &Partitions{shards: set, router: forwarding, version: version, host: host}
 }
 
 // Open lets a transaction append records to partitions. Errors: NotFound "unknown_topic", bus.CodeProducerFenced,
@@ -112,9 +112,9 @@ func (p *Partitions) Prepare(
 	for left := slices.Clone(partitions); ; {
 		left = slices.DeleteFunc(left, func(id state.PartitionID) bool {
 			_, shard := p.shards.LocateID(id)
-			return skipsDown && shard != 0 && p.shards.Of(shard).IsDown()
+			return skipsDown && shard != 0 && p.shards.Get(shard).IsDown()
 		})
-		attempt, cancel := context.WithTimeout(ctx, prepareTime)
+		attempt, cancel := context.WithTimeout(ctx, prepareTimeout)
 		step := proposal.TxnStep{Txn: txn, Action: proposal.TxnPrepare, Targets: proposal.TxnTargets(left...)}
 		errs, times := p.runTimed(attempt, step)
 		timedOut := attempt.Err() != nil
@@ -128,8 +128,8 @@ func (p *Partitions) Prepare(
 	}
 }
 
-// prepareTime is how long Prepare waits for shards before it checks again whether they are down.
-const prepareTime = time.Second
+// prepareTimeout is how long Prepare waits for shards before it checks again whether they are down.
+const prepareTimeout = time.Second
 
 // MaySpanShards reports whether some partitions are in several shards, or may be after a move.
 func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
@@ -216,7 +216,7 @@ func (p *Partitions) runIn(
 		case err != nil:
 			errs[i] = fmt.Errorf("continue transaction %q in its partitions: %w", step.Txn.ID, err)
 		case proposal.Code(codes[n]) == proposal.NotOpen:
-			errs[i] = p.NotOpen(ctx, step.Action, step.Targets[i].ID.PartitionID, shard)
+			errs[i] = p.ExplainNotOpen(ctx, step.Action, step.Targets[i].ID.PartitionID, shard)
 		default:
 			errs[i] = raftfault.RefusedTxnStep(proposal.Code(codes[n]), step.Txn.Producer)
 		}
@@ -230,7 +230,7 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
 	}
 	encoded := step.Encode(nil)
-	r, err := p.router.Do(ctx, p.shards.Of(shard), routing.Command{
+	r, err := p.router.Do(ctx, p.shards.Get(shard), routing.Command{
 		Size: len(encoded), Encode: func(dst []byte) []byte { return append(dst, encoded...) }, Grows: step.Action.Adds(),
 	})
 	if err != nil {
@@ -239,8 +239,8 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 	return r.Body, nil
 }
 
-// NotOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
-func (p *Partitions) NotOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
+// ExplainNotOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
+func (p *Partitions) ExplainNotOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
 	switch topic, shard := p.shards.LocateID(id); {
 	case topic != nil && shard != in:
 		return raftfault.Moving()

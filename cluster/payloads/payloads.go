@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// copyPatience is how long a node waits for a copy of a damaged payload that it has to apply, before it gives up and
+	// maxCopyWait is how long a node waits for a copy of a damaged payload that it has to apply, before it gives up and
 	// ends. The other nodes may be starting too.
-	copyPatience = 20 * time.Second
+	maxCopyWait = 20 * time.Second
 	// copyTimeout bounds one call for such a copy, and copyPause is the time between two rounds of calls.
 	copyTimeout = 5 * time.Second
 	copyPause   = 200 * time.Millisecond
@@ -137,10 +137,10 @@ func (p *Files) repairForApply(ctx context.Context, first, last uint64) (lost []
 	return lost, nil
 }
 
-// awaitCopy tries to repair a piece until copyPatience has passed.
+// awaitCopy tries to repair a piece until maxCopyWait has passed.
 func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 	p.logger.Warn("a payload file is damaged: waiting for a node that has its records", "shard", p.shard, "error", d.Err)
-	ctx, cancel := context.WithTimeout(ctx, copyPatience)
+	ctx, cancel := context.WithTimeout(ctx, maxCopyWait)
 	defer cancel()
 	err := errNoCopy
 	for err != nil && tick.Sleep(ctx, copyPause) == nil {
@@ -157,9 +157,9 @@ func (p *Files) mayLose(d *raftlog.Damage) bool {
 	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
 }
 
-// RepairFound tries to repair the damage that reads have found. It returns the last applied entry that may remain
+// RepairReported tries to repair the damage that reads have found. It returns the last applied entry that may remain
 // damaged, or 0.
-func (p *Files) RepairFound(ctx context.Context) (unrepaired uint64) {
+func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 	if len(p.damaged(0, math.MaxUint64)) == 0 {
 		return 0
 	}
@@ -187,7 +187,7 @@ var errNoCopy = errors.New("no other copy of the records was found")
 // same damage. That waits for the state machine, so Update must not ask for it.
 func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
-	blocks := p.FindHere(r, repairRecords)
+	blocks := p.FindLocal(r, repairRecords)
 	if blocks == nil && p.others != nil {
 		blocks = p.fetch(ctx, r)
 	}
@@ -201,8 +201,8 @@ func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords boo
 	return nil
 }
 
-// FindHere returns the blocks of a request from the raft log or the partition, nil if neither has them intact.
-func (p *Files) FindHere(r *BlocksRequest, repairRecords bool) []byte {
+// FindLocal returns the blocks of a request from the raft log or the partition, nil if neither has them intact.
+func (p *Files) FindLocal(r *BlocksRequest, repairRecords bool) []byte {
 	var blocks []byte
 	if cmd, _, err := p.raftLog.Proposal(p.shard, p.replica, r.Index); err == nil {
 		proposal.Appends(cmd, func(a *proposal.Append) {

@@ -23,8 +23,8 @@ import (
 const (
 	// compactBytesPerSecond limits how fast compaction reads and writes segments.
 	compactBytesPerSecond = 64 << 20
-	// compactLeast is the minimum size of new records for which a partition is compacted before a deadline requires it.
-	compactLeast = 4 << 20
+	// minCompactBytes is the minimum size of new records for which a partition is compacted before a deadline requires it.
+	minCompactBytes = 4 << 20
 )
 
 // compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
@@ -47,9 +47,9 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 	}, err
 }
 
-// Compact compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
+// RunCompaction compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
 // itself. The leader of a shard only decides which deletion records are old enough to be removed.
-func (s *Storage) Compact(ctx context.Context, every time.Duration) {
+func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 	compactor := s.NewCompactor()
 	for range tick.Every(ctx, every) {
 		_ = compactor.CompactAll(ctx) // it logs its errors
@@ -74,7 +74,7 @@ func (c *Compactor) CompactAll(ctx context.Context) (first error) {
 	var cuts cutCache
 	for _, t := range s.topicsToCompact() {
 		for partition, shard := range t.Shards {
-			in := s.shards.FindHere(shard)
+			in := s.shards.FindLocal(shard)
 			if in == nil {
 				continue
 			}
@@ -98,7 +98,7 @@ func (c *Compactor) CompactAll(ctx context.Context) (first error) {
 // compacted, and those with a partition on this node whose compaction has yet to end. They are sorted by name.
 func (s *Storage) topicsToCompact() []*state.Topic {
 	active := make(map[uint64]bool)
-	for _, in := range s.shards.Here() {
+	for _, in := range s.shards.Locals() {
 		for _, id := range in.Store.CompactedTopicIDs() {
 			active[id] = true
 		}
@@ -129,7 +129,7 @@ func (s *Storage) compactPartition(
 	case err != nil:
 		return err
 	case rules.on != c.Active() && shard.Leads():
-		return s.alignCompaction(ctx, t, shard.Shard, id, cut.End)
+		return s.reconcileCompaction(ctx, t, shard.Shard, id, cut.End)
 	case !rules.on || !c.Active():
 		return nil
 	}
@@ -191,9 +191,9 @@ func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	return c.cut.Topics[t.ID], nil
 }
 
-// alignCompaction begins or ends the compaction of a partition as the settings of its topic say. It completes a change
+// reconcileCompaction begins or ends the compaction of a partition as the settings of its topic say. It completes a change
 // of settings that was interrupted, or that was made while the cluster had nodes of release 0.3 or earlier.
-func (s *Storage) alignCompaction(
+func (s *Storage) reconcileCompaction(
 	ctx context.Context, t *state.Topic, shard *shards.Shard, id state.PartitionID, cut log.Offset,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
@@ -214,8 +214,8 @@ func (s *Storage) alignCompaction(
 	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
 }
 
-// CompactNew begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
-func (s *Storage) CompactNew(ctx context.Context, t *state.Topic, first int) error {
+// CompactNewPartitions begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
+func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, first int) error {
 	if rules, err := s.compactionRules(t); err != nil || !rules.on {
 		return err
 	}
@@ -226,9 +226,9 @@ func (s *Storage) CompactNew(ctx context.Context, t *state.Topic, first int) err
 // without a key.
 func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
 	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
-		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Of(t.Shards[partition])
+		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Get(t.Shards[partition])
 		// If the partition was compacted before, queries still have to learn which deletions it may lack.
-		p, err := s.shards.AwaitStatus(ctx, t.Name, partition)
+		p, err := s.shards.AwaitPartition(ctx, t.Name, partition)
 		if err == nil {
 			err = proposeCompaction(ctx, s.config.Forwarding, shard, id, p.Deletions, p.Deletions)
 		}
@@ -243,7 +243,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-		if err := proposeEndOfCompaction(ctx, s.config.Forwarding, s.shards.Of(shard), id); err != nil {
+		if err := proposeEndOfCompaction(ctx, s.config.Forwarding, s.shards.Get(shard), id); err != nil {
 			return err
 		}
 	}
@@ -298,7 +298,7 @@ func compactFiles(
 		return err
 	}
 	sealed, end := p.Sealed(until, m), p.End()
-	worth := max(compactLeast, sealed.CompactBytes/2)
+	worth := max(minCompactBytes, sealed.CompactBytes/2)
 	// New records in sealed segments count too, unless they are enough by themselves: then they are compacted without
 	// this segment, or wait for the minimum lag or the cut, and sealing in each round would only make small files.
 	newBytes := end.SizeBytes

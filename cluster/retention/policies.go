@@ -32,8 +32,8 @@ type storedPolicy struct {
 	err error // why it cannot be decoded
 }
 
-// within returns the combination of a policy with a wider one.
-func (p storedPolicy) within(wider storedPolicy) storedPolicy {
+// inherit returns the combination of a policy with a wider one.
+func (p storedPolicy) inherit(wider storedPolicy) storedPolicy {
 	return storedPolicy{err: cmp.Or(wider.err, p.err), Retention: bus.Retention{
 		TTLMs: cmp.Or(p.TTLMs, wider.TTLMs), MaxBytes: cmp.Or(p.MaxBytes, wider.MaxBytes),
 		Cleanup: cmp.Or(p.Cleanup, wider.Cleanup), DeletionsMs: cmp.Or(p.DeletionsMs, wider.DeletionsMs),
@@ -89,13 +89,13 @@ func decodePolicy(d bus.Doc) storedPolicy {
 // of returns the policies of a topic, combined with that for all topics.
 func (p policies) of(topic uint64) topicPolicies {
 	own := p.topics[topic]
-	own.topic = own.topic.within(p.all)
+	own.topic = own.topic.inherit(p.all)
 	return own
 }
 
 // of returns the policy that applies to a partition. A bound of 0 means no limit.
 func (t *topicPolicies) of(partition int32) (bus.Retention, error) {
-	p := t.partitions[partition].within(t.topic)
+	p := t.partitions[partition].inherit(t.topic)
 	if p.err != nil {
 		return bus.Retention{}, p.err
 	}

@@ -28,7 +28,7 @@ func (s *Storage) ChangeSettings(
 	ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error,
 ) error {
 	for {
-		t, err := s.settingsOwner(ctx, topic, partition)
+		t, err := s.topicToChange(ctx, topic, partition)
 		if err != nil {
 			return err
 		}
@@ -39,9 +39,9 @@ func (s *Storage) ChangeSettings(
 	}
 }
 
-// settingsOwner returns the topic whose settings are to be changed, nil for "*". When it returns, this node has all
+// topicToChange returns the topic whose settings are to be changed, nil for "*". When it returns, this node has all
 // changes that were acknowledged before the call.
-func (s *Storage) settingsOwner(ctx context.Context, topic string, partition int32) (*state.Topic, error) {
+func (s *Storage) topicToChange(ctx context.Context, topic string, partition int32) (*state.Topic, error) {
 	if topic == "*" {
 		return nil, s.shards.Confirm(ctx, bus.MetaShard)
 	}
@@ -87,9 +87,9 @@ func (s *Storage) tryChange(
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
 		// beginCompaction continues from where an earlier compaction has ended.
-		reading := s.shards.Together(ctx, readscope.Of(t.Shards...))
+		reading := s.shards.WithScope(ctx, readscope.Of(t.Shards...))
 		for _, in := range s.shards.OfTopic(t) {
-			if err := s.shards.ConfirmUnlessDown(reading, in.Id); err != nil {
+			if err := s.shards.ConfirmUnlessDown(reading, in.ID); err != nil {
 				return err
 			}
 		}

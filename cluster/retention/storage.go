@@ -118,8 +118,8 @@ func (s *Storage) DeletePolicies(ctx context.Context, topic uint64) error {
 	return err
 }
 
-// Enforce periodically deletes the records that retention policies do not keep, until ctx ends.
-func (s *Storage) Enforce(ctx context.Context) {
+// RunTrimming periodically deletes the records that retention policies do not keep, until ctx ends.
+func (s *Storage) RunTrimming(ctx context.Context) {
 	trimmer := s.NewTrimmer()
 	for range tick.Every(ctx, retentionEvery) {
 		if len(s.shards.Meta().Store.Docs(retentionPrefix, "", 1)) == 0 {
@@ -134,11 +134,13 @@ func (s *Storage) Enforce(ctx context.Context) {
 // Trimmer enforces the retention policies. It is not safe for concurrent use.
 type Trimmer struct {
 	storage *Storage
-	lulls   map[uint64]lull // by shard
+	idle    map[uint64]idlePeriod // by shard
 }
 
 // NewTrimmer returns a trimmer whose first round searches all shards.
-func (s *Storage) NewTrimmer() *Trimmer { return &Trimmer{storage: s, lulls: make(map[uint64]lull)} }
+func (s *Storage) NewTrimmer() *Trimmer {
+	return &Trimmer{storage: s, idle: make(map[uint64]idlePeriod)}
+}
 
 // TrimAll enforces the policies in all shards whose leader is this node, with one transaction per shard.
 func (t *Trimmer) TrimAll(ctx context.Context) error {
@@ -149,18 +151,18 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err // the policies on this node may be stale
 	}
-	due, err := s.dueTrims(ctx, t.lulls)
+	due, err := s.dueTrims(ctx, t.idle)
 	for shard, trims := range due {
 		c := proposal.Txn{Trims: trims}
-		_, failed := s.config.Router.Call(ctx, s.shards.Of(shard), 64+32*len(trims), c.Encode)
+		_, failed := s.config.Router.Call(ctx, s.shards.Get(shard), 64+32*len(trims), c.Encode)
 		err = cmp.Or(err, failed)
 	}
 	return err
 }
 
-// lull is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
+// idlePeriod is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
 // applies an entry, which may add records or change a policy. Compaction and repair do not end it: they add no records.
-type lull struct {
+type idlePeriod struct {
 	applied, metaApplied uint64 // raft indexes
 	untilMs              int64  // log time at which the first record expires
 }
@@ -168,8 +170,8 @@ type lull struct {
 // dueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
 // be read, for example because a file is damaged, it returns the first such error and the trims of the others.
 //
-// It skips the shards that are in a lull, and updates lulls for the others.
-func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[uint64][]state.Trim, err error) {
+// It skips the shards that are in a lull, and updates idle for the others.
+func (s *Storage) dueTrims(ctx context.Context, idle map[uint64]idlePeriod) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
 	meta := s.shards.Meta().Store
@@ -177,8 +179,8 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 	// The policies are read after the topics, because a topic may be created with one.
 	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.MetaDocs(retentionPrefix)) })
 	for _, in := range s.shards.Data() {
-		next := lull{applied: in.Store.Applied(), metaApplied: metaApplied}
-		last, ok := lulls[in.Id]
+		next := idlePeriod{applied: in.Store.Applied(), metaApplied: metaApplied}
+		last, ok := idle[in.ID]
 		if !in.Leads() || ok && last.applied == next.applied && last.metaApplied == metaApplied &&
 			in.Clock.NowMs() < last.untilMs {
 			continue
@@ -188,10 +190,10 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 		if len(trims) == 0 && failed == nil {
 			next.untilMs = untilMs
 		}
-		lulls[in.Id] = next
+		idle[in.ID] = next
 		for _, trim := range trims {
 			if t := meta.TopicByID(trim.ID.Topic); t != nil {
-				due[in.Id], names[t.ID] = append(due[in.Id], trim), t.Name
+				due[in.ID], names[t.ID] = append(due[in.ID], trim), t.Name
 			}
 		}
 	}
@@ -210,12 +212,12 @@ func (s *Storage) dueTrims(ctx context.Context, lulls map[uint64]lull) (due map[
 func dueTrims(s *shards.Shard, topics []*state.Topic, all policies) (trims []state.Trim, expiryMs int64, err error) {
 	expiryMs = math.MaxInt64
 	for _, t := range topics {
-		if t.Internal || t.Owned || !slices.Contains(t.Shards, s.Id) {
+		if t.Internal || t.Owned || !slices.Contains(t.Shards, s.ID) {
 			continue
 		}
 		own := all.of(t.ID)
 		for partition, shard := range t.Shards {
-			if shard != s.Id {
+			if shard != s.ID {
 				continue
 			}
 			trim, ownMs, failed := dueTrim(s, state.PartitionID{Topic: t.ID, Partition: int32(partition)}, &own)
@@ -281,7 +283,7 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 
 // Reclaim frees the disk space of the trimmed records of a shard on this node, if it keeps a replica.
 func (s *Storage) Reclaim(shard uint64) error {
-	if local := s.shards.FindHere(shard); local != nil {
+	if local := s.shards.FindLocal(shard); local != nil {
 		return local.Reclaim()
 	}
 	return nil
@@ -290,12 +292,12 @@ func (s *Storage) Reclaim(shard uint64) error {
 // reclaimWhereRead frees the disk space of trimmed records in the replica that answers the reads of this node: its own
 // or the leader's. The other replicas follow at their next checkpoint.
 func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
-	in := s.shards.Of(id)
-	if in.Contents.IsCurrent() || s.config.Peers.IsLone() {
+	in := s.shards.Get(id)
+	if in.Reader.IsCurrent() || s.config.Peers.IsLone() {
 		return s.Reclaim(id)
 	}
 	// The records are deleted even if the call fails, for example because the leader runs an older release.
-	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().Id), "Reclaim", id, new(int))
+	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().ID), "Reclaim", id, new(int))
 	return nil
 }
 
@@ -316,7 +318,7 @@ func (s *Storage) deleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
 	// The transaction deletes no record beyond the end that this node knows.
-	old, err := s.shards.LatestStatus(ctx, topic, partition)
+	old, err := s.shards.LatestPartition(ctx, topic, partition)
 	if err != nil {
 		return 0, 0, err
 	}
@@ -334,7 +336,7 @@ func (s *Storage) deleteBefore(
 			return 0, 0, err
 		}
 	}
-	left, err := s.shards.Status(topic, partition)
+	left, err := s.shards.PartitionStatus(topic, partition)
 	return done.Trimmed[0], max(0, old.Bytes-left.Bytes), err
 }
 

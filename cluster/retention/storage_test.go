@@ -42,7 +42,7 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := &Storage{shards: both}
-	due, err := s.dueTrims(t.Context(), map[uint64]lull{})
+	due, err := s.dueTrims(t.Context(), map[uint64]idlePeriod{})
 	want := []state.Trim{{ID: whole, First: 1}}
 	if err == nil || !slices.Equal(due[membership.FirstDataShard], want) {
 		t.Errorf("%v, %v, want %v and an error", due, err, want)
@@ -69,10 +69,10 @@ func TestRetentionInALull(t *testing.T) {
 	var nowMs int64
 	clock := batch.NewClock(func() time.Time { return time.UnixMilli(nowMs) },
 		func(time.Time) (int64, bool) { return 0, true }, 0)
-	s, lulls := &Storage{shards: leading(clock, meta, data)}, map[uint64]lull{}
+	s, idle := &Storage{shards: leading(clock, meta, data)}, map[uint64]idlePeriod{}
 	check := func(when string, first log.Offset, searched bool) {
 		t.Helper()
-		due, err := s.dueTrims(t.Context(), lulls)
+		due, err := s.dueTrims(t.Context(), idle)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,17 +80,17 @@ func TestRetentionInALull(t *testing.T) {
 		if first == 0 && len(trims) > 0 || first > 0 && !slices.Equal(trims, []state.Trim{{ID: id, First: first}}) {
 			t.Errorf("%s: %v, want the first offset %d", when, trims, first)
 		}
-		if until := lulls[membership.FirstDataShard].untilMs; searched == (until == 999) {
+		if until := idle[membership.FirstDataShard].untilMs; searched == (until == 999) {
 			t.Errorf("%s: the lull lasts until %d ms", when, until)
 		}
 	}
 	shorten := func() { // a search would restore the time
-		l := lulls[membership.FirstDataShard]
+		l := idle[membership.FirstDataShard]
 		l.untilMs = 999
-		lulls[membership.FirstDataShard] = l
+		idle[membership.FirstDataShard] = l
 	}
 	check("at first", 0, true)
-	if until := lulls[membership.FirstDataShard].untilMs; until != 1000 {
+	if until := idle[membership.FirstDataShard].untilMs; until != 1000 {
 		t.Errorf("the lull lasts until %d ms, want 1000", until)
 	}
 	shorten()

@@ -13,30 +13,30 @@ import (
 	"leat/internal/tick"
 )
 
-// Place identifies a raft entry that a node has to apply.
-type Place struct {
+// Entry identifies a raft entry that a node has to apply.
+type Entry struct {
 	Shard, Index uint64
 	TimeoutMs    int64
 }
 
-// PlaceAt identifies a raft entry that a third node has to apply.
-type PlaceAt struct {
+// EntryAt identifies a raft entry that a third node has to apply.
+type EntryAt struct {
 	Node  string
-	Place Place
+	Place Entry
 }
 
 // awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
 const awaitEvery = 100 * time.Millisecond
 
-// AwaitEverywhere waits until every voting member has applied a committed entry.
-func (r *Router) AwaitEverywhere(ctx context.Context, s *shards.Shard, index uint64) error {
+// AwaitVoters waits until every voting member has applied a committed entry.
+func (r *Router) AwaitVoters(ctx context.Context, s *shards.Shard, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	now := r.peers.Members()
 	others := slices.DeleteFunc(now.Voting(), func(m membership.Member) bool {
-		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.Id)
+		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.ID)
 	})
-	missing := r.awaitAtAll(ctx, others, Place{Shard: s.Id, Index: index})
+	missing := r.awaitOnAll(ctx, others, Entry{Shard: s.ID, Index: index})
 	if len(missing) == 0 {
 		return nil
 	}
@@ -51,9 +51,9 @@ func (r *Router) AwaitEverywhere(ctx context.Context, s *shards.Shard, index uin
 func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing []string) {
 	now := r.peers.Members()
 	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
-		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.Id) || r.peers.Status(m.ReplicaID) == nil
+		return m.ReplicaID == s.Self || !now.Keeps(m.ReplicaID, s.ID) || r.peers.Status(m.ReplicaID) == nil
 	})
-	return r.awaitAtAll(ctx, others, Place{Shard: s.Id, Index: s.Store.Applied()})
+	return r.awaitOnAll(ctx, others, Entry{Shard: s.ID, Index: s.Store.Applied()})
 }
 
 // metadataTimeout is how long AwaitMetadata waits for a node.
@@ -68,31 +68,31 @@ func (r *Router) AwaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	meta := r.shards.Meta()
-	place := Place{Shard: meta.Id, Index: meta.Store.Applied()}
+	place := Entry{Shard: meta.ID, Index: meta.Store.Applied()}
 	var waits sync.WaitGroup
 	for _, other := range r.peers.Members().Others {
 		status := other.Status()
 		if status == nil && r.peers.Links.Detour(other.ID) == "" {
 			continue
 		}
-		if status != nil && status.Applied[meta.Id] < other.Missed.Load() {
+		if status != nil && status.Applied[meta.ID] < other.MissedIndex.Load() {
 			continue
 		}
 		waits.Go(func() {
-			if !r.awaitAt(ctx, other.ID, place) {
-				other.Missed.Store(place.Index)
+			if !r.awaitOn(ctx, other.ID, place) {
+				other.MissedIndex.Store(place.Index)
 			}
 		})
 	}
 	waits.Wait()
 }
 
-// awaitAtAll calls awaitAt for several members at once. It returns the names of those that lack the entry.
-func (r *Router) awaitAtAll(ctx context.Context, members []membership.Member, place Place) (missing []string) {
+// awaitOnAll calls awaitOn for several members at once. It returns the names of those that lack the entry.
+func (r *Router) awaitOnAll(ctx context.Context, members []membership.Member, place Entry) (missing []string) {
 	lacks := make(chan string, len(members))
 	for _, m := range members {
 		go func() { // the loop below waits for its result
-			if r.awaitAt(ctx, m.ID, place) {
+			if r.awaitOn(ctx, m.ID, place) {
 				lacks <- ""
 				return
 			}
@@ -107,9 +107,9 @@ func (r *Router) awaitAtAll(ctx context.Context, members []membership.Member, pl
 	return missing
 }
 
-// awaitAt reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so
-// awaitAt calls it again.
-func (r *Router) awaitAt(ctx context.Context, node string, place Place) bool {
+// awaitOn reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so
+// awaitOn calls it again.
+func (r *Router) awaitOn(ctx context.Context, node string, place Entry) bool {
 	for {
 		place.TimeoutMs = shards.TimeoutMs(ctx)
 		if r.callAwait(ctx, node, place) {
@@ -123,10 +123,10 @@ func (r *Router) awaitAt(ctx context.Context, node string, place Place) bool {
 
 // callAwait calls Await of a node, through another one if the link is down. Most other calls need no such detour,
 // because they go to a leader or try each replica.
-func (r *Router) callAwait(ctx context.Context, node string, place Place) (applied bool) {
+func (r *Router) callAwait(ctx context.Context, node string, place Entry) (applied bool) {
 	reply := new(bool) // a late answer may still write it
 	if via := r.peers.Links.Detour(node); via != "" {
-		return r.peers.Network.Call(ctx, via, "AwaitAt", &PlaceAt{node, place}, reply) == nil && *reply
+		return r.peers.Network.Call(ctx, via, "AwaitAt", &EntryAt{node, place}, reply) == nil && *reply
 	}
 	return r.peers.Network.Call(ctx, node, "Await", &place, reply) == nil && *reply
 }

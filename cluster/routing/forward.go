@@ -24,8 +24,8 @@ type Forwarded struct {
 	Ticket    Ticket
 }
 
-// Answer is the result of a Command, or the reason why it was refused.
-type Answer struct {
+// Reply is the result of a Command, or the reason why it was refused.
+type Reply struct {
 	Code    uint8
 	Body    []byte
 	Outcome batch.Outcome
@@ -34,17 +34,17 @@ type Answer struct {
 
 // forward sends a command to the leader, and waits until this node has applied it too.
 func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) (batch.Result, error) {
-	ticket, release := r.NewTicket(lead.Id, r.stillWanted(ctx, s, lead))
+	ticket, release := r.NewTicket(lead.ID, r.stillWanted(ctx, s, lead))
 	defer release()
 	// The order matters: a freeze that begins after this check makes the ticket late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
-	request := Forwarded{Shard: s.Id, Body: c.Encode(make([]byte, 0, c.Size)), Adds: c.Grows, TimeoutMs: shards.TimeoutMs(ctx),
+	request := Forwarded{Shard: s.ID, Body: c.Encode(make([]byte, 0, c.Size)), Adds: c.Grows, TimeoutMs: shards.TimeoutMs(ctx),
 		Keyed: c.Keyed, Ticket: ticket}
-	var a Answer
-	leading, stop := r.WhileLeads(ctx, s, lead.Id)
-	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.Id), "Do", &request, &a)
+	var a Reply
+	leading, stop := r.WhileLeader(ctx, s, lead.ID)
+	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.ID), "Do", &request, &a)
 	stop()
 	switch {
 	case errors.Is(err, peer.ErrNotSent):
@@ -61,21 +61,21 @@ func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Lead
 	if !s.IsBehind() {
 		s.Store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
 	}
-	s.Contents.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
+	s.Reader.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
-// WhileLeads returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
+// WhileLeader returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
 // once if the old one hangs, else after twice OutcomeTimeout. The old leader answers the calls that it has received,
 // but may itself wait OutcomeTimeout for their results.
-func (r *Router) WhileLeads(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
+func (r *Router) WhileLeader(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
 		for {
-			now := r.shards.Of(s.Id)
+			now := r.shards.Get(s.ID)
 			lead := now.Leader()
-			if lead.Id != leader && lead.Id != 0 {
+			if lead.ID != leader && lead.ID != 0 {
 				break
 			}
 			select {
@@ -85,7 +85,7 @@ func (r *Router) WhileLeads(ctx context.Context, s *shards.Shard, leader uint64)
 				return
 			}
 		}
-		if !r.peers.Hangs(leader) {
+		if !r.peers.IsHung(leader) {
 			_ = tick.Sleep(leading, 2*shards.OutcomeTimeout) // an error means that the call has returned
 		}
 		end(raftfault.ErrNotLeading)
@@ -97,19 +97,19 @@ func (r *Router) WhileLeads(ctx context.Context, s *shards.Shard, leader uint64)
 }
 
 // Execute executes a command that another node has forwarded, if this node leads its shard.
-func (r *Router) Execute(c *Forwarded) Answer {
+func (r *Router) Execute(c *Forwarded) Reply {
 	if !r.shards.Leads(c.Shard) {
-		return Answer{Refusal: raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))}
+		return Reply{Refusal: raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(c.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	s := r.shards.Of(c.Shard)
-	result, err := r.doHere(ctx, s, s.Leader().Term, Command{
+	s := r.shards.Get(c.Shard)
+	result, err := r.doLocal(ctx, s, s.Leader().Term, Command{
 		Size: len(c.Body), Encode: func(dst []byte) []byte { return append(dst, c.Body...) }, Grows: c.Adds, Keyed: c.Keyed,
 		body: c.Body, ticket: c.Ticket,
 	})
 	if err != nil {
-		return Answer{Refusal: raftfault.RefusalOf(err)}
+		return Reply{Refusal: raftfault.RefusalOf(err)}
 	}
-	return Answer{Code: uint8(result.Code), Body: result.Body, Outcome: result.Outcome}
+	return Reply{Code: uint8(result.Code), Body: result.Body, Outcome: result.Outcome}
 }

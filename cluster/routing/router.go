@@ -38,9 +38,9 @@ type Router struct {
 // NewRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
 // forwarding sends the command there. clock is the wall clock.
 func NewRouters(
-	all *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
+	set *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
 ) (direct, forwarding *Router) {
-	r := Router{shards: all, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
+	r := Router{shards: set, peers: peers, admitter: admitter, freezes: freezes, clock: clock, tickets: new(sync.Map)}
 	direct = new(r)
 	r.forwards = true
 	return direct, &r
@@ -69,8 +69,8 @@ func (r *Router) Call(ctx context.Context, s *shards.Shard, size int, encode fun
 	return r.Do(ctx, s, Command{Size: size, Encode: encode})
 }
 
-// Add executes a command that needs disk space; see do.
-func (r *Router) Add(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+// CallGrowing executes a command that needs disk space; see do.
+func (r *Router) CallGrowing(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
 	return r.Do(ctx, s, Command{Size: size, Encode: encode, Grows: true})
 }
 
@@ -78,7 +78,7 @@ func (r *Router) Add(ctx context.Context, s *shards.Shard, size int, encode func
 // example because the shard has no leader, or if it has an idempotency key, do retries until ctx ends.
 func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result batch.Result, err error) {
 	var unknown error // the result of an attempt that may have had an effect
-	err = r.shards.Retry(ctx, s.Id, func(s *shards.Shard, _ uint64) (err error) {
+	err = r.shards.Retry(ctx, s.ID, func(s *shards.Shard, _ uint64) (err error) {
 		result, err = r.attempt(ctx, s, c)
 		if c.Keyed != nil && fault.CodeOf(err) == raftfault.CodeUnknownOutcome {
 			unknown, err = err, raftfault.NoQuorum(err)
@@ -94,44 +94,44 @@ func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result bat
 // attempt sends a command to the present leader of a shard, unless its request is stale.
 func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch.Result, error) {
 	lead := s.Leader()
-	if lead.Id != s.Self && lead.Id != 0 {
+	if lead.ID != s.Self && lead.ID != 0 {
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		return batch.Result{}, r.NotLeader(lead.Id) // also for a stale request: only a client that still waits follows
+		return batch.Result{}, r.NotLeader(lead.ID) // also for a stale request: only a client that still waits follows
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
-	if lead.Id == 0 {
-		return batch.Result{}, r.peers.ErrNoLeader(s.Id)
+	if lead.ID == 0 {
+		return batch.Result{}, r.peers.ErrNoLeader(s.ID)
 	}
-	return r.doHere(ctx, s, lead.Term, c)
+	return r.doLocal(ctx, s, lead.Term, c)
 }
 
-// doHere executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
+// doLocal executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
 // of disk space or memory, because followers have to store every committed entry. And only it is sure to know all
 // idempotency keys.
-func (r *Router) doHere(ctx context.Context, s *shards.Shard, term uint64, c Command) (batch.Result, error) {
+func (r *Router) doLocal(ctx context.Context, s *shards.Shard, term uint64, c Command) (batch.Result, error) {
 	if c.Grows {
-		if err := r.admitter.CheckDisk(ctx, s.Id, c.Size+c.Copies); err != nil {
+		if err := r.admitter.CheckDisk(ctx, s.ID, c.Size+c.Copies); err != nil {
 			return batch.Result{}, err
 		}
 		growth, err := r.reserveMemory(ctx, s, &c)
 		if err != nil {
 			return batch.Result{}, err
 		}
-		defer s.Growing.Release(growth)
+		defer s.Growth.Release(growth)
 	}
 	if err := cmp.Or(checkClient(ctx), r.checkTicket(ctx, c.ticket), admitKey(s, c.Keyed)); err != nil {
 		return batch.Result{}, err
 	}
-	done, err := s.CallIn(ctx, term, c.Size, c.Encode)
-	s.Contents.Promise(done.Outcome.Index)
+	done, err := s.CallInTerm(ctx, term, c.Size, c.Encode)
+	s.Reader.Promise(done.Outcome.Index)
 	return done, err
 }
 
-// Submit is like doHere for a command that needs disk space, but does not wait for the result.
+// Submit is like doLocal for a command that needs disk space, but does not wait for the result.
 func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) error {
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return err
@@ -139,14 +139,14 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 	if err := admitKey(s, c.Keyed); err != nil {
 		return err
 	}
-	if err := r.admitter.CheckDisk(ctx, s.Id, c.Size); err != nil {
+	if err := r.admitter.CheckDisk(ctx, s.ID, c.Size); err != nil {
 		return err
 	}
 	growth, err := r.reserveMemory(ctx, s, &c)
 	if err != nil {
 		return err
 	}
-	defer s.Growing.Release(growth) // early, but the queue holds few idempotency keys
+	defer s.Growth.Release(growth) // early, but the queue holds few idempotency keys
 	if err := checkClient(ctx); err != nil {
 		return err
 	}
@@ -157,12 +157,12 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 // shard.growing.release.
 func (r *Router) reserveMemory(ctx context.Context, s *shards.Shard, c *Command) (fsm.Growth, error) {
 	if c.Txn != nil { // with enough memory, there is no need to look up the values that it replaces
-		if g := fsm.MaxGrowth(c.Txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growing, g) == nil {
+		if g := fsm.MaxGrowth(c.Txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growth, g) == nil {
 			return g, nil
 		}
 	}
 	g := c.growth(s.Store)
-	return g, r.admitter.Reserve(ctx, s.Growing, g)
+	return g, r.admitter.Reserve(ctx, s.Growth, g)
 }
 
 // growth estimates the memory that the command takes in a replica.
@@ -191,7 +191,7 @@ func admitKey(s *shards.Shard, k *Keyed) error {
 
 // NotLeader returns a NotLeader error with the address of the leader.
 func (r *Router) NotLeader(leader uint64) error {
-	name, url := r.peers.Name(leader), r.peers.Url(leader)
+	name, url := r.peers.Name(leader), r.peers.URL(leader)
 	if url == "" {
 		return raftfault.NoQuorum(errNoAddress)
 	}

@@ -45,16 +45,16 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 	changed := lead.Began.After(stamp.At)
 	switch stamp.Shard {
 	case 0:
-	case s.Id, arrival.EachShard:
+	case s.ID, arrival.EachShard:
 		if changed {
 			return errTermEnded
 		}
 	default:
-		if !r.shards.Of(stamp.Shard).HasTermSince(stamp.At) {
+		if !r.shards.Get(stamp.Shard).HasTermSince(stamp.At) {
 			return errTermEnded
 		}
 	}
-	if lead.Id == s.Self && !changed {
+	if lead.ID == s.Self && !changed {
 		return nil // the leader calls checkClient after admission, which may wait
 	}
 	if stamp.At.Before(r.freezes.Cutoff()) {

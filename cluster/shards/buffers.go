@@ -42,7 +42,7 @@ func NewBuffers(budget *memory.Budget, shards *Set, raftLog *host.RaftLog) *Buff
 func (b *Buffers) Limit() int64 {
 	dataShards := int64(-1)
 	for _, s := range b.shards.All() {
-		if s.IsHere() {
+		if s.IsLocal() {
 			dataShards++
 		}
 	}
@@ -52,10 +52,10 @@ func (b *Buffers) Limit() int64 {
 // used returns the memory of the proposals and of the unapplied entries.
 func (b *Buffers) used() (bytes int64) {
 	db := b.raftLog.DB()
-	for _, s := range b.shards.Here() {
+	for _, s := range b.shards.Locals() {
 		if applied := s.Store.Memory().Applied; db != nil && applied > 0 {
 			// After a start, further entries wait on the disk.
-			bytes += min(db.BytesAfter(s.Id, s.Replica, applied), max(minUnappliedBytes, b.Limit()))
+			bytes += min(db.BytesAfter(s.ID, s.ReplicaID, applied), max(minUnappliedBytes, b.Limit()))
 		}
 		bytes += s.Coalescer.MemoryBytes()
 	}
@@ -69,7 +69,7 @@ func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	if db == nil {
 		return true
 	}
-	bytes := db.CommittedBytes(s.Id, s.Replica, s.Store.Memory().Applied, index)
+	bytes := db.CommittedBytes(s.ID, s.ReplicaID, s.Store.Memory().Applied, index)
 	return bytes <= minUnappliedBytes || bytes <= b.Limit()
 }
 
@@ -86,8 +86,8 @@ func (s *Local) awaitApply(ctx context.Context, done func() bool) bool {
 
 // paceRead slows raft down when it reads entries faster than they are applied, as it does after a power cut.
 func (b *Buffers) paceRead(shard, first uint64) {
-	if s := b.shards.FindHere(shard); s != nil {
-		s.awaitApply(b.shards.Life(), func() bool { return b.hasRoom(s, first-1) })
+	if s := b.shards.FindLocal(shard); s != nil {
+		s.awaitApply(b.shards.Context(), func() bool { return b.hasRoom(s, first-1) })
 	}
 }
 

@@ -21,16 +21,16 @@ import (
 // the leader changes. It does not retry a request that has waited in a freeze, or whose client has left.
 //
 // The shard is looked up for each attempt, because it is replaced when this node gets a replica or gives one up.
-func (s *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader uint64) error) error {
+func (set *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader uint64) error) error {
 	for {
-		in := s.Of(id)
+		in := set.Get(id)
 		lead := in.Leader()
-		err := try(in, lead.Id)
+		err := try(in, lead.ID)
 		if err == nil {
 			return nil
 		}
 		f := fault.As(err)
-		if f != nil && f.Code == raftfault.CodeShuttingDown && in.Contents.IsLacking() {
+		if f != nil && f.Code == raftfault.CodeShuttingDown && in.Reader.IsLacking() {
 			err = raftfault.NoQuorum(raftfault.ErrReplicaRemoved) // only the replica has stopped, not the node
 		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || raftfault.IsStale(err) {
 			return err
@@ -49,37 +49,37 @@ func (s *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader u
 // retries until ctx ends, unless the error is permanent.
 //
 // Here and in the functions below, the start of the readscope.Scope of ctx, if it has one, counts as that of the call.
-func (s *Set) ConfirmShard(ctx context.Context, id uint64) error {
-	return s.Retry(ctx, id, func(in *Shard, _ uint64) error { return s.confirmInScope(ctx, in) })
+func (set *Set) ConfirmShard(ctx context.Context, id uint64) error {
+	return set.Retry(ctx, id, func(in *Shard, _ uint64) error { return set.confirmInScope(ctx, in) })
 }
 
 // ConfirmUnlessDown is like ConfirmShard, but gives up without an error if the shard is down.
-func (s *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
-	return s.Retry(ctx, id, func(in *Shard, _ uint64) error {
+func (set *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
+	return set.Retry(ctx, id, func(in *Shard, _ uint64) error {
 		if in.IsDown() {
 			return nil
 		}
-		return s.confirmInScope(ctx, in)
+		return set.confirmInScope(ctx, in)
 	})
 }
 
 // Confirm is like ConfirmShard. If partitions have moved out of the shard, it also confirms the metadata and the shards
 // to which they may have moved, because the caller may not have known of the move.
-func (s *Set) Confirm(ctx context.Context, id uint64) error {
-	ctx = s.withTargets(ctx, id)
-	err := s.ConfirmShard(ctx, id)
-	if err != nil || !s.Of(id).Contents.HasFenced() {
+func (set *Set) Confirm(ctx context.Context, id uint64) error {
+	ctx = set.withMoveTargets(ctx, id)
+	err := set.ConfirmShard(ctx, id)
+	if err != nil || !set.Get(id).Reader.HasFenced() {
 		return err
 	}
-	if err := s.ConfirmShard(ctx, bus.MetaShard); err != nil {
+	if err := set.ConfirmShard(ctx, bus.MetaShard); err != nil {
 		return err
 	}
-	for _, target := range s.after(id) {
-		err := s.Retry(ctx, target.Id, func(in *Shard, _ uint64) error {
-			if in.IsDown() && !s.mayHaveMoved(ctx, id, in.Id) {
+	for _, target := range set.moveTargets(id) {
+		err := set.Retry(ctx, target.ID, func(in *Shard, _ uint64) error {
+			if in.IsDown() && !set.mayHaveMoved(ctx, id, in.ID) {
 				return nil
 			}
-			return s.confirmInScope(ctx, in)
+			return set.confirmInScope(ctx, in)
 		})
 		if err != nil {
 			return err
@@ -88,78 +88,78 @@ func (s *Set) Confirm(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// withTargets returns a context in which a shard with fenced partitions is confirmed together with the metadata and the
+// withMoveTargets returns a context in which a shard with fenced partitions is confirmed together with the metadata and the
 // targets of its moves.
-func (s *Set) withTargets(ctx context.Context, id uint64) context.Context {
-	if s.IsLone() || !s.Of(id).Contents.HasFenced() {
+func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context {
+	if set.IsLone() || !set.Get(id).Reader.HasFenced() {
 		return ctx
 	}
 	expected := readscope.Of(bus.MetaShard)
-	for _, target := range s.after(id) {
-		expected |= readscope.Of(target.Id)
+	for _, target := range set.moveTargets(id) {
+		expected |= readscope.Of(target.ID)
 	}
-	return s.Together(ctx, expected)
+	return set.WithScope(ctx, expected)
 }
 
-// after returns the shards to which partitions can move from a shard: those that were added later.
-func (s *Set) after(id uint64) []*Shard {
-	return slices.DeleteFunc(slices.Clone(s.Data()[s.Named:]), func(other *Shard) bool { return other.Id <= id })
+// moveTargets returns the shards to which partitions can move from a shard: those that were added later.
+func (set *Set) moveTargets(id uint64) []*Shard {
+	return slices.DeleteFunc(slices.Clone(set.Data()[set.InitialCount:]), func(other *Shard) bool { return other.ID <= id })
 }
 
 // mayHaveMoved reports whether one shard still has a copy of a partition that the topic table places in another one. It
 // returns true if the first shard cannot be read.
-func (s *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
+func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	var placed []state.PartitionID
-	for _, t := range s.Meta().Store.Topics() {
+	for _, t := range set.Meta().Store.Topics() {
 		for partition, shard := range t.Shards {
 			if shard == to {
 				placed = append(placed, state.PartitionID{Topic: t.ID, Partition: int32(partition)})
 			}
 		}
 	}
-	copies, err := reads.Do(ctx, s.Of(from).Contents, reads.Leaving{IDs: placed})
+	copies, err := reads.Do(ctx, set.Get(from).Reader, reads.Leaving{IDs: placed})
 	return err != nil || len(copies) > 0
 }
 
-// Settle is like confirm, for reads that are allowed without a quorum: it does not wait for a shard without a leader.
-func (s *Set) Settle(ctx context.Context, id uint64) {
-	ctx = s.withTargets(ctx, id)
+// TryConfirm is like confirm, for reads that are allowed without a quorum: it does not wait for a shard without a leader.
+func (set *Set) TryConfirm(ctx context.Context, id uint64) {
+	ctx = set.withMoveTargets(ctx, id)
 	try := func(id uint64) {
-		_ = s.Retry(ctx, id, func(in *Shard, leader uint64) error { // after an error, the read may be stale
-			if leader == 0 || s.Health.IsUnreached(in) {
+		_ = set.Retry(ctx, id, func(in *Shard, leader uint64) error { // after an error, the read may be stale
+			if leader == 0 || set.Health.IsLeaderUnreachable(in) {
 				return nil
 			}
-			return s.confirmInScope(ctx, in)
+			return set.confirmInScope(ctx, in)
 		})
 	}
 	try(id)
-	if s.Of(id).Contents.HasFenced() {
+	if set.Get(id).Reader.HasFenced() {
 		try(bus.MetaShard)
-		for _, target := range s.after(id) {
-			try(target.Id)
+		for _, target := range set.moveTargets(id) {
+			try(target.ID)
 		}
 	}
 }
 
 // WithinQuota returns the result of check, which compares the state of a shard with a limit. Before it refuses a write,
 // it waits for what was acknowledged before and calls check again, because another node may have just made room.
-func (s *Set) WithinQuota(ctx context.Context, id uint64, check func() error) error {
+func (set *Set) WithinQuota(ctx context.Context, id uint64, check func() error) error {
 	if err := check(); fault.KindOf(err) != fault.Exhausted {
 		return err
 	}
-	if err := s.ConfirmUnlessDown(ctx, id); err != nil {
+	if err := set.ConfirmUnlessDown(ctx, id); err != nil {
 		return err
 	}
 	return check()
 }
 
 // ConfirmAll confirms several shards at once.
-func (s *Set) ConfirmAll(ctx context.Context, all []*Shard) error {
+func (set *Set) ConfirmAll(ctx context.Context, all []*Shard) error {
 	ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 	defer cancel()
 	var confirming errgroup.Group
 	for _, one := range all {
-		confirming.Go(func() error { return s.ConfirmShard(ctx, one.Id) })
+		confirming.Go(func() error { return set.ConfirmShard(ctx, one.ID) })
 	}
 	return confirming.Wait()
 }

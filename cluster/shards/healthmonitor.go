@@ -28,7 +28,7 @@ const (
 // a read, which succeeds only if messages pass in both directions and the replica applies entries. It sends nothing
 // while there is no doubt.
 type healthMonitor struct {
-	health *health
+	health *Health
 	peers  *members.Peers
 	logger *slog.Logger
 	probes sync.WaitGroup
@@ -48,8 +48,8 @@ type observation struct {
 	probing, confirmed atomic.Bool
 }
 
-// lasting returns how long a condition has held after another round.
-func lasting(before time.Duration, holds bool) time.Duration {
+// heldFor returns how long a condition has held after another round.
+func heldFor(before time.Duration, holds bool) time.Duration {
 	if !holds {
 		return 0
 	}
@@ -57,7 +57,7 @@ func lasting(before time.Duration, holds bool) time.Duration {
 }
 
 // Monitor keeps the health of the shards up to date until ctx ends.
-func (h *health) Monitor(ctx context.Context, logger *slog.Logger) {
+func (h *Health) Monitor(ctx context.Context, logger *slog.Logger) {
 	m := &healthMonitor{health: h, peers: h.shards.peers, logger: logger}
 	m.run(ctx)
 }
@@ -69,13 +69,13 @@ func (m *healthMonitor) run(ctx context.Context) {
 	for range tick.Every(ctx, observeEvery) {
 		clustered := !m.peers.IsLone()
 		if clustered {
-			m.health.shards.overrule(m.health.DiskHangs())
+			m.health.shards.correctLeaders(m.health.DiskHangs())
 		}
 		for _, s := range m.health.shards.All() {
-			o := all[s.Id]
+			o := all[s.ID]
 			if o == nil {
 				o = &observation{announced: bus.Serving{Reason: bus.CatchingUp}}
-				all[s.Id] = o
+				all[s.ID] = o
 			}
 			o.shard = s
 			if clustered {
@@ -91,15 +91,15 @@ func (m *healthMonitor) run(ctx context.Context) {
 func (m *healthMonitor) observeOthers(o *observation) {
 	s, members := o.shard, m.peers.Members()
 	served := false
-	for _, other := range members.OthersIn(s.Id) {
-		if status := other.Status(); status != nil && status.Unserved[s.Id] == "" {
-			served = served || status.Leads[s.Id] != 0 || status.Follows[s.Id].Member != 0
+	for _, other := range members.OthersIn(s.ID) {
+		if status := other.Status(); status != nil && status.Unserved[s.ID] == "" {
+			served = served || status.Leads[s.ID] != 0 || status.Follows[s.ID].Member != 0
 		}
 	}
-	o.ledElsewhere = lasting(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
+	o.ledElsewhere = heldFor(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
 	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that may be running out of reach
 	for _, member := range voters {
-		if other := members.Others[member]; other != nil && other.Status() == nil && !other.HasEnded() {
+		if other := members.Others[member]; other != nil && other.Status() == nil && !other.HasExited() {
 			unknown++
 		}
 	}
@@ -110,17 +110,17 @@ func (m *healthMonitor) observeOthers(o *observation) {
 // observeReplica begins and ends the outages of this node's replica.
 func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	s := o.shard
-	if s.Contents.IsLacking() { // reads go to the leader, which the polls keep track of
+	if s.Reader.IsLacking() { // reads go to the leader, which the polls keep track of
 		s.health.outage.Store(nil)
 		return
 	}
-	leader, confirmed := s.Leader().Id, o.confirmed.Swap(false)
+	leader, confirmed := s.Leader().ID, o.confirmed.Swap(false)
 	status := m.peers.Status(leader)
 	silent := leader != 0 && leader != s.Self && status == nil
-	o.unanswered = lasting(o.unanswered, silent && !confirmed)
-	o.lacking = lasting(o.lacking, s.Store.Applied() < o.target && leader != 0)
+	o.unanswered = heldFor(o.unanswered, silent && !confirmed)
+	o.lacking = heldFor(o.lacking, s.Store.Applied() < o.target && leader != 0)
 	if o.lacking == 0 && status != nil {
-		o.target = status.Applied[s.Id]
+		o.target = status.Applied[s.ID]
 	}
 	now := m.health.Serving(s)
 	begin := func(reason bus.Reason, ago time.Duration) {
@@ -134,7 +134,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 		begin(bus.CatchingUp, 0) // shows once the fault has ended, because the others may have gone on meanwhile
 		return
 	case o.unanswered > DownAfter:
-		begin(s.health.unreached(), o.unanswered+pollAge)
+		begin(s.health.unreachableReason(), o.unanswered+pollAge)
 	case s.Store.Restoring(), o.lacking > BehindAfter:
 		begin(bus.CatchingUp, o.lacking+pollAge)
 	case confirmed:
@@ -145,7 +145,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	if leader != 0 && (silent || s.health.outage.Load() != nil) && !o.probing.Swap(true) {
 		m.probes.Go(func() {
 			defer o.probing.Store(false)
-			o.confirmed.Store(s.Reads.Wait(ctx) == nil)
+			o.confirmed.Store(s.ReadGate.Wait(ctx) == nil)
 		})
 	}
 }
@@ -153,7 +153,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 // announce signals ServingChanged and logs when the shard's reason changes. It does not log an ordinary start,
 // nor a hanging disk, which the watchdog logs once for all shards.
 func (m *healthMonitor) announce(o *observation) {
-	id, was, now := o.shard.Id, o.announced, m.health.Serving(o.shard)
+	id, was, now := o.shard.ID, o.announced, m.health.Serving(o.shard)
 	o.announced = now
 	if now.Reason == was.Reason {
 		return
@@ -165,6 +165,6 @@ func (m *healthMonitor) announce(o *observation) {
 		m.logger.Info("this node serves a shard again", "shard", id, "after", time.Since(was.Since).Round(time.Second))
 	case !now.OK() && now.Reason != bus.DiskHangs:
 		o.warned = true
-		m.logger.Warn("this node cannot serve a shard"+m.peers.Unreachable(), "shard", id, "reason", string(now.Reason))
+		m.logger.Warn("this node cannot serve a shard"+m.peers.UnreachableSuffix(), "shard", id, "reason", string(now.Reason))
 	}
 }

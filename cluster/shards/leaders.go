@@ -7,28 +7,28 @@ import (
 	"leat/cluster/peer"
 )
 
-// overrule corrects the leaders that raft has reported, because raft reports nothing while it waits for the disk. This
+// correctLeaders corrects the leaders that raft has reported, because raft reports nothing while it waits for the disk. This
 // node stops leading a shard once another member claims a later term. While abstains is true it leads none, and takes
 // the leaders from the polls.
-func (all *Set) overrule(abstains bool) {
-	all.peers.Network.Abstain(abstains)
-	for _, s := range all.Here() {
-		if s.overrule(abstains, all.peers.ClaimedLeader(s.Id)) {
-			all.announceMove()
+func (set *Set) correctLeaders(abstains bool) {
+	set.peers.Network.Abstain(abstains)
+	for _, s := range set.Locals() {
+		if s.correctLeader(abstains, set.peers.ClaimedLeader(s.ID)) {
+			set.announceLeaderChange()
 		}
 	}
 }
 
-// overrule is shards.overrule for one shard. It reports whether the leader has changed.
-func (s *Shard) overrule(abstains bool, claim members.Leader) bool {
-	if !s.leading.TryLock() { // its holder may be waiting for the store; the next round tries again
+// correctLeader is shards.overrule for one shard. It reports whether the leader has changed.
+func (s *Shard) correctLeader(abstains bool, claim members.Leader) bool {
+	if !s.leaderMu.TryLock() { // its holder may be waiting for the store; the next round tries again
 		return false
 	}
-	defer s.leading.Unlock()
+	defer s.leaderMu.Unlock()
 	old, resumes := s.Leader(), s.abstains && !abstains
 	s.abstains = abstains
 	switch {
-	case abstains, old.Id == s.Self && claim.Term > old.Term:
+	case abstains, old.ID == s.Self && claim.Term > old.Term:
 		return s.changeLeader(claim.Member, max(claim.Term, old.Term))
 	case resumes && s.reported.Term >= old.Term:
 		return s.changeLeader(s.reported.Member, s.reported.Term)
@@ -37,32 +37,32 @@ func (s *Shard) overrule(abstains bool, claim members.Leader) bool {
 }
 
 // LeaderUpdated records the leader of a shard.
-func (all *Set) LeaderUpdated(info raftio.LeaderInfo) {
-	s := all.Find(info.ShardID)
-	if s == nil || s.Replica != info.ReplicaID {
+func (set *Set) LeaderUpdated(info raftio.LeaderInfo) {
+	s := set.Find(info.ShardID)
+	if s == nil || s.ReplicaID != info.ReplicaID {
 		return
 	}
-	if info.LeaderID == 0 && s.Contents.IsLacking() && !s.Leads() {
+	if info.LeaderID == 0 && s.Reader.IsLacking() && !s.Leads() {
 		return // a replica outside the group is not told who leads it, see hearOfLeader
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
-		all.announceMove()
+		set.announceLeaderChange()
 	}
 }
 
-// announceMove wakes the callers of LeadersChanged.
-func (all *Set) announceMove() { close(*all.moved.Swap(new(make(chan struct{})))) }
+// announceLeaderChange wakes the callers of LeadersChanged.
+func (set *Set) announceLeaderChange() { close(*set.leaderChange.Swap(new(make(chan struct{})))) }
 
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
-func (all *Set) LeadersChanged() <-chan struct{} { return *all.moved.Load() }
+func (set *Set) LeadersChanged() <-chan struct{} { return *set.leaderChange.Load() }
 
 // HearOfLeaders implements LocalShards.
-func (all *Set) HearOfLeaders(member uint64, status *members.Status) {
-	for _, s := range all.All() {
+func (set *Set) HearOfLeaders(member uint64, status *members.Status) {
+	for _, s := range set.All() {
 		var leader members.Leader
 		if status != nil {
-			leader = status.Follows[s.Id]
-			if term, leads := status.Leads[s.Id]; leads {
+			leader = status.Follows[s.ID]
+			if term, leads := status.Leads[s.ID]; leads {
 				leader = members.Leader{Member: member, Term: term}
 			}
 		}

@@ -13,7 +13,7 @@ import (
 )
 
 // Local is a shard of which this node keeps a replica. It has the parts that only exist in that case, so code that
-// needs them does not compile with a shard that may be absent. Get one from shards.here, shards.FindHere or
+// needs them does not compile with a shard that may be absent. Get one from shards.here, shards.FindLocal or
 // shard.local.
 //
 // Code that serves clients has to work for any shard: it reads through shard.contents and writes through the router.
@@ -27,7 +27,7 @@ type Local struct {
 }
 
 // Local returns the shard with its replica, nil if this node keeps none.
-func (s *Shard) Local() *Local { return s.kept }
+func (s *Shard) Local() *Local { return s.local }
 
 // Reclaim frees the disk space of trimmed records. Only whole segments are removed, see log.Partition.DropTrimmed.
 func (s *Local) Reclaim() error {

@@ -14,32 +14,32 @@ import (
 )
 
 // Topic returns a topic by name, nil if this node does not know it.
-func (s *Set) Topic(name string) *state.Topic { return s.Meta().Store.Topic(name) }
+func (set *Set) Topic(name string) *state.Topic { return set.Meta().Store.Topic(name) }
 
 // LatestTopic returns a topic as it was when LatestTopic was called, or later. Without that, a change could go to a
 // deleted topic of the same name.
-func (s *Set) LatestTopic(ctx context.Context, name string) (*state.Topic, error) {
-	if err := s.Confirm(ctx, bus.MetaShard); err != nil {
+func (set *Set) LatestTopic(ctx context.Context, name string) (*state.Topic, error) {
+	if err := set.Confirm(ctx, bus.MetaShard); err != nil {
 		return nil, err
 	}
-	if t := s.Topic(name); t != nil {
+	if t := set.Topic(name); t != nil {
 		return t, nil
 	}
 	return nil, raftfault.UnknownTopic(name)
 }
 
 // OfTopic returns the shards that have partitions of a topic.
-func (s *Set) OfTopic(t *state.Topic) (all []*Shard) {
+func (set *Set) OfTopic(t *state.Topic) (all []*Shard) {
 	for _, id := range slices.Compact(slices.Sorted(slices.Values(t.Shards))) {
-		all = append(all, s.Of(id))
+		all = append(all, set.Get(id))
 	}
 	return all
 }
 
-// places returns the shard of each partition in the topic table, except those of internal topics.
-func (s *Set) places() map[state.PartitionID]uint64 {
+// partitionShards returns the shard of each partition in the topic table, except those of internal topics.
+func (set *Set) partitionShards() map[state.PartitionID]uint64 {
 	places := make(map[state.PartitionID]uint64)
-	for _, t := range s.Meta().Store.Topics() {
+	for _, t := range set.Meta().Store.Topics() {
 		for partition, shard := range t.Shards {
 			if !t.Internal {
 				places[state.PartitionID{Topic: t.ID, Partition: int32(partition)}] = shard
@@ -50,20 +50,20 @@ func (s *Set) places() map[state.PartitionID]uint64 {
 }
 
 // Locate returns a topic and the shard of one of its partitions.
-func (s *Set) Locate(topic string, partition int32) (*state.Topic, *Shard, error) {
-	t := s.Topic(topic)
+func (set *Set) Locate(topic string, partition int32) (*state.Topic, *Shard, error) {
+	t := set.Topic(topic)
 	if t == nil {
 		return nil, nil, raftfault.UnknownTopic(topic)
 	}
 	if partition < 0 || int(partition) >= len(t.Shards) {
 		return nil, nil, raftfault.UnknownPartition(topic, partition, int32(len(t.Shards)))
 	}
-	return t, s.Of(t.Shards[partition]), nil
+	return t, set.Get(t.Shards[partition]), nil
 }
 
 // LocateID returns the topic and the shard of a partition, or nil and 0 if this node does not know the partition.
-func (s *Set) LocateID(id state.PartitionID) (*state.Topic, uint64) {
-	t := s.Meta().Store.TopicByID(id.Topic)
+func (set *Set) LocateID(id state.PartitionID) (*state.Topic, uint64) {
+	t := set.Meta().Store.TopicByID(id.Topic)
 	if t == nil || id.Partition < 0 || int(id.Partition) >= len(t.Shards) {
 		return nil, 0
 	}
@@ -71,26 +71,26 @@ func (s *Set) LocateID(id state.PartitionID) (*state.Topic, uint64) {
 }
 
 // IsFenced reports whether a partition is fenced in the shard where this node expects it.
-func (s *Set) IsFenced(topic string, partition int32) bool {
-	t, in, err := s.Locate(topic, partition)
+func (set *Set) IsFenced(topic string, partition int32) bool {
+	t, in, err := set.Locate(topic, partition)
 	return err == nil && in.Store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
 }
 
-// NotOpen returns the error for a command whose partition was not in the shard. If the partition has moved, or the
+// ExplainNotOpen returns the error for a command whose partition was not in the shard. If the partition has moved, or the
 // topic was deleted and created again, the error makes bus.RetryMoving repeat the command.
-func (s *Set) NotOpen(ctx context.Context, sent *state.Topic, partition int32, in *Shard) error {
-	if err := s.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
+func (set *Set) ExplainNotOpen(ctx context.Context, sent *state.Topic, partition int32, in *Shard) error {
+	if err := set.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
 		return err
 	}
-	if t, now, err := s.Locate(sent.Name, partition); err == nil && (t.ID != sent.ID || now.Id != in.Id) {
+	if t, now, err := set.Locate(sent.Name, partition); err == nil && (t.ID != sent.ID || now.ID != in.ID) {
 		return raftfault.Moving()
 	}
 	return raftfault.UnknownTopic(sent.Name)
 }
 
 // Partition returns the log of a partition and its shard.
-func (s *Set) Partition(topic string, partition int32) (*log.Partition, *Shard, error) {
-	t, in, err := s.Locate(topic, partition)
+func (set *Set) Partition(topic string, partition int32) (*log.Partition, *Shard, error) {
+	t, in, err := set.Locate(topic, partition)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -109,84 +109,84 @@ func (s *Shard) Partition(t *state.Topic, partition int32) (*log.Partition, erro
 
 // ReadPartition executes a read of a partition, on another node if necessary. It also returns the partition's shard.
 func ReadPartition[A any, R reads.Read[A]](
-	ctx context.Context, s *Set, topic string, partition int32, read func(state.PartitionID) R,
+	ctx context.Context, set *Set, topic string, partition int32, read func(state.PartitionID) R,
 ) (value A, in *Shard, err error) {
-	t, in, err := s.Locate(topic, partition)
+	t, in, err := set.Locate(topic, partition)
 	if err != nil {
 		return value, nil, err
 	}
 	id := state.PartitionID{Topic: t.ID, Partition: partition}
-	if err := in.Contents.ExpectPartition(ctx, id); err != nil {
+	if err := in.Reader.ExpectPartition(ctx, id); err != nil {
 		return value, in, err
 	}
-	value, err = reads.Do(ctx, in.Contents, read(id))
+	value, err = reads.Do(ctx, in.Reader, read(id))
 	if fault.CodeOf(err) == reads.CodeNotOpen {
 		return value, in, raftfault.UnknownTopic(topic)
 	}
-	return value, in, s.ExplainClosed(topic, in, err)
+	return value, in, set.ExplainClosed(topic, in, err)
 }
 
-// Status returns the status of a partition.
-func (s *Set) Status(topic string, partition int32) (bus.Partition, error) {
-	status, in, err := ReadPartition(s.Life(), s, topic, partition, func(id state.PartitionID) reads.Partition {
+// PartitionStatus returns the status of a partition.
+func (set *Set) PartitionStatus(topic string, partition int32) (bus.Partition, error) {
+	status, in, err := ReadPartition(set.Context(), set, topic, partition, func(id state.PartitionID) reads.Partition {
 		return reads.Partition{ID: id}
 	})
 	if err != nil {
 		return bus.Partition{}, err
 	}
-	status.Shard = in.Id
+	status.Shard = in.ID
 	return status, nil
 }
 
-// AwaitStatus is like status. But before it reports an unknown topic or partition, it waits until this node has
+// AwaitPartition is like status. But before it reports an unknown topic or partition, it waits until this node has
 // everything that was acknowledged before the call, because another node may just have created it.
-func (s *Set) AwaitStatus(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	status, err := s.Status(topic, partition)
+func (set *Set) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
+	status, err := set.PartitionStatus(topic, partition)
 	if f := fault.As(err); f == nil || f.Code != raftfault.CodeUnknownTopic && f.Code != raftfault.CodeUnknownPartition {
 		return status, err
 	}
-	if err := s.Confirm(ctx, bus.MetaShard); err != nil {
+	if err := set.Confirm(ctx, bus.MetaShard); err != nil {
 		return status, err
 	}
-	_, in, err := s.Locate(topic, partition)
+	_, in, err := set.Locate(topic, partition)
 	if err != nil {
 		return status, err
 	}
-	if err := s.ConfirmShard(ctx, in.Id); err != nil {
+	if err := set.ConfirmShard(ctx, in.ID); err != nil {
 		return status, err
 	}
-	return s.Status(topic, partition)
+	return set.PartitionStatus(topic, partition)
 }
 
-// LatestStatus is like status, but includes everything that was acknowledged before the call. Only the shard of the
+// LatestPartition is like status, but includes everything that was acknowledged before the call. Only the shard of the
 // partition needs a majority.
-func (s *Set) LatestStatus(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	if _, in, err := s.Locate(topic, partition); err == nil {
-		ctx = s.Together(ctx, readscope.Of(in.Id))
+func (set *Set) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
+	if _, in, err := set.Locate(topic, partition); err == nil {
+		ctx = set.WithScope(ctx, readscope.Of(in.ID))
 	}
-	if err := s.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
+	if err := set.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
 		return bus.Partition{}, err
 	}
-	if _, in, err := s.Locate(topic, partition); err == nil {
-		if err := s.Confirm(ctx, in.Id); err != nil {
+	if _, in, err := set.Locate(topic, partition); err == nil {
+		if err := set.Confirm(ctx, in.ID); err != nil {
 			return bus.Partition{}, err
 		}
 	}
-	return s.AwaitStatus(ctx, topic, partition)
+	return set.AwaitPartition(ctx, topic, partition)
 }
 
 // ExplainClosed replaces the error of a read from a closed log with the reason why the log was closed: the topic was
 // deleted, the node is shutting down, or the shard is being restored from a snapshot. It returns other errors
 // unchanged.
-func (s *Set) ExplainClosed(topic string, shard *Shard, err error) error {
+func (set *Set) ExplainClosed(topic string, shard *Shard, err error) error {
 	if fault.CodeOf(err) != "partition_closed" {
 		return err
 	}
 	switch {
-	case s.Topic(topic) == nil:
+	case set.Topic(topic) == nil:
 		return raftfault.UnknownTopic(topic)
 	case shard.Store.Closed():
 		return raftfault.ShuttingDown()
 	}
-	return raftfault.Restoring(shard.Id)
+	return raftfault.Restoring(shard.ID)
 }

@@ -10,26 +10,26 @@ import (
 )
 
 // IsLone reports whether the node has no cluster, so that confirmations cost nothing.
-func (s *Set) IsLone() bool { return s.peers == nil || s.peers.IsLone() }
+func (set *Set) IsLone() bool { return set.peers == nil || set.peers.IsLone() }
 
-// Together returns a context in which some shards are confirmed in parallel, and only once.
-func (s *Set) Together(ctx context.Context, expected readscope.Shards) context.Context {
-	if s.IsLone() {
+// WithScope returns a context in which some shards are confirmed in parallel, and only once.
+func (set *Set) WithScope(ctx context.Context, expected readscope.Shards) context.Context {
+	if set.IsLone() {
 		return ctx
 	}
 	return readscope.With(ctx, expected)
 }
 
 // confirmInScope is like shard.confirmOnce, but shares the confirmation within the readscope.Scope of ctx.
-func (s *Set) confirmInScope(ctx context.Context, in *Shard) error {
-	if s.IsLone() {
+func (set *Set) confirmInScope(ctx context.Context, in *Shard) error {
+	if set.IsLone() {
 		return in.confirmOnce(ctx)
 	}
 	scope := readscope.FromContext(ctx)
 	if scope == nil {
 		return in.confirmOnce(ctx)
 	}
-	err := scope.Confirm(ctx, scopeNode{s}, in.Id)
+	err := scope.Confirm(ctx, scopeNode{set}, in.ID)
 	if err != nil && ctx.Err() != nil && fault.As(err) == nil {
 		return raftfault.NoQuorum(err)
 	}
@@ -41,8 +41,8 @@ type scopeNode struct{ shards *Set }
 
 func (n scopeNode) Available() (ids []uint64) {
 	for _, s := range n.shards.All() {
-		if s.Leader().Id != 0 {
-			ids = append(ids, s.Id)
+		if s.Leader().ID != 0 {
+			ids = append(ids, s.ID)
 		}
 	}
 	return ids
@@ -58,7 +58,7 @@ func (n scopeNode) Revision(shard uint64) uint64 {
 }
 
 func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
-	return n.shards.Of(shard).confirmOnce(ctx)
+	return n.shards.Get(shard).confirmOnce(ctx)
 }
 
 // Start reports every failure as NoQuorum, so that a caller that needs the shard makes an attempt of its own.

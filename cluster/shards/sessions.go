@@ -16,8 +16,8 @@ type sessions struct {
 	dropped [64]atomic.Uint64
 }
 
-// begin chooses the first client ID at random, so that an entry from before a restart is not taken for a new proposal.
-func (s *sessions) begin() { s.last.Store(rand.Uint64() >> 1) }
+// seed chooses the first client ID at random, so that an entry from before a restart is not taken for a new proposal.
+func (s *sessions) seed() { s.last.Store(rand.Uint64() >> 1) }
 
 // next returns a session for one proposal. Raft does not keep it, and does not use it to find duplicates.
 func (s *sessions) next(shard uint64) *client.Session {
@@ -32,4 +32,4 @@ func (s *sessions) noteDropped(id uint64) { s.slot(id).Store(id) }
 func (s *sessions) wasDropped(id uint64) bool { return s.slot(id).Load() == id }
 
 // NoteDropped records that the network has dropped the proposal with a client ID, instead of forwarding it.
-func (s *Set) NoteDropped(shard, clientID uint64) { s.Of(shard).sessions.noteDropped(clientID) }
+func (set *Set) NoteDropped(shard, clientID uint64) { set.Get(shard).sessions.noteDropped(clientID) }

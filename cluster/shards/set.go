@@ -25,65 +25,65 @@ import (
 // partitions. It is safe for concurrent use; shards are added while the node runs.
 type Set struct {
 	list atomic.Pointer[[]*Shard] // shard n is the n-th one; a list is never changed
-	// Named is the number of data shards over which names are distributed. It never changes, so that a name stays in
+	// InitialCount is the number of data shards over which names are distributed. It never changes, so that a name stays in
 	// its shard when shards are added.
-	Named  int
-	Health *health
+	InitialCount int
+	Health       *Health
 	// Version returns the version of the cluster. It is set before the network is connected.
 	Version func() feature.Version
 
 	peers *members.Peers // reads the shards of which this node has no replica
 	scope *reads.Scope   // closed when the node stops
 	// remoteLogMs is the highest log time in the answers of other nodes to reads.
-	remoteLogMs Watermark
-	moved       atomic.Pointer[chan struct{}] // closed at the next change of a leader
-	distant     atomic.Bool                   // see IsDistant
-	near        atomic.Bool                   // all other nodes are near, see members.AllNear
+	remoteLogMs  HighWater
+	leaderChange atomic.Pointer[chan struct{}] // closed at the next change of a leader
+	distant      atomic.Bool                   // see IsDistant
+	near         atomic.Bool                   // all other nodes are near, see members.AllNear
 }
 
 // NewSet returns an empty set of shards.
 func NewSet(peers *members.Peers) *Set {
-	s := &Set{peers: peers, scope: reads.NewScope()}
-	s.list.Store(new([]*Shard))
-	s.moved.Store(new(make(chan struct{})))
-	s.Health = newHealth(s)
-	return s
+	set := &Set{peers: peers, scope: reads.NewScope()}
+	set.list.Store(new([]*Shard))
+	set.leaderChange.Store(new(make(chan struct{})))
+	set.Health = newHealth(set)
+	return set
 }
 
 // Close ends the context of life, and waits for the goroutines of start.
-func (s *Set) Close() { s.scope.Close() }
+func (set *Set) Close() { set.scope.Close() }
 
 // Start runs task in a goroutine that close waits for. It does nothing after close.
-func (s *Set) Start(task func(life context.Context)) { s.scope.Start(task) }
+func (set *Set) Start(task func(life context.Context)) { set.scope.Start(task) }
 
-// Life returns a context that ends when the node stops. It is for reads whose caller has no context.
-func (s *Set) Life() context.Context { return s.scope.Context() }
+// Context returns a context that ends when the node stops. It is for reads whose caller has no context.
+func (set *Set) Context() context.Context { return set.scope.Context() }
 
 // Put replaces a shard, and wakes the callers that wait for the old one. Only one goroutine at a time may call put and
 // add.
-func (s *Set) Put(changed *Shard) {
-	all := slices.Clone(s.All())
-	old := all[changed.Id-1]
+func (set *Set) Put(changed *Shard) {
+	all := slices.Clone(set.All())
+	old := all[changed.ID-1]
 	lead := old.Leader()
-	changed.hearOfLeader(lead.Id, lead.Id, lead.Term)
-	all[changed.Id-1] = changed
-	s.list.Store(&all)
+	changed.hearOfLeader(lead.ID, lead.ID, lead.Term)
+	all[changed.ID-1] = changed
+	set.list.Store(&all)
 	old.setLeader(0, math.MaxUint64) // the term makes it a change
 	close(old.Replaced)
 }
 
 // Add adds the next shard.
-func (s *Set) Add(next *Shard) {
-	all := append(slices.Clip(s.All()), next)
-	s.list.Store(&all)
+func (set *Set) Add(next *Shard) {
+	all := append(slices.Clip(set.All()), next)
+	set.list.Store(&all)
 }
 
 // All returns the shards, the metadata shard first.
-func (s *Set) All() []*Shard { return *s.list.Load() }
+func (set *Set) All() []*Shard { return *set.list.Load() }
 
-// Here returns the shards of which this node keeps a replica.
-func (s *Set) Here() (kept []*Local) {
-	for _, one := range s.All() {
+// Locals returns the shards of which this node keeps a replica.
+func (set *Set) Locals() (kept []*Local) {
+	for _, one := range set.All() {
 		if local := one.Local(); local != nil {
 			kept = append(kept, local)
 		}
@@ -91,87 +91,87 @@ func (s *Set) Here() (kept []*Local) {
 	return kept
 }
 
-// FindHere returns a shard, nil if this node does not keep a replica of it.
-func (s *Set) FindHere(id uint64) *Local {
-	if found := s.Find(id); found != nil {
-		return found.kept
+// FindLocal returns a shard, nil if this node does not keep a replica of it.
+func (set *Set) FindLocal(id uint64) *Local {
+	if found := set.Find(id); found != nil {
+		return found.local
 	}
 	return nil
 }
 
 // Data returns the data shards.
-func (s *Set) Data() []*Shard { return s.All()[1:] }
+func (set *Set) Data() []*Shard { return set.All()[1:] }
 
-func (s *Set) Meta() *Shard { return s.All()[0] }
+func (set *Set) Meta() *Shard { return set.All()[0] }
 
 // Find returns a shard, nil if this node does not know it yet.
-func (s *Set) Find(id uint64) *Shard {
-	if all := s.All(); id > 0 && id <= uint64(len(all)) {
+func (set *Set) Find(id uint64) *Shard {
+	if all := set.All(); id > 0 && id <= uint64(len(all)) {
 		return all[id-1]
 	}
 	return nil
 }
 
-// Of returns the shard of a partition or document. It may just have been added, and not be known to this node yet: then
+// Get returns the shard of a partition or document. It may just have been added, and not be known to this node yet: then
 // of returns one without contents and without a leader.
-func (s *Set) Of(id uint64) *Shard {
-	if found := s.Find(id); found != nil {
+func (set *Set) Get(id uint64) *Shard {
+	if found := set.Find(id); found != nil {
 		return found
 	}
 	const nobody = math.MaxUint64 // no member has this number, so that nobody takes this node for the leader
 	unknown := func(time.Time) (int64, bool) { return 0, false }
-	return s.newShard(id, nobody, 0, fsm.EmptyStore(), batch.NewClock(time.Now, unknown, 0), nil)
+	return set.newShard(id, nobody, 0, fsm.EmptyStore(), batch.NewClock(time.Now, unknown, 0), nil)
 }
 
 // MetaDocs returns the documents of the metadata shard whose key begins with prefix, as this node knows them.
-func (s *Set) MetaDocs(prefix string) []bus.Doc {
-	return s.Meta().Store.Docs(prefix, "", math.MaxInt)
+func (set *Set) MetaDocs(prefix string) []bus.Doc {
+	return set.Meta().Store.Docs(prefix, "", math.MaxInt)
 }
 
-func (s *Set) Leads(id uint64) bool {
-	found := s.Find(id)
+func (set *Set) Leads(id uint64) bool {
+	found := set.Find(id)
 	return found != nil && found.Leads()
 }
 
 // Applied returns the raft index that this node has applied in each shard.
-func (s *Set) Applied() map[uint64]uint64 {
+func (set *Set) Applied() map[uint64]uint64 {
 	applied := make(map[uint64]uint64)
-	for _, shard := range s.Here() {
-		applied[shard.Id] = shard.Store.Applied()
+	for _, shard := range set.Locals() {
+		applied[shard.ID] = shard.Store.Applied()
 	}
 	return applied
 }
 
-// Entries returns the number of entries that this node has applied in all shards together.
-func (s *Set) Entries() (n uint64) {
-	for _, shard := range s.Here() {
+// TotalApplied returns the number of entries that this node has applied in all shards together.
+func (set *Set) TotalApplied() (n uint64) {
+	for _, shard := range set.Locals() {
 		n += shard.Store.Applied()
 	}
 	return n
 }
 
 // Store returns the Store of a shard, an empty one if this node does not have the shard.
-func (s *Set) Store(id uint64) *fsm.Store { return s.Of(id).Store }
+func (set *Set) Store(id uint64) *fsm.Store { return set.Get(id).Store }
 
 // ForName returns the data shard for a name. It is the same on every call.
-func (s *Set) ForName(name string) uint64 {
-	return membership.FirstDataShard + HashName(name)%uint64(s.Named)
+func (set *Set) ForName(name string) uint64 {
+	return membership.FirstDataShard + HashName(name)%uint64(set.InitialCount)
 }
 
 func HashName(name string) uint64 { return xxhash.Sum64String(name) }
 
 // MetaStore implements LocalShards.
-func (s *Set) MetaStore() *fsm.Store { return s.Meta().Store }
+func (set *Set) MetaStore() *fsm.Store { return set.Meta().Store }
 
 // MetaCaughtUp implements LocalShards.
-func (s *Set) MetaCaughtUp() bool { return s.Meta().CaughtUp.Load() }
+func (set *Set) MetaCaughtUp() bool { return set.Meta().CaughtUp.Load() }
 
 // LastID implements ShardMemory.
-func (s *Set) LastID() uint64 { return uint64(len(s.All())) }
+func (set *Set) LastID() uint64 { return uint64(len(set.All())) }
 
 // Memory implements ShardMemory.
-func (s *Set) Memory(id uint64) (m fsm.Memory, isHere bool) {
-	if local := s.FindHere(id); local != nil {
+func (set *Set) Memory(id uint64) (m fsm.Memory, isLocal bool) {
+	if local := set.FindLocal(id); local != nil {
 		return local.Store.Memory(), true
 	}
 	return m, false

@@ -25,28 +25,28 @@ import (
 // Shard is this node's part of a raft group. It is replaced when the node gets a replica or gives one up, so a caller
 // that waits has to look it up again by its id. See shards.retry.
 type Shard struct {
-	Id   uint64
+	ID   uint64
 	Self uint64 // number of this node among the members
-	// Replica is the number of this node's replica in raft. If the node keeps none, replica is 0, and only id, self,
+	// ReplicaID is the number of this node's replica in raft. If the node keeps none, replica is 0, and only id, self,
 	// leader, clock, health and contents are used.
-	Replica   uint64
-	leader    atomic.Pointer[Leadership]
-	leading   sync.Mutex     // held while leader is replaced
-	reported  members.Leader // by raft; guarded by leading
-	abstains  bool           // see Leaders.overrule; guarded by leading
-	pinned    atomic.Uint64  // raft term in which pin was called, 0 = another node has been elected since then
-	Compared  atomic.Uint64  // latest raft index at which the state was equal to that of a majority
-	host      *dragonboat.NodeHost
-	sessions  sessions
-	kept      *Local     // see local
-	Store     *fsm.Store // of the replica; closed and empty if this node keeps none
-	Coalescer *batch.Coalescer
-	Reads     *batch.ReadGate
-	Clock     *batch.Clock
-	Keys      fsm.KeyQuota
-	Growing   *admission.GrowthInFlight
+	ReplicaID     uint64
+	leader        atomic.Pointer[Leadership]
+	leaderMu      sync.Mutex     // held while leader is replaced
+	reported      members.Leader // by raft; guarded by leading
+	abstains      bool           // see Leaders.overrule; guarded by leading
+	pinned        atomic.Uint64  // raft term in which pin was called, 0 = another node has been elected since then
+	ComparedIndex atomic.Uint64  // latest raft index at which the state was equal to that of a majority
+	host          *dragonboat.NodeHost
+	sessions      sessions
+	local         *Local     // see local
+	Store         *fsm.Store // of the replica; closed and empty if this node keeps none
+	Coalescer     *batch.Coalescer
+	ReadGate      *batch.ReadGate
+	Clock         *batch.Clock
+	Keys          fsm.KeyQuota
+	Growth        *admission.GrowthInFlight
 
-	Contents *reads.Reader
+	Reader   *reads.Reader
 	CaughtUp atomic.Bool   // this node has caught up with the shard since its start
 	Replaced chan struct{} // closed when another value stands for the shard, see shards.put
 	health   shardHealth
@@ -56,7 +56,7 @@ type Shard struct {
 
 // Leadership is the last known leader of a shard.
 type Leadership struct {
-	Id, Term uint64        // the number of a member, 0 = no leader is known
+	ID, Term uint64        // the number of a member, 0 = no leader is known
 	since    time.Time     // when id was last changed
 	Began    time.Time     // when id or term was last changed
 	Changed  chan struct{} // closed when the leader changes
@@ -67,49 +67,49 @@ type Leadership struct {
 const DownAfter = 3 * time.Second
 
 // newShard returns a shard without a leader. earlier is the reader of the shard that it replaces, or nil.
-func (all *Set) newShard(
+func (set *Set) newShard(
 	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, earlier *reads.Reader,
 ) *Shard {
-	s := &Shard{Id: id, Self: self, Replica: replica, Store: store, Clock: clock, Replaced: make(chan struct{})}
+	s := &Shard{ID: id, Self: self, ReplicaID: replica, Store: store, Clock: clock, Replaced: make(chan struct{})}
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
-		return all.readRemote(ctx, id, r)
+		return set.readRemote(ctx, id, r)
 	}
-	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: all.places, Added: all.Added(s) >= 0}
-	s.Contents = reads.NewReader(all.scope, own, leader, earlier)
+	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: set.partitionShards, Added: set.AddedIndex(s) >= 0}
+	s.Reader = reads.NewReader(set.scope, own, leader, earlier)
 	s.leader.Store(&Leadership{since: time.Now(), Changed: make(chan struct{})})
 	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
-	s.Growing = admission.NewGrowthInFlight(id)
-	s.Reads = batch.NewReadGate(s.ReadIndex)
-	s.Contents.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
+	s.Growth = admission.NewGrowthInFlight(id)
+	s.ReadGate = batch.NewReadGate(s.ReadIndex)
+	s.Reader.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
 	return s
 }
 
 // NewAbsent returns a shard of which this node keeps no replica. Pass it to add or put.
-func (all *Set) NewAbsent(id, self uint64, clock *batch.Clock) *Shard {
-	return all.newShard(id, self, 0, fsm.EmptyStore(), clock, all.readerOf(id))
+func (set *Set) NewAbsent(id, self uint64, clock *batch.Clock) *Shard {
+	return set.newShard(id, self, 0, fsm.EmptyStore(), clock, set.readerOf(id))
 }
 
 // NewLocal returns a shard with the open state machine of a replica. Pass it to add or put.
-func (all *Set) NewLocal(
+func (set *Set) NewLocal(
 	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloads.Files,
 ) *Shard {
-	s := all.newShard(id, self, replica, m.Store(), clock, all.readerOf(id))
-	s.kept = &Local{Shard: s, Machine: m, Repairs: repairs, Payloads: stored}
+	s := set.newShard(id, self, replica, m.Store(), clock, set.readerOf(id))
+	s.local = &Local{Shard: s, Machine: m, Repairs: repairs, Payloads: stored}
 	return s
 }
 
 // readerOf returns the reader of a shard, nil if this node does not know the shard yet.
-func (all *Set) readerOf(id uint64) *reads.Reader {
-	if s := all.Find(id); s != nil {
-		return s.Contents
+func (set *Set) readerOf(id uint64) *reads.Reader {
+	if s := set.Find(id); s != nil {
+		return s.Reader
 	}
 	return nil
 }
 
-// Use sets the node host, before raft starts.
-func (s *Shard) Use(host *dragonboat.NodeHost) {
+// UseHost sets the node host, before raft starts.
+func (s *Shard) UseHost(host *dragonboat.NodeHost) {
 	s.host = host
-	s.sessions.begin()
+	s.sessions.seed()
 }
 
 // Leader returns the last known leader. The caller must not change the result.
@@ -119,29 +119,29 @@ func (s *Shard) Leader() *Leadership { return s.leader.Load() }
 func (s *Shard) IsPinned() bool { return s.pinned.Load() != 0 }
 
 // Leads reports whether this node is the leader of the shard.
-func (s *Shard) Leads() bool { return s.Leader().Id == s.Self }
+func (s *Shard) Leads() bool { return s.Leader().ID == s.Self }
 
 // Pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It is
 // also called shortly before the node becomes the leader. It asks raft for the term, because s.leader may be outdated.
 func (s *Local) Pin() {
-	_, term, _, _ := s.host.GetLeaderID(s.Id) // an error means that the node is stopping
+	_, term, _, _ := s.host.GetLeaderID(s.ID) // an error means that the node is stopping
 	s.pinned.Store(max(term, 1))
 }
 
-// IsHere reports whether this node keeps a replica of the shard.
-func (s *Shard) IsHere() bool { return s.kept != nil }
+// IsLocal reports whether this node keeps a replica of the shard.
+func (s *Shard) IsLocal() bool { return s.local != nil }
 
 // IsDown reports whether the shard has had no leader for longer than an election takes. Work that spans several shards
 // skips such a shard instead of waiting for it.
 func (s *Shard) IsDown() bool {
 	lead := s.Leader()
-	return lead.Id == 0 && time.Since(lead.since) > DownAfter
+	return lead.ID == 0 && time.Since(lead.since) > DownAfter
 }
 
 // setLeader records the leader that raft reports, and returns whether it has changed.
 func (s *Shard) setLeader(id, term uint64) bool {
-	s.leading.Lock()
-	defer s.leading.Unlock()
+	s.leaderMu.Lock()
+	defer s.leaderMu.Unlock()
 	s.reported = members.Leader{Member: id, Term: term}
 	if s.abstains && id == s.Self {
 		id = 0
@@ -155,14 +155,14 @@ func (s *Shard) setLeader(id, term uint64) bool {
 // Two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft can
 // make this node the leader.
 func (s *Shard) hearOfLeader(from, leader, term uint64) {
-	if !s.Contents.IsLacking() || leader == s.Self {
+	if !s.Reader.IsLacking() || leader == s.Self {
 		return
 	}
-	s.leading.Lock()
-	defer s.leading.Unlock()
+	s.leaderMu.Lock()
+	defer s.leaderMu.Unlock()
 	old := s.Leader()
-	claims, resigns := leader == from && term >= old.Term, old.Id == from && leader != from
-	if old.Id != s.Self && (claims || resigns) {
+	claims, resigns := leader == from && term >= old.Term, old.ID == from && leader != from
+	if old.ID != s.Self && (claims || resigns) {
 		s.changeLeader(leader, max(term, old.Term))
 	}
 }
@@ -170,7 +170,7 @@ func (s *Shard) hearOfLeader(from, leader, term uint64) {
 // changeLeader replaces the leader and returns whether it differs from the old one. The caller holds s.leading.
 func (s *Shard) changeLeader(id, term uint64) bool {
 	old := s.Leader()
-	if old.Id == id && old.Term == term {
+	if old.ID == id && old.Term == term {
 		return false
 	}
 	if id == s.Self {
@@ -179,8 +179,8 @@ func (s *Shard) changeLeader(id, term uint64) bool {
 	if id != 0 && id != s.Self && term > s.pinned.Load() {
 		s.pinned.Store(0)
 	}
-	next := &Leadership{Id: id, Term: term, since: old.since, Began: time.Now(), Changed: make(chan struct{})}
-	if id != old.Id {
+	next := &Leadership{ID: id, Term: term, since: old.since, Began: time.Now(), Changed: make(chan struct{})}
+	if id != old.ID {
 		next.since = next.Began
 	}
 	s.leader.Store(next)
@@ -194,10 +194,10 @@ func (s *Shard) changeLeader(id, term uint64) bool {
 // s.leader may be outdated. Raft then forwards the entry to the new leader, but the network drops it.
 func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func()) (uint64, []byte, error) {
 	lead := s.Leader()
-	if lead.Id != s.Self || lead.Term != term {
+	if lead.ID != s.Self || lead.Term != term {
 		return 0, nil, raftfault.NoQuorum(raftfault.ErrNotLeading)
 	}
-	session := s.sessions.next(s.Id)
+	session := s.sessions.next(s.ID)
 	request, err := s.host.Propose(session, p, ProposeTimeout)
 	if err != nil {
 		return 0, nil, host.RequestError(err)
@@ -228,18 +228,18 @@ func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func
 
 // Call submits one command for the present term and waits for its result.
 func (s *Shard) Call(ctx context.Context, size int, encode func([]byte) []byte) (batch.Result, error) {
-	return s.CallIn(ctx, s.Leader().Term, size, encode)
+	return s.CallInTerm(ctx, s.Leader().Term, size, encode)
 }
 
-// CallIn is like call, for a command that must not be proposed in any other term.
-func (s *Shard) CallIn(ctx context.Context, term uint64, size int, encode func([]byte) []byte) (batch.Result, error) {
+// CallInTerm is like call, for a command that must not be proposed in any other term.
+func (s *Shard) CallInTerm(ctx context.Context, term uint64, size int, encode func([]byte) []byte) (batch.Result, error) {
 	r, err := s.Coalescer.Call(ctx, term, size, encode)
 	switch {
 	case err != nil:
 	case r.Code == proposal.Unreadable:
-		err = fault.New(fault.Internal, "internal", "shard %d does not understand the command", s.Id)
+		err = fault.New(fault.Internal, "internal", "shard %d does not understand the command", s.ID)
 	case r.Code == proposal.Postponed:
-		err = fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "shard %d is copying many other records", s.Id)
+		err = fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "shard %d is copying many other records", s.ID)
 	case r.Code == proposal.Moving:
 		err = raftfault.Moving()
 	}
@@ -250,13 +250,13 @@ func (s *Shard) CallIn(ctx context.Context, term uint64, size int, encode func([
 // before the call.
 func (s *Shard) confirmOnce(ctx context.Context) error {
 	if s.IsBehind() {
-		if err := s.Contents.Confirm(ctx); err == nil || s.Contents.IsLacking() {
+		if err := s.Reader.Confirm(ctx); err == nil || s.Reader.IsLacking() {
 			return err
 		}
 	}
-	err := s.Reads.Wait(ctx)
+	err := s.ReadGate.Wait(ctx)
 	if err == nil {
-		s.Contents.Promise(s.Store.Applied()) // also if this node gives up its replica before the read
+		s.Reader.Promise(s.Store.Applied()) // also if this node gives up its replica before the read
 	}
 	return err
 }
@@ -264,7 +264,7 @@ func (s *Shard) confirmOnce(ctx context.Context) error {
 // IsBehind reports whether the replica of this node may lack many entries, so that reads go to other nodes. The
 // metadata is always read locally.
 func (s *Shard) IsBehind() bool {
-	return s.Id != bus.MetaShard && (!s.CaughtUp.Load() || s.Store.Restoring() || s.Contents.IsLacking())
+	return s.ID != bus.MetaShard && (!s.CaughtUp.Load() || s.Store.Restoring() || s.Reader.IsLacking())
 }
 
 // ReadIndex makes one raft ReadIndex request. It returns nil once this node has applied everything that was
@@ -272,7 +272,7 @@ func (s *Shard) IsBehind() bool {
 func (s *Shard) ReadIndex(ctx context.Context) error {
 	s.expireOverdue(ctx)
 	lead := s.Leader()
-	request, err := s.host.ReadIndex(s.Id, ConfirmTimeout)
+	request, err := s.host.ReadIndex(s.ID, ConfirmTimeout)
 	if err != nil {
 		return host.RequestError(err)
 	}
@@ -322,8 +322,8 @@ func (s *Shard) Mark(ctx context.Context, hold time.Duration) (uint64, error) {
 // raft, because s.leader is updated with a delay.
 func (s *Shard) HasTermSince(t time.Time) bool {
 	lead := s.Leader()
-	if lead.Id == s.Self {
-		if _, term, _, err := s.host.GetLeaderID(s.Id); err != nil || term > lead.Term {
+	if lead.ID == s.Self {
+		if _, term, _, err := s.host.GetLeaderID(s.ID); err != nil || term > lead.Term {
 			return false
 		}
 	}

@@ -47,15 +47,15 @@ type Tracker struct {
 	obstacles *control.Obstacles
 	Supported feature.Version // by this node
 	known     atomic.Uint32
-	settled   chan struct{} // closed once known is at least the version that the cluster had when the node started
+	started   chan struct{} // closed once known is at least the version that the cluster had when the node started
 }
 
 // NewTracker returns the tracker of a node whose program supports the versions up to supported.
 func NewTracker(
-	supported feature.Version, clustered bool, peers *members.Peers, all *shards.Set, obstacles *control.Obstacles,
+	supported feature.Version, clustered bool, peers *members.Peers, set *shards.Set, obstacles *control.Obstacles,
 ) *Tracker {
-	v := &Tracker{Supported: supported, peers: peers, shards: all, obstacles: obstacles}
-	v.settled = make(chan struct{})
+	v := &Tracker{Supported: supported, peers: peers, shards: set, obstacles: obstacles}
+	v.started = make(chan struct{})
 	v.known.Store(uint32(feature.Oldest))
 	if !clustered {
 		v.known.Store(uint32(supported))
@@ -80,8 +80,8 @@ func (v *Tracker) Refresh() { v.learn(v.Stored()) }
 // FirstDoc returns the document with the first version of a new cluster: the highest that all reachable founders
 // support, but not less than that of a restored backup.
 func (v *Tracker) FirstDoc() bus.Doc {
-	first, _ := v.common()
-	return VersionDoc(max(first, v.Active()))
+	first, _ := v.supportedByAll()
+	return Doc(max(first, v.Active()))
 }
 
 // Active returns the version as far as this node knows it.
@@ -102,7 +102,7 @@ func (v *Tracker) Stored() feature.Version {
 	return 0
 }
 
-func VersionDoc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Value: []byte{byte(v)}} }
+func Doc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Value: []byte{byte(v)}} }
 
 // learn notes a committed version, and disconnects the nodes that do not support it.
 func (v *Tracker) learn(committed feature.Version) {
@@ -119,10 +119,10 @@ func (v *Tracker) Await(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case <-v.settled:
+	case <-v.started:
 		return nil
 	case <-ctx.Done():
-	case <-v.shards.Life().Done():
+	case <-v.shards.Context().Done():
 	}
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
@@ -148,10 +148,10 @@ func (v *Tracker) Require(ctx context.Context, f feature.Feature) error {
 	return active.Require(f)
 }
 
-// common returns the highest version that this node and all reachable members support, and whether all are reachable.
-func (v *Tracker) common() (lowest feature.Version, complete bool) {
+// supportedByAll returns the highest version that this node and all reachable members support, and whether all are reachable.
+func (v *Tracker) supportedByAll() (lowest feature.Version, complete bool) {
 	lowest, complete = v.Supported, true
-	for _, other := range v.peers.Members().EveryOther {
+	for _, other := range v.peers.Members().OtherList {
 		if status := other.Status(); status != nil {
 			lowest = min(lowest, status.Commands)
 		} else {
@@ -161,18 +161,18 @@ func (v *Tracker) common() (lowest feature.Version, complete bool) {
 	return lowest, complete
 }
 
-// Settle ends the waits in await. The node has to have caught up with the metadata, and to know the ID of the cluster.
+// FinishStartup ends the waits in await. The node has to have caught up with the metadata, and to know the ID of the cluster.
 // If it is the last member to be upgraded, it first waits for the raise, so the upgrade is complete when it is ready.
-func (v *Tracker) Settle(ctx context.Context) {
-	defer close(v.settled)
+func (v *Tracker) FinishStartup(ctx context.Context) {
+	defer close(v.started)
 	if v.Active() >= v.Supported {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, raiseTimeout)
 	defer cancel()
-	v.peers.AskAll(ctx)
+	v.peers.PollAll(ctx)
 	for range tick.Every(ctx, raisePoll) {
-		if next, complete := v.common(); !complete || next <= v.Active() {
+		if next, complete := v.supportedByAll(); !complete || next <= v.Active() {
 			return
 		}
 	}
@@ -182,7 +182,7 @@ func (v *Tracker) Settle(ctx context.Context) {
 func (v *Tracker) Run(ctx context.Context, meta Metadata, logger *slog.Logger) {
 	for range tick.Every(ctx, members.PollEvery) {
 		var err error
-		if next, complete := v.common(); complete && next > v.Stored() && v.shards.Meta().Leads() {
+		if next, complete := v.supportedByAll(); complete && next > v.Stored() && v.shards.Meta().Leads() {
 			err = v.raise(ctx, meta, logger)
 		}
 		v.obstacles.Report("raise the version of the cluster", 0, err)
@@ -200,14 +200,14 @@ func (v *Tracker) raise(ctx context.Context, meta Metadata, logger *slog.Logger)
 	if err != nil {
 		return err
 	}
-	v.peers.AskAll(ctx) // a member may have been rolled back since the last poll
-	next, complete := v.common()
+	v.peers.PollAll(ctx) // a member may have been rolled back since the last poll
+	next, complete := v.supportedByAll()
 	if !complete || next <= v.Stored() {
 		return nil
 	}
 	err = meta.Transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: membership.DocumentKey, Version: listVersion},
-		Puts: []bus.Doc{VersionDoc(next)},
+		Puts: []bus.Doc{Doc(next)},
 	})
 	if err == nil {
 		logger.Info("the version of the cluster was raised", "version", next.String())

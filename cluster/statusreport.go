@@ -18,10 +18,10 @@ func (a *Admin) Members() []bus.Member {
 		}
 	}
 	for _, s := range a.shards.All() {
-		lags := a.peers.Lags(now, s.Id, s.Leader().Id, s.IsHere())
+		lags := a.peers.Lags(now, s.ID, s.Leader().ID, s.IsLocal())
 		for i := range all {
 			if lag, known := lags[all[i].ReplicaID]; known && all[i].Reachable {
-				all[i].Lag[s.Id] = lag
+				all[i].Lag[s.ID] = lag
 			}
 		}
 	}
@@ -30,7 +30,7 @@ func (a *Admin) Members() []bus.Member {
 
 func (a *Admin) describeMember(m *membership.Member) bus.Member {
 	out := bus.Member{
-		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.Url(m.ReplicaID),
+		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.URL(m.ReplicaID),
 		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
 	_, out.Full, _ = a.admitter.DiskOf(a.peers.Members(), m.ReplicaID)
@@ -49,8 +49,8 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 }
 
 // Stand returns the status of this node.
-func (s *service) Stand(_ int, status *members.Status) error {
-	if !s.node.life.serving.Load() || s.node.life.ending.Load() {
+func (s *rpcService) Stand(_ int, status *members.Status) error {
+	if !s.node.life.serving.Load() || s.node.life.stopping.Load() {
 		return errNotServing
 	}
 	shards, space, peers := s.node.shards, s.node.disk, s.node.peers
@@ -65,28 +65,28 @@ func (s *service) Stand(_ int, status *members.Status) error {
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
 		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
 		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard), Backups: s.node.backups.inProgress(),
-		Refusing: s.node.intake.IsRefusing(), ProposesID: peers.Identity.PublicID != "",
+		Refusing: s.node.intake.LacksDisk(), ProposesID: peers.Identity.PublicID != "",
 		Memory: s.node.admitter.ReportMemory(), Links: peers.Links.Report(),
 	}
 	status.Memory.Refusing = s.node.intake.LacksMemory()
 	status.Unserved = shards.Health.Unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
-	for _, shard := range shards.Here() {
-		if lead := shard.Leader(); lead.Id == shard.Self {
-			status.Leads[shard.Id], status.Settled[shard.Id] = lead.Term, s.node.control.Settled(shard.Id)
-			status.Sizes[shard.Id] = shard.Store.Moves().SizeBytes()
+	for _, shard := range shards.Locals() {
+		if lead := shard.Leader(); lead.ID == shard.Self {
+			status.Leads[shard.ID], status.Settled[shard.ID] = lead.Term, s.node.control.Settled(shard.ID)
+			status.Sizes[shard.ID] = shard.Store.Moves().SizeBytes()
 			own := shard.Store.Status()
-			status.Led[shard.Id] = members.LedShard{
+			status.Led[shard.ID] = members.LedShard{
 				Checkpointed: own.Checkpointed, DocBytes: own.DocBytes,
-				Lag: peers.Lags(peers.Members(), shard.Id, lead.Id, true),
+				Lag: peers.Lags(peers.Members(), shard.ID, lead.ID, true),
 			}
 		} else {
-			status.Follows[shard.Id] = members.Leader{Member: lead.Id, Term: lead.Term}
+			status.Follows[shard.ID] = members.Leader{Member: lead.ID, Term: lead.Term}
 		}
-		status.Digests[shard.Id], status.Numbers[shard.Id] = shard.Machine.Digests(), shard.Replica
+		status.Digests[shard.ID], status.Numbers[shard.ID] = shard.Machine.Digests(), shard.ReplicaID
 		if shard.Repairs.IsDamaged() {
-			status.Damaged = append(status.Damaged, shard.Id)
+			status.Damaged = append(status.Damaged, shard.ID)
 		}
 	}
 	return nil
@@ -102,7 +102,7 @@ func (a *Admin) unservedBy(other *members.Remote) map[uint64]bus.Reason {
 	}
 	reasons := make(map[uint64]bus.Reason)
 	for _, s := range a.shards.All() {
-		reasons[s.Id] = bus.DiskHangs
+		reasons[s.ID] = bus.DiskHangs
 	}
 	return reasons
 }

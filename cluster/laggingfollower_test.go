@@ -76,7 +76,7 @@ func laggingCases() map[string]laggingCase {
 		"compacting again": {
 			shard: firstDataShard,
 			earlier: func(ctx context.Context, n services) error {
-				id, in := state.PartitionID{Topic: n.Topics.shards.Topic("t").ID}, n.Topics.shards.Of(firstDataShard)
+				id, in := state.PartitionID{Topic: n.Topics.shards.Topic("t").ID}, n.Topics.shards.Get(firstDataShard)
 				return proposeCompact(ctx, n.Topics.router, in, id, 2, 2)
 			},
 			before: produce,
@@ -138,7 +138,7 @@ func testChangesReachProducers(t *testing.T) {
 		other := leader.peers.Members().Others[follower.ID()]
 		testenv.Eventually(t, "the leader sees that the follower has caught up", func() bool {
 			status := other.Status()
-			return status != nil && status.Applied[bus.MetaShard] >= other.Missed.Load()
+			return status != nil && status.Applied[bus.MetaShard] >= other.MissedIndex.Load()
 		})
 		time.AfterFunc(200*time.Millisecond, follower.hold(t, bus.MetaShard))
 		must(t, change(name))
@@ -155,7 +155,7 @@ func testTransferToTheLeader(t *testing.T) {
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	must(t, follower.Confirm(ctx, firstDataShard))
 	must(t, follower.Transfer(ctx, firstDataShard, leader.ID()))
-	if !leader.shards.Of(firstDataShard).IsPinned() {
+	if !leader.shards.Get(firstDataShard).IsPinned() {
 		t.Error("the leader has not been told to remain it")
 	}
 }

@@ -39,9 +39,9 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 	if existed && !topic.Owned {
 		return bus.Topic{}, errNotOfSource(name)
 	}
-	// If this is interrupted, alignCompaction completes it.
+	// If this is interrupted, reconcileCompaction completes it.
 	if created := t.shards.Topic(name); err == nil && !existed && created != nil {
-		err = t.storage.CompactNew(ctx, created, 0)
+		err = t.storage.CompactNewPartitions(ctx, created, 0)
 	}
 	return topic, err
 }
@@ -122,7 +122,7 @@ func (t *Topics) dropStraySources(ctx context.Context, s *shards.Shard) (err err
 		}
 		source, _ := bus.SourceOfDoc(first[0].Key)
 		if t.hasLeft(s, source) {
-			err = errors.Join(err, t.dropSourceDocs(ctx, s.Id, source))
+			err = errors.Join(err, t.dropSourceDocs(ctx, s.ID, source))
 		}
 		after = max(first[0].Key, bus.SourcePrefix(source)+"\xff")
 	}
@@ -132,7 +132,7 @@ func (t *Topics) dropStraySources(ctx context.Context, s *shards.Shard) (err err
 // its old partitions stay fenced until all nodes know of the move. A source of mirrored topics uses all shards.
 func (t *Topics) hasLeft(s *shards.Shard, source string) bool {
 	return !slices.ContainsFunc(t.shards.Meta().Store.SourceTopics(source), func(topic *state.Topic) bool {
-		return topic.Mirrored || topic.Shards[0] <= s.Id ||
+		return topic.Mirrored || topic.Shards[0] <= s.ID ||
 			s.Store.Moves().State(state.PartitionID{Topic: topic.ID}) == state.Fenced
 	})
 }
@@ -140,7 +140,7 @@ func (t *Topics) hasLeft(s *shards.Shard, source string) bool {
 // dropSourceDocs deletes the documents of a source from a shard, if hasLeft holds with the current topic table. It
 // leaves those that a new source of that name writes meanwhile.
 func (t *Topics) dropSourceDocs(ctx context.Context, shard uint64, source string) error {
-	documents := Documents{router: t.follow, shards: t.shards}
+	documents := Documents{router: t.forwarding, shards: t.shards}
 	docs, err := documents.Docs(shard, bus.SourcePrefix(source))
 	if err != nil || len(docs) == 0 {
 		return err
@@ -148,7 +148,7 @@ func (t *Topics) dropSourceDocs(ctx context.Context, shard uint64, source string
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	// A source has topics before it has documents, so the table is read after them.
-	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil || !t.hasLeft(t.shards.Of(shard), source) {
+	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil || !t.hasLeft(t.shards.Get(shard), source) {
 		return err
 	}
 	for _, doc := range docs {

@@ -15,24 +15,24 @@ func (n *Node) Ready() error {
 	if hang := n.Admin.Serving(bus.MetaShard); hang.Reason == bus.DiskHangs {
 		return hang.Err(bus.MetaShard)
 	}
-	missing := n.peers.Unreachable()
+	missing := n.peers.UnreachableSuffix()
 	if !n.life.isReady() {
 		behind, known := n.entriesBehind()
-		if !known || n.life.ending.Load() {
+		if !known || n.life.stopping.Load() {
 			return fault.New(fault.Unavailable, "not_ready", "the node is starting or shutting down%s", missing)
 		}
 		return fault.New(fault.Unavailable, "not_ready", "the node is starting, %d raft entries behind%s", behind, missing).
 			With("entries_behind", behind).With("reason", string(bus.CatchingUp))
 	}
-	for _, s := range n.shards.Here() {
+	for _, s := range n.shards.Locals() {
 		now := n.shards.Health.Serving(s.Shard)
-		if now.OK() && s.Id == bus.MetaShard && s.Leader().Id == 0 {
+		if now.OK() && s.ID == bus.MetaShard && s.Leader().ID == 0 {
 			now.Reason = bus.NoLeader // already during an election
 		}
 		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.Shard) {
 			continue
 		}
-		err := fault.New(fault.Unavailable, "not_ready", "%s%s", now.Describe(s.Id), missing).
+		err := fault.New(fault.Unavailable, "not_ready", "%s%s", now.Describe(s.ID), missing).
 			With("reason", string(now.Reason))
 		if behind, known := n.entriesBehind(); known && now.Reason == bus.CatchingUp {
 			return err.With("entries_behind", behind)
@@ -45,7 +45,7 @@ func (n *Node) Ready() error {
 // isReadyWithout reports whether the node is ready although a shard has no leader. A replica that has not caught up
 // since the start is waited for as long as a leader can be elected.
 func (n *Node) isReadyWithout(s *shards.Shard) bool {
-	return s.Id != bus.MetaShard && (!s.IsStarting() || n.control.LacksMajority(n.peers.List(), s.Id))
+	return s.ID != bus.MetaShard && (!s.IsStarting() || n.control.LacksMajority(n.peers.List(), s.ID))
 }
 
 // entriesBehind returns how many raft entries this node is behind in all shards together. known is false while no other
@@ -65,7 +65,9 @@ func (n *Node) entriesBehind() (entries int64, known bool) {
 
 // Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
 // cheap enough for each request.
-func (a *Admin) Serving(shard uint64) bus.Serving { return a.shards.Health.Serving(a.shards.Of(shard)) }
+func (a *Admin) Serving(shard uint64) bus.Serving {
+	return a.shards.Health.Serving(a.shards.Get(shard))
+}
 
 // Outages returns Serving for the shards that this node cannot serve.
 func (a *Admin) Outages() map[uint64]bus.Serving { return a.shards.Health.Outages() }

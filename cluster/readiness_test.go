@@ -25,7 +25,7 @@ func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 1)
 	behind, leader := g.follower(2), g.nodes[g.leader(2)]
-	leader.shards.FindHere(2).Pin()
+	leader.shards.FindLocal(2).Pin()
 	g.stop(behind)
 	last, released := leader.shards.Store(2).Applied()+margin, make(chan struct{})
 	release := sync.OnceFunc(func() { close(released) })

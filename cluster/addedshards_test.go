@@ -99,7 +99,7 @@ func testAddedShards(t *testing.T) {
 	few := g.nodes[0].shards.All()
 	g.addShards(3)
 	g.addShards(3)
-	if cut, err := (&backupRun{Admin: g.nodes[0].Node.Admin, life: ctx}).tryCut(ctx, few, firstHold); err == nil {
+	if cut, err := (&backupRun{Admin: g.nodes[0].Node.Admin, life: ctx}).tryCut(ctx, few, initialHold); err == nil {
 		release(cut)
 		t.Error("a backup that began earlier leaves out the new shards")
 	}

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	// firstHold is the maximum time for which the first attempt at a cut stops the shards from proposing. It also applies
+	// initialHold is the maximum time for which the first attempt at a cut stops the shards from proposing. It also applies
 	// if the node that makes the backup fails. If the disks or the network are too slow for that, each further attempt
-	// gets firstHold more, up to longestHold, which is below the timeout of a client's write.
-	firstHold, longestHold = time.Second, 3 * time.Second
+	// gets initialHold more, up to maxHold, which is below the timeout of a client's write.
+	initialHold, maxHold = time.Second, 3 * time.Second
 	// cutPause is the time between two attempts to cut all shards at the same point in time.
 	cutPause = 100 * time.Millisecond
 	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. Their duration
@@ -54,7 +54,7 @@ func release(cut []backup.Cut) {
 func (b *backupRun) cut() ([]backup.Cut, error) {
 	ctx, cancel := context.WithTimeout(b.life, cutTimeout)
 	defer cancel()
-	for hold := firstHold; ctx.Err() == nil; {
+	for hold := initialHold; ctx.Err() == nil; {
 		var cut []backup.Cut
 		shards, pause := b.shards.All(), cutPause // between two attempts, shards may be added and replicas may move
 		err := b.shards.ConfirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
@@ -62,7 +62,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 			began := time.Now()
 			cut, err = b.tryCut(ctx, shards, hold)
 			if time.Since(began) >= hold {
-				hold, pause = min(hold+firstHold, longestHold), firstHold
+				hold, pause = min(hold+initialHold, maxHold), initialHold
 			}
 		}
 		if cut != nil || err != nil && fault.KindOf(err) != fault.Unavailable && fault.KindOf(err) != fault.Timeout {
@@ -106,8 +106,8 @@ func (a *Admin) checkComplete(shards []*shards.Shard) error {
 	if a.peers.IsLone() { // a single node adds no shards
 		return nil
 	}
-	list, _, err := a.peers.Stored()
-	if err == nil && 1+a.shards.Named+len(list.Shards) > len(shards) {
+	list, _, err := a.peers.StoredList()
+	if err == nil && 1+a.shards.InitialCount+len(list.Shards) > len(shards) {
 		err = raftfault.NoQuorum(raftfault.ErrUnsteady)
 	}
 	return err
@@ -123,7 +123,7 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shards.Shard, marks
 			if local := s.Local(); local != nil && (s.Leads() || !s.IsBehind()) {
 				cut[i], err = local.Cut(ctx, marks[i])
 			} else {
-				cut[i], err = b.cutElsewhere(ctx, s, marks[i])
+				cut[i], err = b.cutAtLeader(ctx, s, marks[i])
 			}
 			return err
 		})
@@ -131,11 +131,11 @@ func (b *backupRun) snapshots(ctx context.Context, shards []*shards.Shard, marks
 	return cut, cutting.Wait()
 }
 
-// cutElsewhere asks the leader of a shard to make a snapshot and keep it for this backup.
-func (b *backupRun) cutElsewhere(ctx context.Context, s *shards.Shard, index uint64) (backup.Cut, error) {
-	node, network := b.peers.Name(s.Leader().Id), b.peers.Network
+// cutAtLeader asks the leader of a shard to make a snapshot and keep it for this backup.
+func (b *backupRun) cutAtLeader(ctx context.Context, s *shards.Shard, index uint64) (backup.Cut, error) {
+	node, network := b.peers.Name(s.Leader().ID), b.peers.Network
 	var made CutMade
-	place := routing.Place{Shard: s.Id, Index: index, TimeoutMs: shards.TimeoutMs(ctx)}
+	place := routing.Entry{Shard: s.ID, Index: index, TimeoutMs: shards.TimeoutMs(ctx)}
 	if err := network.Call(ctx, node, "Cut", &place, &made); err != nil {
 		return nil, raftfault.NoQuorum(err)
 	}
@@ -161,8 +161,8 @@ func (a *Admin) markAll(ctx context.Context, shards []*shards.Shard, hold time.D
 	var marking errgroup.Group
 	for i, s := range shards {
 		marking.Go(func() (err error) {
-			if lead := s.Leader().Id; lead != s.Self {
-				indexes[i], err = a.markElsewhere(ctx, lead, Mark{Shard: s.Id, HoldMs: hold.Milliseconds()})
+			if lead := s.Leader().ID; lead != s.Self {
+				indexes[i], err = a.markAtLeader(ctx, lead, Mark{Shard: s.ID, HoldMs: hold.Milliseconds()})
 				return err
 			}
 			indexes[i], err = s.Mark(ctx, hold)
@@ -172,7 +172,7 @@ func (a *Admin) markAll(ctx context.Context, shards []*shards.Shard, hold time.D
 	return indexes, marking.Wait()
 }
 
-func (a *Admin) markElsewhere(ctx context.Context, leader uint64, m Mark) (uint64, error) {
+func (a *Admin) markAtLeader(ctx context.Context, leader uint64, m Mark) (uint64, error) {
 	if leader == 0 {
 		return 0, raftfault.NoQuorum(raftfault.ErrNoLeader)
 	}

@@ -36,8 +36,8 @@ func (f *Filler) MoveQueries(queries split.Queries) { f.queries = queries }
 // Fill implements control.Mover.
 func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Context) error) error {
 	a := f.admin
-	to := a.shards.Of(shard)
-	ctx, stop := f.direct.WhileLeads(ctx, to, to.Self) // after that, another node continues
+	to := a.shards.Get(shard)
+	ctx, stop := f.direct.WhileLeader(ctx, to, to.Self) // after that, another node continues
 	defer stop()
 	for _, id := range []uint64{bus.MetaShard, shard} {
 		if err := a.shards.Confirm(ctx, id); err != nil {
@@ -73,7 +73,7 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 // cluster returns the cluster as the leader of the shard led uses it.
 func (f *Filler) cluster(led uint64) *split.Cluster {
 	return &split.Cluster{
-		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.Named,
+		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.InitialCount,
 		CopyRate: f.copyRate,
 	}
 }
@@ -86,7 +86,7 @@ type splitShards struct {
 	led    uint64
 }
 
-func (s splitShards) Contents(shard uint64) *reads.Reader { return s.admin.shards.Of(shard).Contents }
+func (s splitShards) Contents(shard uint64) *reads.Reader { return s.admin.shards.Get(shard).Reader }
 
 func (s splitShards) Call(
 	ctx context.Context, shard uint64, size int, grows bool, encode func([]byte) []byte,
@@ -97,7 +97,7 @@ func (s splitShards) Call(
 	if shard == s.led {
 		router = s.direct
 	}
-	to := s.admin.shards.Of(shard)
+	to := s.admin.shards.Get(shard)
 	if to.IsDown() {
 		return 0, s.admin.peers.ErrNoLeader(shard)
 	}
@@ -115,19 +115,19 @@ func (s splitShards) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, er
 }
 
 func (s splitShards) Settle(ctx context.Context, shard uint64) {
-	s.admin.router.AwaitReachable(ctx, s.admin.shards.Of(shard))
+	s.admin.router.AwaitReachable(ctx, s.admin.shards.Get(shard))
 }
 
-func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.Of(shard).IsDown() }
+func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.Get(shard).IsDown() }
 
-func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.Spare(shard) }
+func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.SpareBytes(shard) }
 
 // arriving describes what is moving to a shard, as its leader has reported it.
 func (a *Admin) arriving(s *shards.Shard) bus.Arriving {
-	if a.control.Filling() != s.Id {
+	if a.control.Filling() != s.ID {
 		return bus.Arriving{}
 	}
-	if status := a.peers.Status(s.Leader().Id); status != nil {
+	if status := a.peers.Status(s.Leader().ID); status != nil {
 		return status.Arriving
 	}
 	return a.filler.progress.Left()

@@ -93,7 +93,7 @@ func (g *group) awaitCompared(shard uint64) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "the replicas are compared", func() bool {
 		for _, r := range g.nodes {
-			if r != nil && r.shards.Of(shard).Compared.Load() == 0 {
+			if r != nil && r.shards.Get(shard).ComparedIndex.Load() == 0 {
 				g.append("orders", 0, "something to compare")
 				return false
 			}

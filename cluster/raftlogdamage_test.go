@@ -316,7 +316,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	c := &g.configs[victim]
 	d := damaged{dir: c.Dir, early: t.TempDir(), whole: t.TempDir(), replica: g.nodes[victim].ID()}
 	for _, n := range g.nodes {
-		n.maintenance.Compact(within(t, testenv.Patience)) // now, and not while the victim is dead
+		n.maintenance.CompactRaftLog(within(t, testenv.Patience)) // now, and not while the victim is dead
 	}
 	g.kill()
 	must(t, errors.Join(os.CopyFS(d.early, os.DirFS(filepath.Join(c.Dir, "raft"))), os.CopyFS(d.whole, os.DirFS(c.Dir))))
@@ -325,7 +325,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	testenv.Eventually(t, "the others have seen it with all", func() bool {
 		for _, i := range []int{0, 2} {
 			seen := g.nodes[i].peers.Admission.Applied(d.replica, firstDataShard)
-			if seen < g.nodes[victim].shards.Of(firstDataShard).Store.Applied() {
+			if seen < g.nodes[victim].shards.Get(firstDataShard).Store.Applied() {
 				return false
 			}
 		}

@@ -85,7 +85,7 @@ func testSecureCluster(t *testing.T) {
 		stranger.Dir, stranger.Credentials, stranger.Dialer = t.TempDir(), credentials, g.newHost()
 		stranger = listening(t, stranger)
 		self := peer.Hello{Cluster: g.nodes[up].identity.Cluster, Node: stranger.NodeID, Incarnation: g.nodes[down].identity.Incarnation}
-		network, err := peer.New(self, 4, admissionOf(t, &stranger), stranger.RaftListener, stranger.Dialer, &service{}, credentials, stranger.withDefaults().Logger)
+		network, err := peer.New(self, 4, admissionOf(t, &stranger), stranger.RaftListener, stranger.Dialer, &rpcService{}, credentials, stranger.withDefaults().Logger)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -76,7 +76,7 @@ func (c *changing) join(id string) {
 	leader := c.leader(firstDataShard)
 	must(c.t, c.nodes[leader].Transfer(within(c.t, testenv.Patience), firstDataShard, uint64(1+(leader+1)%3)))
 	for _, n := range c.nodes {
-		n.maintenance.Compact(c.t.Context())
+		n.maintenance.CompactRaftLog(c.t.Context())
 	}
 	c.add(id)
 	c.settled("a", "b", "c", id)

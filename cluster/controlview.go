@@ -20,40 +20,40 @@ import (
 	"leat/log/bus"
 )
 
-// view implements control.View.
-type view struct{ node *Node }
+// controlView implements control.View.
+type controlView struct{ node *Node }
 
-func (v view) List() control.List   { return v.node.peers.List() }
-func (v view) Ready() bool          { return v.node.life.isReady() }
-func (v view) Unreachable() string  { return v.node.peers.Unreachable() }
-func (v view) DataShards() []uint64 { return v.node.Documents.DataShards() }
+func (v controlView) List() control.List   { return v.node.peers.List() }
+func (v controlView) Ready() bool          { return v.node.life.isReady() }
+func (v controlView) Unreachable() string  { return v.node.peers.UnreachableSuffix() }
+func (v controlView) DataShards() []uint64 { return v.node.Documents.DataShards() }
 
-func (v view) BrokenLinks() []links.Broken { return v.node.peers.Links.Broken() }
+func (v controlView) BrokenLinks() []links.Broken { return v.node.peers.Links.Broken() }
 
-func (v view) Shard(id uint64) control.Shard {
+func (v controlView) Shard(id uint64) control.Shard {
 	s := v.node.shards.Find(id)
 	if s == nil {
 		return control.Shard{}
 	}
 	lead := s.Leader()
 	return control.Shard{
-		Leader: lead.Id, Term: lead.Term, Own: s.Replica,
+		Leader: lead.ID, Term: lead.Term, Own: s.ReplicaID,
 		Down: s.IsDown(), Open: v.node.shards.IsOpen(s), Pinned: s.IsPinned(),
 	}
 }
 
-func (v view) SizeBytes(shard uint64) int64 {
-	s := v.node.shards.Of(shard)
-	if s.IsHere() {
+func (v controlView) SizeBytes(shard uint64) int64 {
+	s := v.node.shards.Get(shard)
+	if s.IsLocal() {
 		return s.Store.Moves().SizeBytes()
 	}
-	if status := v.node.peers.Status(s.Leader().Id); status != nil {
+	if status := v.node.peers.Status(s.Leader().ID); status != nil {
 		return status.Sizes[shard]
 	}
 	return 0
 }
 
-func (v view) Member(id uint64) control.Member {
+func (v controlView) Member(id uint64) control.Member {
 	n := v.node
 	if id == n.identity.ReplicaID {
 		return reachableMember(n.disk.State(), n.disk.Short(), n.backups.inProgress())
@@ -77,10 +77,10 @@ func reachableMember(d bus.Disk, full bool, backups int) control.Member {
 	return control.Member{Reachable: true, Full: full, Tight: disk.Spare(d) == 0, RoomBytes: room, InBackup: backups > 0}
 }
 
-func (v view) Replica(member, shard uint64) (r control.Replica) {
+func (v controlView) Replica(member, shard uint64) (r control.Replica) {
 	p, s := v.node.peers, v.node.shards.Find(shard)
 	if member == p.Identity.ReplicaID && s != nil {
-		if !s.IsHere() {
+		if !s.IsLocal() {
 			return control.Replica{Damaged: true} // this node has not opened the shard yet
 		}
 		return control.Replica{Open: true, Applied: s.Store.Applied(), Damaged: s.Local().Repairs.IsDamaged()}
@@ -93,9 +93,9 @@ func (v view) Replica(member, shard uint64) (r control.Replica) {
 	return r
 }
 
-func (v view) Poll(ctx context.Context, member uint64) bool {
+func (v controlView) Poll(ctx context.Context, member uint64) bool {
 	other := v.node.peers.Members().Others[member]
-	return other != nil && v.node.peers.Ask(ctx, other) == nil
+	return other != nil && v.node.peers.Poll(ctx, other) == nil
 }
 
 // raftGroups implements control.Raft.
@@ -149,9 +149,9 @@ func (g raftGroups) Remove(ctx context.Context, shard, replica uint64) error {
 }
 
 func (g raftGroups) Resume(shard, replica uint64) {
-	s := g.node.shards.Of(shard)
-	if lead := s.Leader(); lead.Id == s.Self {
-		g.node.peers.Network.Resume(shard, lead.Term, s.Replica, replica)
+	s := g.node.shards.Get(shard)
+	if lead := s.Leader(); lead.ID == s.Self {
+		g.node.peers.Network.Resume(shard, lead.Term, s.ReplicaID, replica)
 	}
 }
 
@@ -172,7 +172,7 @@ func (s memberStore) Read(ctx context.Context) (list membership.List, version ui
 		return list, 0, err
 	}
 	defer s.peers.Refresh()
-	return s.peers.Stored()
+	return s.peers.StoredList()
 }
 
 // Write also writes when the disk is full, because the change may add a node with free space.

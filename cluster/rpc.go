@@ -17,16 +17,16 @@ import (
 	"leat/internal/memory"
 )
 
-// service has the methods that other nodes call through package peer. The names of the methods and of the fields of
+// rpcService has the methods that other nodes call through package peer. The names of the methods and of the fields of
 // their arguments must not change, because nodes of different versions call each other.
 //
 // The methods must not access the shards before life.serving is true.
-type service struct{ node *Node }
+type rpcService struct{ node *Node }
 
 var errNotServing = errors.New("the node is starting or shutting down")
 
 // Do executes a command in a shard whose leader is this node.
-func (s *service) Do(c *routing.Forwarded, a *routing.Answer) error {
+func (s *rpcService) Do(c *routing.Forwarded, a *routing.Reply) error {
 	if !s.node.life.serving.Load() {
 		a.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
@@ -36,7 +36,7 @@ func (s *service) Do(c *routing.Forwarded, a *routing.Answer) error {
 }
 
 // Wanted reports whether a command that this node has forwarded should still be executed. number is from its Ticket.
-func (s *service) Wanted(number uint64, wanted *bool) error {
+func (s *rpcService) Wanted(number uint64, wanted *bool) error {
 	*wanted = s.node.Topics.router.IsWanted(number)
 	return nil
 }
@@ -48,7 +48,7 @@ type Move struct {
 }
 
 // Transfer transfers the leadership of a shard from this node to another.
-func (s *service) Transfer(m *Move, refusal *raftfault.Refusal) error {
+func (s *rpcService) Transfer(m *Move, refusal *raftfault.Refusal) error {
 	if !s.node.life.serving.Load() {
 		*refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
@@ -62,8 +62,8 @@ func (s *service) Transfer(m *Move, refusal *raftfault.Refusal) error {
 }
 
 // Await reports whether this node applies an entry before the timeout. The entry is durable on this node by then.
-func (s *service) Await(p *routing.Place, applied *bool) error {
-	if !s.node.life.serving.Load() || s.node.shards.FindHere(p.Shard) == nil {
+func (s *rpcService) Await(p *routing.Entry, applied *bool) error {
+	if !s.node.life.serving.Load() || s.node.shards.FindLocal(p.Shard) == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.TimeoutMs)*time.Millisecond)
@@ -73,8 +73,8 @@ func (s *service) Await(p *routing.Place, applied *bool) error {
 }
 
 // Records returns records to a node whose own copy of them is damaged.
-func (s *service) Records(r *repair.Range, a *repair.Run) error {
-	shard := s.node.shards.FindHere(r.Shard)
+func (s *rpcService) Records(r *repair.Range, a *repair.Run) error {
+	shard := s.node.shards.FindLocal(r.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
@@ -83,19 +83,19 @@ func (s *service) Records(r *repair.Range, a *repair.Run) error {
 
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
 // is starting, because both may be waiting for each other. The shards are opened before the raft log.
-func (s *service) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
+func (s *rpcService) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
 	}
-	if shard := s.node.shards.FindHere(r.Shard); shard != nil {
-		*blocks = shard.Payloads.FindHere(r, false)
+	if shard := s.node.shards.FindLocal(r.Shard); shard != nil {
+		*blocks = shard.Payloads.FindLocal(r, false)
 	}
 	return nil
 }
 
 // Reclaim frees the disk space of trimmed records, for a node that reads the shard at this one.
-func (s *service) Reclaim(id uint64, _ *int) error {
-	shard := s.node.shards.FindHere(id)
+func (s *rpcService) Reclaim(id uint64, _ *int) error {
+	shard := s.node.shards.FindLocal(id)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
@@ -103,8 +103,8 @@ func (s *service) Reclaim(id uint64, _ *int) error {
 }
 
 // Read reads a shard for a node whose own replica is missing or behind.
-func (s *service) Read(r *reads.Request, a *shards.Contents) error {
-	shard := s.node.shards.FindHere(r.Shard)
+func (s *rpcService) Read(r *reads.Request, a *shards.ReadReply) error {
+	shard := s.node.shards.FindLocal(r.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
@@ -123,8 +123,8 @@ type CutMade struct {
 }
 
 // Cut makes a snapshot of a shard for the backup of another node.
-func (s *service) Cut(p *routing.Place, made *CutMade) error {
-	shard := s.node.shards.FindHere(p.Shard)
+func (s *rpcService) Cut(p *routing.Entry, made *CutMade) error {
+	shard := s.node.shards.FindLocal(p.Shard)
 	if !s.node.life.serving.Load() || shard == nil {
 		return errNotServing
 	}
@@ -148,7 +148,7 @@ type CutPiece struct {
 }
 
 // ReadCut serves a snapshot to the backup of another node.
-func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
+func (s *rpcService) ReadCut(r *backup.Request, p *CutPiece) error {
 	reply, err := s.node.backups.cuts.Serve(*r)
 	p.Piece, p.SizeBytes = reply.Piece, reply.SizeBytes
 	if err != nil {
@@ -159,9 +159,9 @@ func (s *service) ReadCut(r *backup.Request, p *CutPiece) error {
 
 // Keep announces that an operator is making this node the leader of a shard. The node then remains the leader
 // regardless of the priorities.
-func (s *service) Keep(id uint64, _ *int) error {
-	shard := s.node.shards.FindHere(id)
-	if !s.node.life.serving.Load() || s.node.life.ending.Load() || shard == nil {
+func (s *rpcService) Keep(id uint64, _ *int) error {
+	shard := s.node.shards.FindLocal(id)
+	if !s.node.life.serving.Load() || s.node.life.stopping.Load() || shard == nil {
 		return errNotServing
 	}
 	shard.Pin()
@@ -169,7 +169,7 @@ func (s *service) Keep(id uint64, _ *int) error {
 }
 
 // Diverged records that another node has diverged and stops.
-func (s *service) Diverged(d *divergence.Notice, _ *int) error {
+func (s *rpcService) Diverged(d *divergence.Notice, _ *int) error {
 	if p := s.node.peers.Members().Others[d.Replica]; p != nil {
 		s.node.comparison.NoteDiverged(p, d.Shard, d.Index)
 	}
@@ -190,14 +190,14 @@ type Marked struct {
 }
 
 // Mark proposes a mark in a shard whose leader is this node.
-func (s *service) Mark(m *Mark, done *Marked) (err error) {
+func (s *rpcService) Mark(m *Mark, done *Marked) (err error) {
 	if !s.node.life.serving.Load() || !s.node.shards.Leads(m.Shard) {
 		done.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(m.TimeoutMs)*time.Millisecond)
 	defer cancel()
-	done.Index, err = s.node.shards.Of(m.Shard).Mark(ctx, time.Duration(m.HoldMs)*time.Millisecond)
+	done.Index, err = s.node.shards.Get(m.Shard).Mark(ctx, time.Duration(m.HoldMs)*time.Millisecond)
 	if err != nil {
 		done.Refusal = raftfault.RefusalOf(err)
 	}
@@ -206,7 +206,7 @@ func (s *service) Mark(m *Mark, done *Marked) (err error) {
 
 // AwaitAt calls Await for a node whose own link is down. Nodes of release 0.6 and earlier lack it, but are never
 // chosen as a detour, because they send no links.Report.
-func (s *service) AwaitAt(p *routing.PlaceAt, applied *bool) error {
+func (s *rpcService) AwaitAt(p *routing.EntryAt, applied *bool) error {
 	if !s.node.life.serving.Load() {
 		return errNotServing
 	}
@@ -218,14 +218,14 @@ func (s *service) AwaitAt(p *routing.PlaceAt, applied *bool) error {
 }
 
 // Pin receives a PinCall.
-func (s *service) Pin(c *moments.PinCall, _ *bool) error {
+func (s *rpcService) Pin(c *moments.PinCall, _ *bool) error {
 	s.node.Moments.Receive(c)
 	return nil
 }
 
 // PinAndReport is like Pin, and returns the highest log time that the jobs of this node may have seen without the pin.
 // Releases 0.5 and 0.6 refuse it.
-func (s *service) PinAndReport(c *moments.PinCall, seenMs *int64) error {
+func (s *rpcService) PinAndReport(c *moments.PinCall, seenMs *int64) error {
 	s.node.Moments.Receive(c)
 	if s.node.life.serving.Load() { // otherwise it runs no jobs
 		*seenMs = s.node.shards.SeenLogMs()

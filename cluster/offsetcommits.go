@@ -42,8 +42,8 @@ func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metada
 	if err != nil {
 		return err
 	}
-	return c.shards.WithinQuota(ctx, s.Id, func() error {
-		have, err := reads.Do(ctx, s.Contents, reads.Committed{Group: groupID(topic, g)})
+	return c.shards.WithinQuota(ctx, s.ID, func() error {
+		have, err := reads.Do(ctx, s.Reader, reads.Committed{Group: groupID(topic, g)})
 		if more := int64(len(metadata) - len(have.Note.Metadata)); err == nil && more > 0 &&
 			have.NoteBytes+more > maxMetadataBytes {
 			err = fault.New(fault.Exhausted, "quota_exceeded",
@@ -63,10 +63,10 @@ func (c *Consumers) Commits(
 	var expected readscope.Shards
 	for _, g := range places {
 		if _, s, err := c.shards.Locate(g.Topic, g.Partition); err == nil {
-			expected |= readscope.Of(s.Id)
+			expected |= readscope.Of(s.ID)
 		}
 	}
-	ctx = c.shards.Together(ctx, expected)
+	ctx = c.shards.WithScope(ctx, expected)
 	for i, g := range places {
 		a, err := bus.RetryMoving(ctx, func() (reads.Offset, error) { return c.readCommit(ctx, g) })
 		if err != nil {
@@ -91,11 +91,11 @@ func (c *Consumers) readCommit(ctx context.Context, g bus.GroupOffset) (none rea
 			return none, nil //nolint:nilerr // there is no such partition
 		}
 	}
-	if err := c.shards.Confirm(ctx, s.Id); err != nil {
+	if err := c.shards.Confirm(ctx, s.ID); err != nil {
 		return none, err
 	}
-	a, err := reads.Do(ctx, c.shards.Of(s.Id).Contents, reads.Committed{Group: groupID(topic, g)})
-	if _, now, err := c.shards.Locate(g.Topic, g.Partition); err == nil && now.Id != s.Id {
+	a, err := reads.Do(ctx, c.shards.Get(s.ID).Reader, reads.Committed{Group: groupID(topic, g)})
+	if _, now, err := c.shards.Locate(g.Topic, g.Partition); err == nil && now.ID != s.ID {
 		return none, raftfault.Moving() // the old shard's offset is out of date or already removed
 	}
 	return a, err
@@ -115,7 +115,7 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 			return none, fmt.Errorf("delete the offset of group %q in %s/%d: %w", g.Group, g.Topic, g.Partition, err)
 		}
 		if r.Code == proposal.NotOpen {
-			err = c.shards.NotOpen(ctx, topic, g.Partition, s)
+			err = c.shards.ExplainNotOpen(ctx, topic, g.Partition, s)
 		}
 		return none, err
 	})
@@ -124,6 +124,6 @@ func (c *Consumers) DeleteCommit(ctx context.Context, g bus.GroupOffset) error {
 
 // ShardLeader returns the leader of a shard and its raft term, as far as this node knows. leader is 0 if there is none.
 func (c *Consumers) ShardLeader(shard uint64) (leader, term uint64) {
-	lead := c.shards.Of(shard).Leader()
-	return lead.Id, lead.Term
+	lead := c.shards.Get(shard).Leader()
+	return lead.ID, lead.Term
 }

@@ -153,7 +153,7 @@ func testBehindNodeServes(t *testing.T) {
 	down := g.follower(2)
 	g.wantValues(down, "orders", 0, []string{"old"})
 	g.stop(down)
-	known := g.nodes[g.leader(2)].shards.Of(2).Store.Applied()
+	known := g.nodes[g.leader(2)].shards.Get(2).Store.Applied()
 	g.append("orders", 0, "new")
 	released := make(chan struct{})
 	g.configs[down].intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
@@ -204,7 +204,7 @@ func testBehindNodeServes(t *testing.T) {
 	if _, err := n.Partition("none", 0); fault.KindOf(err) != fault.NotFound {
 		t.Errorf("a topic that does not exist: %v", err)
 	}
-	if g.nodes[down].Ready() == nil || g.nodes[down].shards.Of(2).Contents.IsCurrent() {
+	if g.nodes[down].Ready() == nil || g.nodes[down].shards.Get(2).Reader.IsCurrent() {
 		t.Error("the node has caught up already")
 	}
 }
