@@ -30,13 +30,14 @@ func (c snapshotCounter) RecoverFromSnapshot(from io.Reader, done <-chan struct{
 type absence struct {
 	*group
 	down      int
-	had       uint64 // the last entry that the stopped node has
+	had       uint64 // the last raft index of the stopped node
 	written   []string
 	disks     []*smallDisk
 	snapshots atomic.Int32
 }
 
-// startAbsence returns such a cluster. With restart, the other nodes are restarted before the writes.
+// startAbsence starts a cluster and creates an absence. If restart is true, the other nodes are restarted before the
+// writes.
 func startAbsence(t *testing.T, restart bool, change func(*Config)) *absence {
 	t.Helper()
 	a := &absence{}
@@ -54,7 +55,7 @@ func startAbsence(t *testing.T, restart bool, change func(*Config)) *absence {
 	a.down = a.follower(firstDataShard)
 	a.wantValues(a.down, "orders", 0, a.written)
 	a.stop(a.down)
-	a.had = a.configs[a.down].has(t)
+	a.had = a.configs[a.down].stoppedIndex(t)
 	for i := range a.nodes {
 		if restart && i != a.down {
 			a.stop(i)
@@ -72,8 +73,8 @@ func (a *absence) write() {
 	a.append("orders", 0, a.written[len(a.written)-1])
 }
 
-// eachRunning waits until a condition holds for the raft log of each node that runs. first is its first entry, and
-// compacted the last one at its latest compaction.
+// eachRunning waits until a condition holds for the raft log of each running node. The condition gets first, the index
+// of the log's first entry, and compacted, the log's last index at its latest compaction.
 func (a *absence) eachRunning(what string, holds func(first, compacted uint64) bool) {
 	a.t.Helper()
 	for i, n := range a.nodes {
@@ -103,30 +104,32 @@ func (a *absence) wantDropped() {
 	a.eachRunning("the missed entries are removed", func(first, _ uint64) bool { return first > a.had+100 })
 }
 
-// comeBack starts the stopped node, waits until it has all records, and returns whether that took a snapshot.
-func (a *absence) comeBack() (restored bool) {
+// restartAbsent starts the stopped node, waits until it has all records, and returns whether that took a snapshot.
+func (a *absence) restartAbsent() (restored bool) {
 	a.t.Helper()
 	a.restart(a.down)
 	a.wantValues(a.down, "orders", 0, a.written)
 	return a.snapshots.Load() > 0
 }
 
-// TestReturningNodeNeedsNoSnapshot: the others keep the entries that a stopped node misses, even if they have not heard
-// from it since they started. They remove the entries once the node has them, without further writes.
+// TestReturningNodeNeedsNoSnapshot: the other nodes retain the raft entries that a stopped node misses, even if they
+// have not heard from it since they started. They remove the entries once the node has caught up, without further
+// writes.
 func TestReturningNodeNeedsNoSnapshot(t *testing.T) { virtual(t, testReturningNodeNeedsNoSnapshot) }
 func testReturningNodeNeedsNoSnapshot(t *testing.T) {
 	testenv.Slow(t)
 	for _, restart := range []bool{false, true} {
 		a := startAbsence(t, restart, func(*Config) {})
 		a.wantKept()
-		if a.comeBack() {
+		if a.restartAbsent() {
 			t.Errorf("the node has restored a snapshot; the others were restarted: %t", restart)
 		}
 		a.wantDropped()
 	}
 }
 
-// TestReturningNodeWritesLargeAppendsOnce: it uses payload files from its start, and not only after a checkpoint.
+// TestReturningNodeWritesLargeAppendsOnce: a node that catches up uses payload files right from its start, not only
+// after its first checkpoint.
 func TestReturningNodeWritesLargeAppendsOnce(t *testing.T) {
 	virtual(t, testReturningNodeWritesLargeAppendsOnce)
 }
@@ -144,15 +147,15 @@ func testReturningNodeWritesLargeAppendsOnce(t *testing.T) {
 	}
 }
 
-// TestEntriesForAbsentNodeAreBounded: the entries are given up at each of their limits, and the node then catches up
-// with a snapshot.
+// TestEntriesForAbsentNodeAreBounded: the entries retained for an absent node are dropped when any of their limits is
+// reached. The node then catches up from a snapshot.
 func TestEntriesForAbsentNodeAreBounded(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	runVirtual(t, "more than the setting allows", func(t *testing.T) {
 		a := startAbsence(t, false, func(c *Config) { c.CatchUpBytes = 1 << 20 })
 		a.wantDropped()
-		if !a.comeBack() {
+		if !a.restartAbsent() {
 			t.Error("the node has restored no snapshot")
 		}
 	})
@@ -160,10 +163,10 @@ func TestEntriesForAbsentNodeAreBounded(t *testing.T) {
 		a := startAbsence(t, false, func(*Config) {})
 		a.wantKept()
 		for _, d := range a.disks {
-			d.capacity.Store(60 << 20) // less than twice what the node tries to keep free, but more than that
+			d.capacity.Store(60 << 20) // between one and two times the space that the node tries to keep free
 		}
 		a.wantDropped()
-		if lack := a.up().disk.Lack(); lack != 0 {
+		if lack := a.anyNode().disk.Lack(); lack != 0 {
 			t.Errorf("the node lacks %d bytes, so it would have deleted results", lack)
 		}
 	})

@@ -28,9 +28,9 @@ func (r *running) shardsOf(t *testing.T, topic string) (all []uint64) {
 	return all
 }
 
-func different(all []uint64) int { return len(slices.Compact(slices.Sorted(slices.Values(all)))) }
+func countDistinct(all []uint64) int { return len(slices.Compact(slices.Sorted(slices.Values(all)))) }
 
-// addShards adds shards to the cluster, which has want data shards then.
+// addShards adds shards to the cluster, and expects it to have want data shards afterwards.
 func (g *group) addShards(want int) {
 	g.t.Helper()
 	g.do(bus.MetaShard, func(n *running) error {
@@ -45,8 +45,8 @@ func (g *group) addShards(want int) {
 	})
 }
 
-// oldTopic has the records of a topic of six partitions. The first three were in the only data shard when others were
-// added.
+// oldTopic has the expected records of a topic with six partitions. The first three were created while the cluster had
+// only one data shard.
 type oldTopic [6][]string
 
 func (o *oldTopic) write(g *group, text string) {
@@ -66,8 +66,8 @@ func (o *oldTopic) check(t *testing.T, g *group) {
 		for p := range o {
 			g.wantValues(i, "old", int32(p), o[p])
 		}
-		if old, made := r.shardsOf(t, "old"), r.shardsOf(t, "new"); different(old[:3]) != 3 || different(old[3:]) < 2 ||
-			different(made) < 2 {
+		if old, made := r.shardsOf(t, "old"), r.shardsOf(t, "new"); countDistinct(old[:3]) != 3 || countDistinct(old[3:]) < 2 ||
+			countDistinct(made) < 2 {
 			t.Errorf("node %d has %v and %v", i, old, made)
 		}
 		testenv.Eventually(t, fmt.Sprintf("node %d uses all shards", i), func() bool {
@@ -83,8 +83,8 @@ func (o *oldTopic) check(t *testing.T, g *group) {
 	}
 }
 
-// TestAddedShards: a cluster that began with the backup of a lone node has one data shard. Others are added while a node
-// is down and clients write, and when a node joins. They survive restarts and backups.
+// TestAddedShards: a cluster that is restored from the backup of a single node has one data shard. More shards are
+// added while a node is down and clients write, and again when a node joins. They survive restarts and backups.
 func TestAddedShards(t *testing.T) { virtual(t, testAddedShards) }
 func testAddedShards(t *testing.T) {
 	testenv.Slow(t)
@@ -113,7 +113,7 @@ func testAddedShards(t *testing.T) {
 	g.restart(2)
 	old.write(g, "all are up")
 	joined := g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	old.write(g, "another one joined")
 	g.addShards(4)
 	old.check(t, g)
@@ -133,7 +133,7 @@ func testAddedShards(t *testing.T) {
 }
 
 // TestRestoreContinuesFilling: a cluster is restored from a backup that was made before the added shards had their
-// share. They get it then, also the namespaces that were just being copied.
+// share of the data. The moves are then completed, including those of namespaces that were being copied.
 func TestRestoreContinuesFilling(t *testing.T) { virtual(t, testRestoreContinuesFilling) }
 func testRestoreContinuesFilling(t *testing.T) {
 	testenv.Slow(t)
@@ -162,15 +162,15 @@ func testRestoreContinuesFilling(t *testing.T) {
 	for _, name := range []string{backups[0], backups[max(0, len(backups)-2)]} {
 		r := startGroup(t, 3, func(c *Config) { c.Restore = name }).nodes[0]
 		testenv.Eventually(t, "each shard has a partition and is filled", func() bool {
-			return different(r.shardsOf(t, "old")) == 3 && len(r.shards.UsableShards()) == 3
+			return countDistinct(r.shardsOf(t, "old")) == 3 && len(r.shards.UsableShards()) == 3
 		})
 	}
 }
 
-// TestShardThatIsNotOpen: another node may create a topic in a shard that this one still has to open. Until then, calls
-// that need the shard fail as if it had no leader. A backup that lacks the shard is not restored.
-func TestShardThatIsNotOpen(t *testing.T) { virtual(t, testShardThatIsNotOpen) }
-func testShardThatIsNotOpen(t *testing.T) {
+// TestShardNotYetOpened: another node may create a topic in a shard that this node has not opened yet. Until it has,
+// calls that need the shard fail as if it had no leader. A backup that lacks the shard is not restored.
+func TestShardNotYetOpened(t *testing.T) { virtual(t, testShardNotYetOpened) }
+func testShardNotYetOpened(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	_, err := r.shards.Meta().Call(within(t, testenv.Patience), 64, func(b []byte) []byte {
 		return proposal.EncodeCreateTopic(b, state.Topic{Name: "early", Shards: []uint64{firstDataShard + 1}})
@@ -181,9 +181,9 @@ func testShardThatIsNotOpen(t *testing.T) {
 			_, err := services.Topics.Append(within(t, 50*time.Millisecond), bus.Append{
 				Topic: "early", Partition: bus.AnyPartition, Block: block("x"), IdempotencyKey: key,
 			})
-			kind(t, err, fault.Unavailable, "no_quorum")
+			wantFault(t, err, fault.Unavailable, "no_quorum")
 		}
 	}
 	_, err = Open(t.Context(), Config{Dir: t.TempDir(), Restore: r.backUp(t)})
-	kind(t, err, fault.Invalid, "invalid_backup")
+	wantFault(t, err, fault.Invalid, "invalid_backup")
 }

@@ -16,13 +16,13 @@ import (
 	"leat/log/bus"
 )
 
-// up is a running node of the group.
-func (g *group) up() *running {
+// anyNode returns any running node of the group.
+func (g *group) anyNode() *running {
 	return g.nodes[slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil })]
 }
 
-// change has the leader of the metadata change the members.
-func (g *group) change(what func(context.Context, *running) (bus.Member, error)) bus.Member {
+// changeMembers runs a membership change on the leader of the metadata shard.
+func (g *group) changeMembers(what func(context.Context, *running) (bus.Member, error)) bus.Member {
 	g.t.Helper()
 	var m bus.Member
 	g.do(bus.MetaShard, func(n *running) (err error) {
@@ -32,10 +32,10 @@ func (g *group) change(what func(context.Context, *running) (bus.Member, error))
 	return m
 }
 
-// invitation is what a running node tells one that is to join.
+// invitation returns the invitation that a running node gives to a joining node.
 func (g *group) invitation() *membership.Invitation {
 	g.t.Helper()
-	m, err := g.up().Membership(within(g.t, testenv.Patience))
+	m, err := g.anyNode().Membership(within(g.t, testenv.Patience))
 	if err != nil {
 		g.t.Fatal(err)
 	}
@@ -46,11 +46,11 @@ func (g *group) invitation() *membership.Invitation {
 	return out
 }
 
-// add adds a node and opens it, and returns where it is in the group.
+// add adds a node to the cluster and opens it. It returns the node's index in the group.
 func (g *group) add(id string, change ...func(*Config)) int {
 	g.t.Helper()
 	c := Config{Dir: g.t.TempDir(), NodeID: id, URL: "http://" + id, Dialer: g.newHost()}
-	m := g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+	m := g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: id, RaftAddress: raftAddress(c), URL: c.URL, Priority: 1}, 0)
 	})
 	if m.State != membership.Joining {
@@ -65,8 +65,8 @@ func (g *group) add(id string, change ...func(*Config)) int {
 	return len(g.nodes) - 1
 }
 
-// settled waits until all running nodes have these members, and no change is in progress.
-func (g *group) settled(want ...string) {
+// awaitMembers waits until all running nodes have these members, and no change is in progress.
+func (g *group) awaitMembers(want ...string) {
 	g.t.Helper()
 	testenv.Eventually(g.t, fmt.Sprintf("the members are %v", want), func() bool {
 		for _, r := range g.nodes {
@@ -89,28 +89,28 @@ func (g *group) settled(want ...string) {
 	})
 }
 
-// voters are the names of those who vote in a shard.
+// voters returns the names of the voters of a shard.
 func (g *group) voters(shard uint64) []string {
 	g.t.Helper()
 	var has map[uint64]bool
-	testenv.Succeeds(g.t, "the leader knows the replicas", func() (err error) { // a new one may not be ready yet
+	testenv.Succeeds(g.t, "the leader knows the replicas", func() (err error) { // a new leader may not be ready yet
 		has, err = g.nodes[g.leader(shard)].control.Raft.Replicas(within(g.t, control.ChangeTimeout), shard)
 		return err
 	})
 	var all []string
 	for replica, votes := range has {
 		if votes {
-			all = append(all, g.up().peers.Name(peer.MemberOf(replica)))
+			all = append(all, g.anyNode().peers.Name(peer.MemberOf(replica)))
 		}
 	}
 	slices.Sort(all)
 	return all
 }
 
-// TestAddAndRemove: a node that is added votes in the metadata shard, gets its share of the others, can restart and
-// lead, and answers about all data. One that is removed hands over what it keeps, ends, and is refused from then on.
-func TestAddAndRemove(t *testing.T) { virtual(t, testAddAndRemove) }
-func testAddAndRemove(t *testing.T) {
+// TestAddAndRemoveMembers: an added node votes in the metadata shard, gets its share of the data shards, can restart and lead,
+// and serves all data. A removed node hands over its replicas, shuts down, and is refused from then on.
+func TestAddAndRemoveMembers(t *testing.T) { virtual(t, testAddAndRemoveMembers) }
+func testAddAndRemoveMembers(t *testing.T) {
 	testenv.Slow(t)
 	g := startGroup(t, 3)
 	g.createTopic("orders", 3)
@@ -133,18 +133,18 @@ func testAddAndRemove(t *testing.T) {
 	write(0, 12)
 	d := g.add("d")
 	g.nodes[d].awaitReady(t)
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	if got := g.voters(bus.MetaShard); !slices.Equal(got, []string{"a", "b", "c", "d"}) {
 		t.Errorf("in the metadata shard vote %v", got)
 	}
 	g.placed(4, "a", "b", "c", "d")
 	write(12, 24)
 	check(0, 1, 2, d)
-	for range 2 { // with its entries in the log, and once more
+	for range 2 { // first with its entries still in the raft log, then again
 		g.stop(d)
 		write(24, 27)
 		g.restart(d)
-		g.settled("a", "b", "c", "d")
+		g.awaitMembers("a", "b", "c", "d")
 		check(d)
 		write(27, 30)
 		check(d)
@@ -153,54 +153,54 @@ func testAddAndRemove(t *testing.T) {
 		err := g.nodes[g.leader(bus.MetaShard)].Transfer(within(t, 10*time.Second), bus.MetaShard, g.nodes[d].ID())
 		return err == nil
 	})
-	// The leader of the metadata goes first, then two of the old nodes are gone for good.
+	// Remove the leader of the metadata shard first. After that, two of the original nodes are gone.
 	for _, id := range []string{"c", "d"} {
-		m := g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, id) })
+		m := g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, id) })
 		if m.State != membership.Leaving {
 			t.Fatalf("%+v", m)
 		}
 		i := int(id[0] - 'a')
-		kind(t, g.ended(i), fault.Conflict, "member_removed")
-		g.settled(slices.DeleteFunc([]string{"a", "b", "d"}, func(s string) bool { return s == id })...)
+		wantFault(t, g.awaitShutdown(i), fault.Conflict, "member_removed")
+		g.awaitMembers(slices.DeleteFunc([]string{"a", "b", "d"}, func(s string) bool { return s == id })...)
 		write(30, 33)
-		if m := g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, id) }); m.State != membership.Removed {
+		if m := g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, id) }); m.State != membership.Removed {
 			t.Errorf("removed again: %+v", m)
 		}
 		n, err := Open(t.Context(), listening(t, g.configs[i]))
-		if err == nil { // nobody answered it in time
+		if err == nil { // no node answered its probe in time
 			err = n.Run(t.Context())
 		}
-		kind(t, err, fault.Conflict, "member_removed")
+		wantFault(t, err, fault.Conflict, "member_removed")
 	}
 	check(0, 1)
 }
 
-// TestLeavesBeforeItIsReady: a member that is removed while it starts hands over the shards that it already leads.
-func TestLeavesBeforeItIsReady(t *testing.T) { virtual(t, testLeavesBeforeItIsReady) }
-func testLeavesBeforeItIsReady(t *testing.T) {
+// TestRemoveStartingMember: a member that is removed while it is starting hands over the shards that it already leads.
+func TestRemoveStartingMember(t *testing.T) { virtual(t, testRemoveStartingMember) }
+func testRemoveStartingMember(t *testing.T) {
 	g := startGroup(t, 3)
 	d := g.add("d")
 	g.nodes[d].awaitReady(t)
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	shard := g.nodes[d].shards.Locals()[1].ID
 	testenv.Eventually(t, "the new node leads a shard", func() bool {
 		return g.nodes[g.leader(shard)].Transfer(within(t, 10*time.Second), shard, g.nodes[d].ID()) == nil
 	})
 	g.nodes[d].life.ready.Store(false)
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
-	kind(t, g.ended(d), fault.Conflict, "member_removed")
-	g.settled("a", "b", "c")
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
+	wantFault(t, g.awaitShutdown(d), fault.Conflict, "member_removed")
+	g.awaitMembers("a", "b", "c")
 }
 
-// ended waits until a node has ended by itself, and returns why.
-func (g *group) ended(i int) error {
+// awaitShutdown waits until a node has shut down on its own, and returns the reason.
+func (g *group) awaitShutdown(i int) error {
 	g.t.Helper()
 	r := g.nodes[i]
 	g.nodes[i] = nil
 	select {
-	case err := <-r.over:
-		r.over <- nil // for the end of the test
+	case err := <-r.result:
+		r.result <- nil // for the cleanup of the test
 		return err
 	case <-time.After(testenv.Patience):
 		g.t.Fatalf("node %d still runs", i)
@@ -208,10 +208,10 @@ func (g *group) ended(i int) error {
 	}
 }
 
-// TestReplace: a node that has lost its directory is refused until it has rejoined under a new number; then it has
-// all data again. The old directory stays refused.
-func TestReplace(t *testing.T) { virtual(t, testReplace) }
-func testReplace(t *testing.T) {
+// TestReplaceMember: a node that has lost its directory is refused until it rejoins with a new replica ID. It then gets all
+// data again. The old directory is still refused.
+func TestReplaceMember(t *testing.T) { virtual(t, testReplaceMember) }
+func testReplaceMember(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	var want []string
@@ -226,13 +226,13 @@ func testReplace(t *testing.T) {
 	g.stop(2)
 	old := g.configs[2]
 	write(10)
-	m := g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+	m := g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: "c"}, 3)
 	})
 	if m.State != membership.Joining || m.ReplicaID != 4 || m.RaftAddress != old.Members[2].RaftAddress {
 		t.Fatalf("%+v", m)
 	}
-	if again := g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+	if again := g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: "c"}, 3)
 	}); again.ReplicaID != 4 {
 		t.Fatalf("again: %+v", again)
@@ -246,7 +246,7 @@ func testReplace(t *testing.T) {
 		t.Fatal(again, err)
 	}
 	g.restart(2)
-	g.settled("a", "b", "c")
+	g.awaitMembers("a", "b", "c")
 	write(10)
 	g.wantValues(2, "orders", 0, want)
 	if id := g.nodes[2].ID(); id != 4 {
@@ -256,7 +256,7 @@ func testReplace(t *testing.T) {
 	write(3)
 	g.restart(2)
 	g.wantValues(2, "orders", 0, want)
-	// The directory that was set aside, and an empty one, are refused.
+	// Both the old directory and an empty one are refused.
 	g.stop(2)
 	for name, dir := range map[string]string{"old": aside, "empty": t.TempDir()} {
 		old.Dir = dir
@@ -271,17 +271,17 @@ func testReplace(t *testing.T) {
 	fresh := g.configs[2]
 	fresh.Dir, fresh.Invitation = t.TempDir(), g.invitation()
 	_, err = Open(t.Context(), listening(t, fresh))
-	kind(t, err, fault.Conflict, "identity_lost")
+	wantFault(t, err, fault.Conflict, "identity_lost")
 }
 
-// TestRefusedChanges: impossible changes are refused, and those that would leave too few members.
-func TestRefusedChanges(t *testing.T) { virtual(t, testRefusedChanges) }
-func testRefusedChanges(t *testing.T) {
+// TestInvalidMembershipChanges: impossible membership changes are refused, and so are changes that would leave too few members.
+func TestInvalidMembershipChanges(t *testing.T) { virtual(t, testInvalidMembershipChanges) }
+func testInvalidMembershipChanges(t *testing.T) {
 	lone := start(t, Config{Dir: t.TempDir()})
 	_, err := lone.AddMember(t.Context(), bus.Member{ID: "x"}, 0)
-	kind(t, err, fault.Conflict, "not_clustered")
+	wantFault(t, err, fault.Conflict, "not_clustered")
 	_, err = lone.RemoveMember(t.Context(), "x")
-	kind(t, err, fault.Conflict, "not_clustered")
+	wantFault(t, err, fault.Conflict, "not_clustered")
 
 	g := startGroup(t, 3)
 	refused := func(want string, what func(context.Context, *running) (bus.Member, error)) {
@@ -305,14 +305,14 @@ func testRefusedChanges(t *testing.T) {
 	refused("not_found", add(bus.Member{ID: "a"}, 9))
 	refused("member_exists", add(bus.Member{ID: "a", RaftAddress: "127.0.0.1:9"}, 0))
 	refused("member_exists", add(bus.Member{ID: "x", RaftAddress: g.configs[0].Members[0].RaftAddress}, 0))
-	if m := g.change(add(bus.Member{ID: "a", RaftAddress: g.configs[0].Members[0].RaftAddress}, 0)); m.State != membership.Voting || m.ReplicaID != 1 {
+	if m := g.changeMembers(add(bus.Member{ID: "a", RaftAddress: g.configs[0].Members[0].RaftAddress}, 0)); m.State != membership.Voting || m.ReplicaID != 1 {
 		t.Errorf("the same again: %+v", m)
 	}
-	g.change(add(bus.Member{ID: "x", RaftAddress: "127.0.0.1:9"}, 0)) // it never comes
+	g.changeMembers(add(bus.Member{ID: "x", RaftAddress: "127.0.0.1:9"}, 0)) // this node never starts
 	refused("membership_changing", add(bus.Member{ID: "y", RaftAddress: "127.0.0.1:10"}, 0))
 	refused("membership_changing", remove("a"))
-	g.change(remove("x"))
-	g.settled("a", "b", "c")
+	g.changeMembers(remove("x"))
+	g.awaitMembers("a", "b", "c")
 	down := g.follower(bus.MetaShard)
 	g.stop(down)
 	up := g.configs[(down+1)%3].NodeID
@@ -321,15 +321,15 @@ func testRefusedChanges(t *testing.T) {
 		return r.peers.Status(uint64(down+1)) == nil
 	})
 	refused("quorum_at_risk", remove(up))
-	g.change(remove(g.configs[down].NodeID))
-	testenv.Eventually(t, "two are left", func() bool { return len(g.up().Members()) == 2 })
+	g.changeMembers(remove(g.configs[down].NodeID))
+	testenv.Eventually(t, "two are left", func() bool { return len(g.anyNode().Members()) == 2 })
 	refused("quorum_at_risk", remove(up))
 }
 
-// TestSecureMembers: with certificates a new member may connect with its own, from when it is added until it is
+// TestMembershipChangesWithTLS: with TLS, a new member can connect with its own certificate from the time it is added until it is
 // removed.
-func TestSecureMembers(t *testing.T) { virtual(t, testSecureMembers) }
-func testSecureMembers(t *testing.T) {
+func TestMembershipChangesWithTLS(t *testing.T) { virtual(t, testMembershipChangesWithTLS) }
+func testMembershipChangesWithTLS(t *testing.T) {
 	testenv.Slow(t)
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })
@@ -354,14 +354,14 @@ func testSecureMembers(t *testing.T) {
 	}
 	d := g.add("d", func(c *Config) { c.Credentials = ca.issue(t, "d") })
 	g.nodes[d].awaitReady(t)
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.wantValues(d, "orders", 0, []string{"x"})
 	if got := knock("d", 4); got != "identity_lost" {
 		t.Errorf("with another directory: %q", got)
 	}
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
-	kind(t, g.ended(d), fault.Conflict, "member_removed")
-	g.settled("a", "b", "c")
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
+	wantFault(t, g.awaitShutdown(d), fault.Conflict, "member_removed")
+	g.awaitMembers("a", "b", "c")
 	if got := knock("d", 4); got != "member_removed" {
 		t.Errorf("once it is removed: %q", got)
 	}

@@ -16,19 +16,20 @@ import (
 	"leat/log/bus"
 )
 
-// leastFree is the free space that a node always keeps on a small disk. Entries and snapshots that other nodes send
-// may use all but a quarter of the reserve. Half of that quarter is allowed for what is not admitted: checkpoints, and
-// the zeros ahead of the raft log. Leaders refuse writes earlier, but that is no bound: they do not limit snapshots, and
-// the status that they rely on may be late.
+// leastFree is the free space that a node must always have on a small disk.
+//
+// Entries and snapshots from other nodes may use all but a quarter of the reserve. Writes that bypass admission
+// (checkpoints and the preallocation of the raft log) may use half of that quarter. Leaders refuse writes earlier, but
+// that guarantees nothing: they do not limit snapshots, and they rely on a status that may be outdated.
 const leastFree = reserve / 8
 
-// smallDisk is the machine's file system with a capacity. The files in the data directory count against it.
+// smallDisk is the real file system with a limited capacity. The files in the data directory count against it.
 type smallDisk struct {
 	log.FS
 	capacity atomic.Int64
-	least    atomic.Int64 // free bytes at the fullest measurement
-	applying gate         // for large writes to the files of shards
-	noLinks  bool         // so large appends are written twice
+	least    atomic.Int64 // the lowest free space measured, in bytes
+	applying gate         // blocks large writes to the files of shards
+	noLinks  bool         // disables hard links, so large appends are written twice
 }
 
 func newSmallDisk(capacity int64) *smallDisk {
@@ -51,7 +52,7 @@ func (d *smallDisk) Space(dir string) (free, total int64, err error) {
 			return nil
 		}
 		if err == nil && !entry.IsDir() {
-			if s := info.Sys().(*syscall.Stat_t); !counted[s.Ino] { // files have holes, and several names
+			if s := info.Sys().(*syscall.Stat_t); !counted[s.Ino] { // files may be sparse or hard-linked
 				free, counted[s.Ino] = free-min(info.Size(), s.Blocks*512), true
 			}
 		}
@@ -109,9 +110,9 @@ func (g *group) writeLarge(partition int32) (refused bool) {
 	return refused
 }
 
-// TestFullClusterGrows: three full nodes get a fourth. That one gets a shard and takes replicas from all
-// of them. Writes then go on until the cluster is full again, and no node fills its disk, not even one that gets
-// replicas back from a node that was full before it.
+// TestFullClusterGrows: a fourth node joins three full ones. It gets a new shard and takes over replicas from all
+// three. Writes then continue until the cluster is full again. No node fills its disk completely, not even one that
+// takes replicas back from a node that became full earlier.
 func TestFullClusterGrows(t *testing.T) { virtual(t, testFullClusterGrows) }
 func testFullClusterGrows(t *testing.T) {
 	testenv.Slow(t)
@@ -121,7 +122,7 @@ func testFullClusterGrows(t *testing.T) {
 		c.FS = disks[len(disks)-1]
 	})
 	g.createTopic("orders", 3)
-	// Writes go on after a refusal, because a node gets space back when it compacts its raft log or gives up a shard.
+	// Keep writing after a refusal, because a node regains space when it compacts its raft log or drops a replica.
 	writes := int32(0)
 	writeUntil := func(what string, done func() bool) {
 		testenv.Eventually(t, what, func() bool {
@@ -137,9 +138,9 @@ func testFullClusterGrows(t *testing.T) {
 		return slices.ContainsFunc(g.nodes, func(r *running) bool { return r.disk.Short() && r.RaftLogBytes() < 8<<20 })
 	})
 	g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	testenv.Eventually(t, "the new node has a shard, and the old ones have space", func() bool {
-		r := g.up()
+		r := g.anyNode()
 		return len(r.shards.Data()) == 4 && r.control.Filling() == 0 &&
 			!slices.ContainsFunc(g.nodes, func(r *running) bool { return r.disk.Short() })
 	})
@@ -154,9 +155,9 @@ func testFullClusterGrows(t *testing.T) {
 	}
 }
 
-// TestCatchUpOnASmallDisk: a node that returns to more data than its disk can take stays behind instead of filling the
-// disk, and catches up once it has space. That holds for snapshots, and for raft entries even if the node applies them
-// much later than it stores them.
+// TestCatchUpOnASmallDisk: if a returning node has missed more data than fits on its disk, it stays behind instead of
+// filling the disk, and catches up once it has space. This holds for snapshots and for raft entries, even if the node
+// applies the entries long after it stores them.
 func TestCatchUpOnASmallDisk(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

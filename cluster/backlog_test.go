@@ -16,7 +16,7 @@ import (
 	"leat/log/bus"
 )
 
-// testBacklog is a backlog whose disk only the test measures. Its replicas are not run by raft.
+// testBacklog is a backlog whose disk is measured only when the test asks. Its replicas do not run raft.
 type testBacklog struct {
 	*intake.Backlog
 	t     *testing.T
@@ -60,7 +60,7 @@ func (c *testBacklog) replica(name string) *shards.Local {
 	return shards.NewSet(nil).NewLocal(firstDataShard, 1, 99, m, nil, nil, nil).Local()
 }
 
-// completes reports whether the last chunk of a snapshot is admitted. It has no data.
+// completes reports whether an empty last chunk of a snapshot is admitted.
 func (c *testBacklog) completes(s *shards.Local, index uint64, size int64) bool {
 	return c.AdmitChunk(s, peer.Chunk{Index: index, Offset: size, Last: true}, size)
 }
@@ -100,9 +100,9 @@ func snapshotOf(t *testing.T, r *running, mebibytes int) (stream []byte, index u
 	return out.Bytes(), cut.Index()
 }
 
-// TestSnapshotsClaimTheirSpace: the space for unpacking a snapshot is not given to anything else, before and after the
-// next measurement, until the snapshot has been unpacked or never will be.
-func TestSnapshotsClaimTheirSpace(t *testing.T) {
+// TestSnapshotsReserveDiskSpace: the space for unpacking a snapshot stays reserved, both before and after the next
+// measurement, until the snapshot has been unpacked or discarded.
+func TestSnapshotsReserveDiskSpace(t *testing.T) {
 	t.Parallel()
 
 	runVirtual(t, "others are refused", func(t *testing.T) {
@@ -133,7 +133,7 @@ func TestSnapshotsClaimTheirSpace(t *testing.T) {
 		for c.AdmitChunk(s, chunk, chunk.Offset+chunk.Bytes) {
 			chunk.Offset += chunk.Bytes
 		}
-		if chunk.Offset != 16<<20 { // twice as much leaves 8 MiB, and a quarter of the reserve is 6
+		if chunk.Offset != 16<<20 { // file plus unpacked copy leave 8 MiB, and a quarter of the reserve is 6 MiB
 			t.Errorf("%d MiB were admitted, want 16", chunk.Offset>>20)
 		}
 	})

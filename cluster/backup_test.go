@@ -32,7 +32,7 @@ func (r *running) backUp(t testing.TB) string {
 	return name
 }
 
-// continueBackup writes a backup to a file. With the file of an older one it is incremental.
+// continueBackup writes a backup to a file. If it is given the file of an older backup, the new one is incremental.
 func (r *running) continueBackup(t testing.TB, name, older string) {
 	t.Helper()
 	since := ""
@@ -48,20 +48,20 @@ func (r *running) continueBackup(t testing.TB, name, older string) {
 	must(t, os.WriteFile(name, content.Bytes(), 0o600))
 }
 
-// lagging applies entries late, but as fast as they come on average.
-type lagging struct{ sm.IOnDiskStateMachine }
+// delayedMachine is a state machine that applies entries with a delay, but keeps up on average.
+type delayedMachine struct{ sm.IOnDiskStateMachine }
 
-func (l lagging) Update(entries []sm.Entry) ([]sm.Entry, error) {
+func (l delayedMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	if entries[0].Index%16 == 0 {
 		time.Sleep(20 * time.Millisecond)
 	}
 	return l.IOnDiskStateMachine.Update(entries)
 }
 
-// TestBackupIsOneMoment: a client writes each number to one shard after the other, while shards change their leaders.
-// Whatever a backup holds was once all that had been written, also on a node that is late in one of the shards.
-func TestBackupIsOneMoment(t *testing.T) { virtual(t, testBackupIsOneMoment) }
-func testBackupIsOneMoment(t *testing.T) {
+// TestBackupIsConsistent: a client writes each number to all shards in sequence, while the leaders change. Every backup
+// holds exactly what had been written at some point in time, even if it is made on a node that lags in one shard.
+func TestBackupIsConsistent(t *testing.T) { virtual(t, testBackupIsConsistent) }
+func testBackupIsConsistent(t *testing.T) {
 	const shards, backups = 3, 4
 	g := startGroup(t, 3, func(c *Config) {
 		if c.NodeID != "c" {
@@ -69,7 +69,7 @@ func testBackupIsOneMoment(t *testing.T) {
 		}
 		c.intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
 			if shard == firstDataShard {
-				return lagging{m}
+				return delayedMachine{m}
 			}
 			return m
 		}
@@ -77,7 +77,7 @@ func testBackupIsOneMoment(t *testing.T) {
 	g.createTopic("numbers", shards)
 	ctx, stop := context.WithCancel(t.Context())
 	var mu sync.Mutex
-	var written int // numbers that are in all shards
+	var written int // how many numbers are in all shards
 	var running sync.WaitGroup
 	running.Go(func() {
 		for n := 0; ctx.Err() == nil; n++ {
@@ -120,15 +120,15 @@ func testBackupIsOneMoment(t *testing.T) {
 	}
 }
 
-// TestRestoredCluster: new nodes with other names continue where the backup ends. They survive restarts, and a node that
-// joins them gets everything.
+// TestRestoredCluster: a cluster of new nodes with different names continues from a backup. It survives restarts, and a
+// node that joins it gets all data.
 func TestRestoredCluster(t *testing.T) { virtual(t, testRestoredCluster) }
 func testRestoredCluster(t *testing.T) {
 	old := start(t, Config{Dir: t.TempDir(), DataShards: 3})
 	ctx := within(t, testenv.Patience)
 	_, err := old.CreateTopic(ctx, "orders", 3)
 	must(t, err)
-	// The members of the old cluster mean nothing to the new one.
+	// The new cluster ignores the member list of the old one.
 	members := bus.Doc{Key: membership.DocumentKey, Value: []byte(`{"format":1}`)}
 	_, err = old.Transact(ctx, bus.Txn{Shard: bus.MetaShard, Puts: []bus.Doc{members}})
 	must(t, err)
@@ -152,7 +152,7 @@ func testRestoredCluster(t *testing.T) {
 	if n := len(g.nodes[0].shards.Data()); n != 3 {
 		t.Fatalf("%d data shards", n)
 	}
-	// A version of a change that the backup does not have stands for no other one.
+	// The version of a write made after the backup is not reused for another write.
 	put.Fence = &bus.Fence{Key: "key", Version: 0}
 	again, err := g.nodes[0].Forwarding().Transact(ctx, put)
 	must(t, err)
@@ -168,7 +168,7 @@ func testRestoredCluster(t *testing.T) {
 		g.wantValues(i, "orders", 1, want)
 	}
 	joined := g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.wantValues(joined, "orders", 1, want)
 	g.nodes[0].maintenance.CompactRaftLog(t.Context())
 	g.stop(0)
@@ -177,9 +177,10 @@ func testRestoredCluster(t *testing.T) {
 	g.wantValues(0, "orders", 1, append(want, "more"))
 }
 
-// TestWrongRestores: a node is not made from a damaged backup, over other data, or from another backup than its peers.
-func TestWrongRestores(t *testing.T) { virtual(t, testWrongRestores) }
-func testWrongRestores(t *testing.T) {
+// TestInvalidRestores: a restore is refused if the backup is damaged, if the directory has other data, or if the other
+// nodes were restored from a different backup.
+func TestInvalidRestores(t *testing.T) { virtual(t, testInvalidRestores) }
+func testInvalidRestores(t *testing.T) {
 	source := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, testenv.Patience)
 	if _, err := source.CreateTopic(ctx, "orders", 1); err != nil {
@@ -227,7 +228,7 @@ func testWrongRestores(t *testing.T) {
 		}
 		must(t, r.stop())
 		must(t, os.Remove(bad))
-		must(t, start(t, Config{Dir: dir, Restore: bad}).stop()) // it has begun with that backup, or another
+		must(t, start(t, Config{Dir: dir, Restore: bad}).stop()) // the directory is already in use, whichever backup it came from
 		refused(Config{Dir: dir, Restore: source.backUp(t)}, "not_empty")
 	}
 	refused(Config{Dir: t.TempDir(), Restore: filepath.Join(t.TempDir(), "none")}, "invalid_backup")
@@ -240,7 +241,7 @@ func testWrongRestores(t *testing.T) {
 	refused(listening(t, g.configs[1]), "other_cluster")
 }
 
-// TestRepeatedRestore: a node that is restarted with the same settings keeps its data, and says so.
+// TestRepeatedRestore: a node that is restarted with the same restore setting keeps its data, and logs that.
 func TestRepeatedRestore(t *testing.T) { virtual(t, testRepeatedRestore) }
 func testRepeatedRestore(t *testing.T) {
 	source := start(t, Config{Dir: t.TempDir()})
@@ -256,17 +257,17 @@ func testRepeatedRestore(t *testing.T) {
 	}
 }
 
-// receiver takes some time for each write.
-type receiver time.Duration
+// slowWriter is a writer that takes some time for each write.
+type slowWriter time.Duration
 
-func (r receiver) Write(p []byte) (int, error) {
+func (r slowWriter) Write(p []byte) (int, error) {
 	time.Sleep(time.Duration(r))
 	return len(p), nil
 }
 
-// TestBackupYields: beside clients, a backup pauses for much longer than it works, but no longer because its receiver is
-// slow.
-func TestBackupYields(t *testing.T) {
+// TestBackupYieldsToClients: while clients write, a backup pauses much longer than it works. A slow receiver does not lengthen
+// the pauses.
+func TestBackupYieldsToClients(t *testing.T) {
 	t.Parallel()
 	const writes, work = 10, time.Millisecond
 	for _, c := range []struct {
@@ -277,11 +278,11 @@ func TestBackupYields(t *testing.T) {
 		{0, work, false, writes * (yieldShare + 1) * work},
 		{0, work, true, writes * work},
 		{time.Second, work, false, writes * (work + time.Second)},
-		{0, time.Minute, false, writes * (time.Minute + maxYield)}, // it has waited for another node
+		{0, time.Minute, false, writes * (time.Minute + maxYield)}, // the backup was waiting for another node
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			entries := uint64(0)
-			y := &yieldingWriter{ctx: t.Context(), to: receiver(c.receiver), resumed: time.Now(), applied: func() uint64 {
+			y := &yieldingWriter{ctx: t.Context(), to: slowWriter(c.receiver), resumed: time.Now(), applied: func() uint64 {
 				if !c.idle {
 					entries++
 				}

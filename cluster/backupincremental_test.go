@@ -18,7 +18,7 @@ import (
 	"leat/log/bus"
 )
 
-// content is what the partitions of all topics hold: the first offset, then the records.
+// content returns the first offset and the records of every partition of every topic.
 func (r *running) content(t testing.TB) map[string][]string {
 	t.Helper()
 	all := make(map[string][]string)
@@ -32,21 +32,21 @@ func (r *running) content(t testing.TB) map[string][]string {
 	return all
 }
 
-// changing is a cluster between its backups.
-type changing struct {
+// changingCluster is a cluster that is modified between backups.
+type changingCluster struct {
 	*group
 	rng     *rand.Rand
 	written int
 }
 
-func (c *changing) write(topic string, partitions int32) {
+func (c *changingCluster) write(topic string, partitions int32) {
 	for range 20 + c.rng.IntN(20) {
 		c.append(topic, c.rng.Int32N(partitions), fmt.Sprint("record ", c.written))
 		c.written++
 	}
 }
 
-func (c *changing) trim(topic string) {
+func (c *changingCluster) trim(topic string) {
 	p, err := c.nodes[c.leader(bus.MetaShard)].Partition(topic, 0)
 	must(c.t, err)
 	first := p.First + log.Offset(c.rng.Int64N(int64(p.Next-p.First)+1))
@@ -56,12 +56,12 @@ func (c *changing) trim(topic string) {
 	})
 }
 
-func (c *changing) recreate(topic string) {
+func (c *changingCluster) recreate(topic string) {
 	c.do(bus.MetaShard, func(n *running) error { return n.Forwarding().DeleteTopic(within(c.t, testenv.Patience), topic) })
 	c.createTopic(topic, 1)
 }
 
-func (c *changing) grow(topic string, partitions int32) {
+func (c *changingCluster) grow(topic string, partitions int32) {
 	c.do(bus.MetaShard, func(n *running) error {
 		_, err := n.Forwarding().GrowTopic(within(c.t, testenv.Patience), topic, partitions)
 		return err
@@ -71,23 +71,23 @@ func (c *changing) grow(topic string, partitions int32) {
 	})
 }
 
-// join adds a node that gets everything in snapshots, and changes a leader.
-func (c *changing) join(id string) {
+// join adds a node that gets all its data from snapshots, and changes a leader.
+func (c *changingCluster) join(id string) {
 	leader := c.leader(firstDataShard)
 	must(c.t, c.nodes[leader].Transfer(within(c.t, testenv.Patience), firstDataShard, uint64(1+(leader+1)%3)))
 	for _, n := range c.nodes {
 		n.maintenance.CompactRaftLog(c.t.Context())
 	}
 	c.add(id)
-	c.settled("a", "b", "c", id)
+	c.awaitMembers("a", "b", "c", id)
 }
 
-// TestIncrementalBackups: a backup that continues others restores to what there was when it was made, whatever happened
-// in between, and whichever node answers.
+// TestIncrementalBackups: a chain of backups restores the state at the time of the last one, whatever happened between
+// them and whichever node made them.
 func TestIncrementalBackups(t *testing.T) { virtual(t, testIncrementalBackups) }
 func testIncrementalBackups(t *testing.T) {
 	testenv.Slow(t)
-	c := &changing{group: startGroup(t, 3), rng: testenv.Rand(t)}
+	c := &changingCluster{group: startGroup(t, 3), rng: testenv.Rand(t)}
 	c.createTopic("kept", 2)
 	c.createTopic("again", 2)
 	rounds := []func(){
@@ -120,7 +120,7 @@ func testIncrementalBackups(t *testing.T) {
 	}
 }
 
-// TestIncrementalBackupIsSmall: its size depends on what is new.
+// TestIncrementalBackupIsSmall: the size of an incremental backup depends only on the new records.
 func TestIncrementalBackupIsSmall(t *testing.T) { virtual(t, testIncrementalBackupIsSmall) }
 func testIncrementalBackupIsSmall(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
@@ -131,7 +131,7 @@ func testIncrementalBackupIsSmall(t *testing.T) {
 		_, err := r.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block(long)})
 		must(t, err)
 	}
-	// A backup repeats the records of the last millisecond of the one before.
+	// A backup repeats the records of the last millisecond of its base.
 	time.Sleep(time.Millisecond)
 	_, err = r.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block(long)})
 	must(t, err)
@@ -148,10 +148,10 @@ func testIncrementalBackupIsSmall(t *testing.T) {
 	}
 }
 
-// TestWrongIncrementalBackups: a backup is continued only by the cluster that made it, not into a file that it needs, and
-// restored only with all that it continues.
-func TestWrongIncrementalBackups(t *testing.T) { virtual(t, testWrongIncrementalBackups) }
-func testWrongIncrementalBackups(t *testing.T) {
+// TestInvalidIncrementalBackups: an incremental backup is refused if another cluster made its base, or if it would
+// overwrite a file of its chain. It is only restored together with its whole chain.
+func TestInvalidIncrementalBackups(t *testing.T) { virtual(t, testInvalidIncrementalBackups) }
+func testInvalidIncrementalBackups(t *testing.T) {
 	refused := func(err error, code string, words ...string) {
 		t.Helper()
 		f := fault.As(err)
@@ -197,6 +197,6 @@ func testWrongIncrementalBackups(t *testing.T) {
 	data := t.TempDir()
 	_, err = Open(t.Context(), Config{Dir: data, Restore: third})
 	refused(err, "missing_backup", "a copy", dir)
-	must(t, os.WriteFile(first, nil, 0o600)) // a directory without a part of a backup can be used again
+	must(t, os.WriteFile(first, nil, 0o600)) // a directory in which nothing was restored can be used again
 	must(t, start(t, Config{Dir: data}).stop())
 }

@@ -21,7 +21,7 @@ import (
 	"leat/log/bus"
 )
 
-// beginBackup makes the cut of a backup. It returns a function that writes the file, and returns its name.
+// beginBackup takes the snapshots of a backup. It returns a function that writes the file and returns the file's name.
 func (r *running) beginBackup(t *testing.T, dir, older string) (finish func() string) {
 	t.Helper()
 	name, since := filepath.Join(dir, fmt.Sprint(r.config.NodeID, time.Now().UnixNano())), ""
@@ -44,7 +44,7 @@ func (r *running) beginBackup(t *testing.T, dir, older string) (finish func() st
 	}
 }
 
-// awaitNoBackup waits until no node holds anything for a backup, or has files of a replica that it has given up.
+// awaitNoBackup waits until no node holds a snapshot for a backup, or has files of a removed replica.
 func (g *group) awaitNoBackup() {
 	g.t.Helper()
 	testenv.Succeeds(g.t, "the nodes have released the backups", func() error {
@@ -61,8 +61,8 @@ func (g *group) awaitNoBackup() {
 	})
 }
 
-// TestBackupsWhileMembersChange: backups that begin before a node joins or leaves are read after the replicas and
-// partitions have moved. Each has what the cluster had at its beginning.
+// TestBackupsWhileMembersChange: backups begin before a node joins or leaves, and are downloaded after the replicas and
+// partitions have moved. Each holds the data of the time when it began.
 func TestBackupsWhileMembersChange(t *testing.T) { virtual(t, testBackupsWhileMembersChange) }
 func testBackupsWhileMembersChange(t *testing.T) {
 	testenv.Slow(t)
@@ -110,7 +110,7 @@ func testBackupsWhileMembersChange(t *testing.T) {
 	write("three members")
 	finish := begin("")
 	g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	testenv.Eventually(t, "the nodes have given up their replicas", givenUp(4))
 	write("four members")
@@ -118,7 +118,7 @@ func testBackupsWhileMembersChange(t *testing.T) {
 	g.awaitNoBackup()
 
 	finish = begin(full)
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "a") })
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "a") })
 	g.placed(4, "b", "c", "d")
 	testenv.Eventually(t, "the leaving node has given up its replicas", givenUp(4))
 	write("a leaves")
@@ -128,15 +128,16 @@ func testBackupsWhileMembersChange(t *testing.T) {
 		})
 	})
 	finish()
-	kind(t, g.ended(0), fault.Conflict, "member_removed")
-	g.settled("b", "c", "d")
+	wantFault(t, g.awaitShutdown(0), fault.Conflict, "member_removed")
+	g.awaitMembers("b", "c", "d")
 }
 
 type failingWriter struct{}
 
 func (failingWriter) Write([]byte) (int, error) { return 0, io.ErrClosedPipe }
 
-// TestAbandonedBackup: a backup whose receiver fails, or that is cancelled, releases its cuts on all nodes at once.
+// TestAbandonedBackup: a backup that is cancelled, or whose receiver fails, immediately releases its snapshots on all
+// nodes.
 func TestAbandonedBackup(t *testing.T) { virtual(t, testAbandonedBackup) }
 func testAbandonedBackup(t *testing.T) {
 	g := startGroup(t, 3)
@@ -163,18 +164,18 @@ func testAbandonedBackup(t *testing.T) {
 	}
 }
 
-// sluggish takes some time for every Update.
-type sluggish struct {
+// slowMachine is a state machine that delays every Update.
+type slowMachine struct {
 	sm.IOnDiskStateMachine
 	delay func() time.Duration
 }
 
-func (s sluggish) Update(entries []sm.Entry) ([]sm.Entry, error) {
+func (s slowMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	time.Sleep(s.delay())
 	return s.IOnDiskStateMachine.Update(entries)
 }
 
-// TestBackupOnASlowDisk: a cut is made even if its two marks take longer than the first attempt may.
+// TestBackupOnASlowDisk: a backup succeeds even if committing its two marks takes longer than the first attempt allows.
 func TestBackupOnASlowDisk(t *testing.T) { virtual(t, testBackupOnASlowDisk) }
 func testBackupOnASlowDisk(t *testing.T) {
 	slow := make(chan struct{})
@@ -187,7 +188,7 @@ func testBackupOnASlowDisk(t *testing.T) {
 		}
 	}
 	r := start(t, Config{Dir: t.TempDir(), intercept: func(_ uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
-		return sluggish{m, delay}
+		return slowMachine{m, delay}
 	}})
 	close(slow)
 	r.backUp(t)

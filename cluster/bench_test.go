@@ -9,8 +9,8 @@ import (
 	"leat/log/bus"
 )
 
-// BenchmarkAppend is the write path without HTTP: one 64-byte record a call,
-// answered after the sync of the raft log.
+// BenchmarkAppend measures the write path without HTTP: each call appends one 64-byte record, and waits for the sync of
+// the raft log.
 func BenchmarkAppend(b *testing.B) {
 	for _, clients := range []int{1, 64, 400} {
 		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) {
@@ -42,7 +42,7 @@ func BenchmarkAppend(b *testing.B) {
 	}
 }
 
-// BenchmarkAppendBatch is the same with 1,000 records of 64 bytes a call.
+// BenchmarkAppendBatch is like BenchmarkAppend, with 1,000 records of 64 bytes per call.
 func BenchmarkAppendBatch(b *testing.B) {
 	n, ctx := start(b, Config{Dir: b.TempDir()}), b.Context()
 	if _, err := n.CreateTopic(ctx, "bench", 8); err != nil {
@@ -66,7 +66,7 @@ func BenchmarkAppendBatch(b *testing.B) {
 	b.ReportMetric(float64(b.N)*1000/b.Elapsed().Seconds(), "records/s")
 }
 
-// BenchmarkConfirm is what a linearizable read costs besides the read.
+// BenchmarkConfirm measures the overhead of making a read linearizable.
 func BenchmarkConfirm(b *testing.B) {
 	for _, clients := range []int{1, 64} {
 		b.Run(fmt.Sprint("clients=", clients), func(b *testing.B) {

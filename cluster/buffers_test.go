@@ -52,7 +52,7 @@ func testUnappliedEntriesAreLimited(t *testing.T) {
 	testenv.Eventually(t, "the follower has caught up", func() bool { return s.Store.Applied() >= writes })
 }
 
-// TestFailedDrainIsPostponed: a follower that has missed entries does not wait for them with every message.
+// TestFailedDrainIsPostponed: a follower that has missed entries does not wait for them to be applied at every message.
 func TestFailedDrainIsPostponed(t *testing.T) { virtual(t, testFailedDrainIsPostponed) }
 func testFailedDrainIsPostponed(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), Memory: memory.NewBudget(smallMemory)})

@@ -26,10 +26,10 @@ func testFollowerBehindCompaction(t *testing.T) {
 	g.createTopic("orders", 2)
 	g.append("orders", 0, "first")
 	g.createTopic("headed", 1)
-	g.appendHeaded()
+	g.appendWithHeader()
 	down := g.follower(2)
 	g.stop(down)
-	had := g.configs[down].has(t)
+	had := g.configs[down].stoppedIndex(t)
 	want := [][]string{{"first"}, nil}
 	padding := string(make([]byte, 20_000))
 	for i := range 200 {
@@ -37,7 +37,7 @@ func testFollowerBehindCompaction(t *testing.T) {
 		g.append("orders", int32(i%2), v)
 		want[i%2] = append(want[i%2], v)
 	}
-	g.appendHeaded()
+	g.appendWithHeader()
 	g.createTopic("later", 1)
 	g.append("later", 0, "x")
 	g.do(2, func(n *running) error {
@@ -59,7 +59,7 @@ func testFollowerBehindCompaction(t *testing.T) {
 			g.wantValues(down, "orders", int32(p), want[p])
 		}
 		g.wantValues(down, "later", 0, []string{"x"})
-		g.wantHeaded(down, 2)
+		g.wantHeaders(down, 2)
 		n := g.nodes[down]
 		testenv.Eventually(t, "the group and the document are there", func() bool {
 			offset, _ := n.committed(bus.GroupOffset{Group: "g", Topic: "orders", Partition: 1})
@@ -67,7 +67,7 @@ func testFollowerBehindCompaction(t *testing.T) {
 			return offset == 7 && string(d.Value) == "v"
 		})
 	}
-	// It is stopped again and again on its way.
+	// Stop the follower repeatedly while it catches up.
 	for i := range 6 {
 		g.open(down)
 		<-time.After(time.Duration(i) * 60 * time.Millisecond)
@@ -83,8 +83,8 @@ func testFollowerBehindCompaction(t *testing.T) {
 	check()
 }
 
-// appendHeaded appends a record with a header to the topic "headed".
-func (g *group) appendHeaded() {
+// appendWithHeader appends a record with a header to the topic "headed".
+func (g *group) appendWithHeader() {
 	g.t.Helper()
 	var b log.Block
 	b.AddWithHeaders(log.Headers{}.Set([]byte("trace"), []byte("x")), nil, []byte("v"))
@@ -98,8 +98,8 @@ func (g *group) appendHeaded() {
 	})
 }
 
-// wantHeaded checks that a node has so many of these records, with their headers.
-func (g *group) wantHeaded(i, records int) {
+// wantHeaders checks that a node has the given number of records from that topic, with their headers.
+func (g *group) wantHeaders(i, records int) {
 	g.t.Helper()
 	g.wantValues(i, "headed", 0, slices.Repeat([]string{"v"}, records))
 	frames, err := g.nodes[i].Read("headed", 0, 0, 1<<20, nil)
@@ -114,8 +114,8 @@ func (g *group) wantHeaded(i, records int) {
 	}
 }
 
-// has is the raft index that a stopped node has reached in the first data shard.
-func (c *Config) has(t *testing.T) uint64 {
+// stoppedIndex returns the raft index that a stopped node has reached in the first data shard.
+func (c *Config) stoppedIndex(t *testing.T) uint64 {
 	t.Helper()
 	whole := c.withDefaults()
 	m := fsm.New(fsm.Config{Shard: 2, Dir: c.Dir + "/shards/2", FS: whole.FS, BootID: whole.BootID})
@@ -143,10 +143,10 @@ func (h held) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	return h.IOnDiskStateMachine.Update(entries)
 }
 
-// TestBehindNodeServes: a node that catches up with a shard answers from the leader's replica, with everything that was
-// acknowledged, and its own writes.
-func TestBehindNodeServes(t *testing.T) { virtual(t, testBehindNodeServes) }
-func testBehindNodeServes(t *testing.T) {
+// TestLaggingNodeServesReads: while a node catches up with a shard, it serves reads from the leader's replica. They include
+// everything that was acknowledged, and the node's own writes.
+func TestLaggingNodeServesReads(t *testing.T) { virtual(t, testLaggingNodeServesReads) }
+func testLaggingNodeServesReads(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 2)
 	g.append("orders", 0, "old")
@@ -163,7 +163,7 @@ func testBehindNodeServes(t *testing.T) {
 		return held{m, known, released}
 	}
 	g.open(down)
-	t.Cleanup(func() { close(released) }) // before the node ends
+	t.Cleanup(func() { close(released) }) // before the node stops
 	n, ctx := g.nodes[down].Forwarding(), within(t, testenv.Patience)
 	must(t, n.Confirm(ctx, 2))
 	if got := g.nodes[down].values(t, "orders", 0); !slices.Equal(got, []string{"old", "new"}) {

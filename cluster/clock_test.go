@@ -15,9 +15,9 @@ import (
 	"leat/log/bus"
 )
 
-// TestClockOfOneNode: a node starts with a wall clock that is an hour off. Whichever node leads the shard then, no
-// document or record expires early, and log time is that of the other nodes.
-func TestClockOfOneNode(t *testing.T) {
+// TestClockSkewOfOneNode: a node starts with a wall clock that is an hour off. Whichever node then leads the shard, no
+// document or record expires early, and log time follows the clocks of the other nodes.
+func TestClockSkewOfOneNode(t *testing.T) {
 	t.Parallel()
 	const odd = 1
 	for _, jump := range []time.Duration{time.Hour, -time.Hour} {
@@ -33,7 +33,7 @@ func TestClockOfOneNode(t *testing.T) {
 			})
 			const shard = firstDataShard
 			g.createTopic("orders", 1)
-			g.do(bus.MetaShard, func(n *running) error { // who leads it knows the topic, the others soon
+			g.do(bus.MetaShard, func(n *running) error { // its leader knows the topic now, the other nodes soon
 				return n.SetRetention(within(t, 10*time.Second), "orders", 0, bus.Retention{TTLMs: 10 * time.Minute.Milliseconds()})
 			})
 			g.append("orders", 0, "a record")
@@ -82,15 +82,15 @@ func TestClockOfOneNode(t *testing.T) {
 	}
 }
 
-// TestClockAfterSleep: after the machine of a lone node has slept, records have the time of its wall clock, which has
-// gone on. The clock that measures spans of time has not.
-func TestClockAfterSleep(t *testing.T) {
+// TestClockAfterSuspend: while a machine is suspended, its wall clock advances but its monotonic clock does not.
+// Afterwards, a single node stamps records with the time of the wall clock.
+func TestClockAfterSuspend(t *testing.T) {
 	t.Parallel()
 	var slept atomic.Bool
 	r := start(t, Config{Dir: t.TempDir(), Clock: func() time.Time {
 		now := time.Now()
 		if slept.Load() {
-			// A time.Time begins with its wall clock, in which the seconds are above 30 bits of nanoseconds.
+			// The first word of a time.Time is its wall clock. The seconds are stored above 30 bits of nanoseconds.
 			*(*uint64)(unsafe.Pointer(&now)) += uint64(time.Hour/time.Second) << 30
 		}
 		return now
@@ -109,8 +109,8 @@ func TestClockAfterSleep(t *testing.T) {
 	})
 }
 
-// TestLogTimesAfterFailover: no record is appended before a time that LogTimes has returned, and log time keeps moving
-// for every node, although the next leader starts with a clock that is an hour behind it.
+// TestLogTimesAfterFailover: no record gets an append time before a time that LogTimes has returned. Log time keeps
+// advancing on every node, although the next leader's clock is an hour behind it.
 func TestLogTimesAfterFailover(t *testing.T) { virtual(t, testLogTimesAfterFailover) }
 func testLogTimesAfterFailover(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })

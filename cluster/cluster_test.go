@@ -77,7 +77,7 @@ func (g *group) open(i int) {
 	g.nodes[i] = run(g.t, n)
 }
 
-// stop ends a node in good order.
+// stop shuts a node down cleanly.
 func (g *group) stop(i int) {
 	g.t.Helper()
 	if err := g.nodes[i].stop(); err != nil {
@@ -86,14 +86,14 @@ func (g *group) stop(i int) {
 	g.nodes[i] = nil
 }
 
-// restart starts a node again where it was, and waits until it is ready.
+// restart starts a stopped node with its old configuration, and waits until it is ready.
 func (g *group) restart(i int) {
 	g.t.Helper()
 	g.open(i)
 	g.nodes[i].awaitReady(g.t)
 }
 
-// leader is the running node that leads a shard.
+// leader waits for a running node that leads the shard, and returns its index.
 func (g *group) leader(shard uint64) int {
 	g.t.Helper()
 	found := -1
@@ -104,13 +104,13 @@ func (g *group) leader(shard uint64) int {
 	return found
 }
 
-// follower is a running node that does not lead a shard.
+// follower returns the index of a running node that does not lead the shard.
 func (g *group) follower(shard uint64) int {
 	leader := g.leader(shard)
 	return slices.IndexFunc(g.nodes, func(r *running) bool { return r != nil && r != g.nodes[leader] })
 }
 
-// do calls what with the leader of a shard, again if the leader changes.
+// do calls the given function with the leader of a shard, and retries if the leader changes.
 func (g *group) do(shard uint64, what func(*running) error) {
 	g.t.Helper()
 	deadline := time.Now().Add(testenv.Patience)
@@ -140,10 +140,10 @@ func (g *group) append(topic string, partition int32, value string) {
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	key := fmt.Sprint(rand.Uint64()) // a leader that is lost on the way leaves one record all the same
+	key := fmt.Sprint(rand.Uint64()) // a retry after a change of leader must not add a second record
 	g.do(p.Shard, func(n *running) error {
 		ctx := within(g.t, 10*time.Second)
-		if _, err := n.AwaitPartition(ctx, topic, partition); err != nil { // the leader may just have learnt of it
+		if _, err := n.AwaitPartition(ctx, topic, partition); err != nil { // the leader may not know the topic yet
 			return err
 		}
 		_, err := n.Forwarding().Append(ctx, bus.Append{ // the partition may be moving to another shard
@@ -176,9 +176,9 @@ func (g *group) wantValues(i int, topic string, partition int32, want []string) 
 	}
 }
 
-// TestClusters: in clusters of three, five and seven nodes, a follower that was down catches up, and all nodes have
-// the same.
-func TestClusters(t *testing.T) {
+// TestReplicationInClustersOfEachSize: in clusters of three, five and seven nodes, a follower that was down catches up, and all nodes have the
+// same records.
+func TestReplicationInClustersOfEachSize(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{3, 5, 7} {
 		runVirtual(t, fmt.Sprint(n), func(t *testing.T) {
@@ -207,15 +207,15 @@ func TestClusters(t *testing.T) {
 	}
 }
 
-// TestWritesOfFollowers: a follower refuses a write and names the leader. If it forwards, the leader does the write,
-// which can be read on the follower afterwards.
-func TestWritesOfFollowers(t *testing.T) { virtual(t, testWritesOfFollowers) }
-func testWritesOfFollowers(t *testing.T) {
-	g := startLed(t) // among equal nodes, the first leader may hand its shard over to the follower at any moment
+// TestWritesAtFollower: a follower refuses a write and names the leader. If it forwards the write instead, the record
+// can be read on the follower as soon as the write returns.
+func TestWritesAtFollower(t *testing.T) { virtual(t, testWritesAtFollower) }
+func testWritesAtFollower(t *testing.T) {
+	g := startWithLeader(t) // among equal nodes, the first leader may hand its shard over to the follower at any moment
 	ctx := within(t, 60*time.Second)
 	f := g.nodes[g.follower(bus.MetaShard)]
 	_, err := f.CreateTopic(ctx, "orders", 3)
-	kind(t, err, fault.NotLeader, "not_leader")
+	wantFault(t, err, fault.NotLeader, "not_leader")
 	leader := g.leader(bus.MetaShard)
 	if got := fault.As(err).Detail["leader"]; got != g.configs[leader].URL {
 		t.Errorf("the leader is at %v, not at %s", got, g.configs[leader].URL)
@@ -247,10 +247,10 @@ func testWritesOfFollowers(t *testing.T) {
 	}
 }
 
-// TestMinority: a node without a majority refuses writes and linearizable reads in time, and is ready again once the
+// TestNodeWithoutQuorum: a node without a majority refuses writes and linearizable reads in time, and is ready again once the
 // others are back.
-func TestMinority(t *testing.T) { virtual(t, testMinority) }
-func testMinority(t *testing.T) {
+func TestNodeWithoutQuorum(t *testing.T) { virtual(t, testNodeWithoutQuorum) }
+func testNodeWithoutQuorum(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	g.append("orders", 0, "x")
@@ -263,8 +263,8 @@ func testMinority(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	_, err := alone.Append(ctx, bus.Append{Topic: "orders", Block: block("y")})
-	kind(t, err, fault.Unavailable, "no_quorum")
-	kind(t, alone.Confirm(ctx, bus.MetaShard), fault.Unavailable, "no_quorum")
+	wantFault(t, err, fault.Unavailable, "no_quorum")
+	wantFault(t, alone.Confirm(ctx, bus.MetaShard), fault.Unavailable, "no_quorum")
 	if got := alone.values(t, "orders", 0); len(got) != 1 {
 		t.Errorf("the node has %d records", len(got))
 	}
@@ -275,9 +275,10 @@ func testMinority(t *testing.T) {
 	g.wantValues(1, "orders", 0, []string{"x", "z"})
 }
 
-// TestPriorities: the nodes with the highest priority share the shards; when one ends, another one leads its shards.
-func TestPriorities(t *testing.T) { virtual(t, testPriorities) }
-func testPriorities(t *testing.T) {
+// TestLeaderPriorities: the nodes with the highest priority share the leadership of the shards. When one stops, another leads
+// its shards.
+func TestLeaderPriorities(t *testing.T) { virtual(t, testLeaderPriorities) }
+func testLeaderPriorities(t *testing.T) {
 	g := startGroup(t, 3)
 	leaders := func() map[int]int {
 		found := make(map[int]int)
@@ -305,13 +306,13 @@ func testLostIdentity(t *testing.T) {
 	g.stop(1)
 	g.configs[1].Dir = t.TempDir()
 	_, err := Open(t.Context(), listening(t, g.configs[1]))
-	kind(t, err, fault.Conflict, "identity_lost")
+	wantFault(t, err, fault.Conflict, "identity_lost")
 }
 
-// TestEverywhere: an append with Everywhere waits for all nodes, also for one that is starting. If one stays down,
+// TestAppendWaitsForAllReplicas: an append with Everywhere waits for all nodes, also for one that is starting. If one stays down,
 // the error says that the append is committed, and which node lacks it.
-func TestEverywhere(t *testing.T) { virtual(t, testEverywhere) }
-func testEverywhere(t *testing.T) {
+func TestAppendWaitsForAllReplicas(t *testing.T) { virtual(t, testAppendWaitsForAllReplicas) }
+func testAppendWaitsForAllReplicas(t *testing.T) {
 	g := startGroup(t, 3)
 	g.createTopic("orders", 1)
 	for _, n := range g.nodes {
@@ -322,7 +323,7 @@ func testEverywhere(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A leader may be lost on the way: the key makes one record of it all the same.
+	// The idempotency key prevents a duplicate if the leader changes during the call.
 	everywhere := func(value string, patience time.Duration) (err error) {
 		testenv.Eventually(t, value+" is committed", func() bool {
 			ctx, cancel := context.WithTimeout(t.Context(), patience)
@@ -343,7 +344,7 @@ func testEverywhere(t *testing.T) {
 	down := g.follower(p.Shard)
 	g.stop(down)
 	err = everywhere("z", time.Second)
-	kind(t, err, fault.Timeout, "unknown_outcome")
+	wantFault(t, err, fault.Timeout, "unknown_outcome")
 	if f := fault.As(err); f.Detail["committed"] != true || fmt.Sprint(f.Detail["missing"]) != "["+g.configs[down].NodeID+"]" {
 		t.Errorf("%v", f.Detail)
 	}
@@ -353,7 +354,7 @@ func testEverywhere(t *testing.T) {
 	go func() {
 		ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
 		defer cancel()
-		// The node may lose the lead, and forwards the record then.
+		// The node may lose the leadership, and then has to forward the record.
 		_, err := leader.Forwarding().Append(ctx, bus.Append{Topic: "orders", Block: block("v"), IdempotencyKey: "v", Everywhere: true})
 		answered <- err
 	}()
@@ -365,7 +366,7 @@ func testEverywhere(t *testing.T) {
 	g.wantValues(down, "orders", 0, []string{"x", "y", "z", "v"})
 }
 
-func TestForemost(t *testing.T) {
+func TestWithTopPriority(t *testing.T) {
 	t.Parallel()
 	for want, priorities := range map[int][]int{0: nil, 1: {1, 9, 3}, 2: {4, 1, 4}, 3: {0, 0, 0}} {
 		var members []membership.Node

@@ -22,7 +22,7 @@ import (
 	"leat/log/bus"
 )
 
-// table is what a compacted partition should say about its keys.
+// table is the expected latest value of each key of a compacted partition.
 type table struct {
 	*group
 	rng    *rand.Rand
@@ -52,7 +52,7 @@ func (c *table) write(n int) {
 	}
 }
 
-// read returns the table, the number of records and that of deletions.
+// read returns the latest value of each key, the number of records and the number of tombstones.
 func (r *running) read(t testing.TB) (values map[string]string, records, deletions int) {
 	t.Helper()
 	p, err := r.Partition("prices", 0)
@@ -61,7 +61,7 @@ func (r *running) read(t testing.TB) (values map[string]string, records, deletio
 	for from := p.First; from < p.Next; {
 		frames, err := r.Read("prices", 0, from, 10_000, nil)
 		if fault.KindOf(err) == fault.Unavailable {
-			time.Sleep(10 * time.Millisecond) // damage that is about to be repaired
+			time.Sleep(10 * time.Millisecond) // wait for the repair of damaged records
 			continue
 		}
 		must(t, err)
@@ -80,8 +80,8 @@ func (r *running) read(t testing.TB) (values map[string]string, records, deletio
 	return values, records, deletions
 }
 
-// same waits until every node has the table.
-func (c *table) same(what string) {
+// awaitValues waits until every node has the expected values.
+func (c *table) awaitValues(what string) {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		testenv.Eventually(c.t, what, func() bool {
@@ -91,7 +91,7 @@ func (c *table) same(what string) {
 	}
 }
 
-// compacted waits until no node has more than that many records.
+// compacted waits until no node has more than the given number of records.
 func (c *table) compacted(most int) {
 	c.t.Helper()
 	testenv.Eventually(c.t, "every node has compacted the partition", func() bool {
@@ -120,10 +120,10 @@ func testCompactedTopic(t *testing.T) {
 	dir := t.TempDir()
 	c.write(200)
 	c.nodes[0].continueBackup(t, filepath.Join(dir, "first"), "")
-	c.same("the first records arrive")
+	c.awaitValues("the first records arrive")
 	clock.advance(2 * time.Hour)
 	c.compacted(21)
-	c.same("the table after a compaction")
+	c.awaitValues("the table after a compaction")
 
 	c.stop(1)
 	c.write(100)
@@ -137,34 +137,34 @@ func testCompactedTopic(t *testing.T) {
 		_, _, deletions := c.nodes[2].read(t)
 		return deletions <= 1
 	})
-	c.same("the table after a restart")
+	c.awaitValues("the table after a restart")
 	for _, value := range c.values {
 		flip(t, c.configs[1].Dir, value[:12])
 		break
 	}
-	c.same("the table after a repair")
+	c.awaitValues("the table after a repair")
 
 	for _, n := range c.nodes {
 		n.maintenance.CompactRaftLog(t.Context())
 	}
 	c.add("d")
-	c.settled("a", "b", "c", "d")
-	c.same("the table of a node that got a snapshot")
+	c.awaitMembers("a", "b", "c", "d")
+	c.awaitValues("the table of a node that got a snapshot")
 	c.nodes[3].continueBackup(t, filepath.Join(dir, "second"), filepath.Join(dir, "first"))
 	restored := start(t, Config{Dir: t.TempDir(), Restore: filepath.Join(dir, "second")})
 	if got, _, _ := restored.read(t); !reflect.DeepEqual(got, c.values) {
 		t.Errorf("restored: %v, want %v", got, c.values)
 	}
 	_, err := restored.Append(within(t, testenv.Patience), bus.Append{Topic: "prices", Block: block("no key")})
-	kind(t, err, fault.Invalid, "missing_key")
+	wantFault(t, err, fault.Invalid, "missing_key")
 	_, err = restored.Transact(within(t, testenv.Patience), bus.Txn{Shard: firstDataShard, Appends: []bus.Append{
 		{Topic: "prices", Block: block("no key")},
 	}})
-	kind(t, err, fault.Invalid, "missing_key")
+	wantFault(t, err, fault.Invalid, "missing_key")
 }
 
-// TestCompactionThreshold: a partition is compacted once it has minCompactBytes bytes of new records, in whichever
-// segments they are. Fewer stay until they are due, see TestCompactionLags.
+// TestCompactionThreshold: a partition is compacted once it has 4 MiB of new records, whichever segments they are in. A
+// smaller amount waits for a deadline, see TestCompactionLags.
 func TestCompactionThreshold(t *testing.T) { virtual(t, testCompactionThreshold) }
 func testCompactionThreshold(t *testing.T) {
 	n := start(t, Config{Dir: t.TempDir(), DataShards: 1, CheckpointEvery: time.Hour})
@@ -187,7 +187,7 @@ func testCompactionThreshold(t *testing.T) {
 			must(t, err)
 		}
 		_, p, _, _ := shard.Store.Compaction(id)
-		if step.seal { // as a full segment is
+		if step.seal { // as if the segment were full
 			must(t, p.Seal())
 		}
 		must(t, shard.Machine.Sync())

@@ -26,7 +26,7 @@ func (r *running) beginCoordinated(t *testing.T, id string) bus.Transactor {
 }
 
 // An open transaction can be committed after a restart. After a restore it cannot, because the backup may lack some of
-// its records, and the node aborts it without any call.
+// its records. The node then aborts it without a request from a client.
 func TestOpenTransactionAfterRestartAndRestore(t *testing.T) {
 	virtual(t, testOpenTransactionAfterRestartAndRestore)
 }
@@ -50,7 +50,7 @@ func testOpenTransactionAfterRestartAndRestore(t *testing.T) {
 	}
 
 	r = start(t, Config{Dir: t.TempDir(), Restore: file})
-	kind(t, r.Transactions.EndTransaction(ctx, open, true), fault.Conflict, bus.CodeProducerMismatch)
+	wantFault(t, r.Transactions.EndTransaction(ctx, open, true), fault.Conflict, bus.CodeProducerMismatch)
 	testenv.Eventually(t, "the open transaction is aborted", func() bool {
 		p, _ := r.Partition("t", 0)
 		return p.Next > 1 && p.Withheld == 0 && shows("done")

@@ -12,8 +12,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestTopicDeletedWhileItMoves: at whatever step of a move a topic or the log of a query is deleted, its files are
-// removed from both shards on every node, without waiting for a comparison.
+// TestTopicDeletedWhileItMoves: a topic, or the log of a query, is deleted at each step of a move. Its files are
+// removed from both shards on every node, without waiting for the periodic reconciliation.
 func TestTopicDeletedWhileItMoves(t *testing.T) { virtual(t, testTopicDeletedWhileItMoves) }
 func testTopicDeletedWhileItMoves(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.CompareEvery, c.CheckpointEvery = time.Hour, 50*time.Millisecond })

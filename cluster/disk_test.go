@@ -18,16 +18,16 @@ import (
 )
 
 const (
-	reserve    = 24 << 20  // what a small disk keeps free
-	startSpace = 256 << 10 // what a start needs besides its checkpoints
+	reserve    = 24 << 20  // the free space that a node keeps on a small disk
+	startSpace = 256 << 10 // the space that a start needs besides its checkpoints
 )
 
-// tightDisk is the machine's file system with as much free space as the test says.
+// tightDisk is the real file system, but reports the free space that the test sets.
 type tightDisk struct {
 	log.FS
 	free   chan int64
 	broken atomic.Bool
-	failed atomic.Int64 // how often nothing was told
+	failed atomic.Int64 // the number of failed measurements
 }
 
 func newTightDisk(free int64) *tightDisk {
@@ -70,20 +70,20 @@ func testFullDiskRefusesWritesAndRecovers(t *testing.T) {
 	}
 	disk.set(reserve - 1)
 	testenv.Eventually(t, "writes are refused", func() bool { return write() != nil })
-	kind(t, write(), fault.DiskFull, "disk_full")
+	wantFault(t, write(), fault.DiskFull, "disk_full")
 	_, err := r.CreateTopic(ctx, "more", 1)
-	kind(t, err, fault.DiskFull, "disk_full")
+	wantFault(t, err, fault.DiskFull, "disk_full")
 	_, err = r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].ID, Puts: []bus.Doc{{Key: "k"}}})
-	kind(t, err, fault.DiskFull, "disk_full")
+	wantFault(t, err, fault.DiskFull, "disk_full")
 	if _, err := r.Transact(ctx, bus.Txn{Shard: r.shards.Data()[0].ID, Puts: []bus.Doc{{Key: "k"}}, Frees: true}); err != nil {
 		t.Fatalf("what is part of freeing space is refused: %v", err)
 	}
-	before := len(r.values(t, "orders", 0)) // reads go on
+	before := len(r.values(t, "orders", 0)) // reads still work
 	if _, _, err := r.DeleteBefore(ctx, "orders", 0, 1); err != nil {
 		t.Fatalf("what frees space is refused: %v", err)
 	}
 	disk.set(reserve + 1)
-	kind(t, write(), fault.DiskFull, "disk_full") // not before there is some margin
+	wantFault(t, write(), fault.DiskFull, "disk_full") // writes resume only when there is some margin
 	disk.set(2 * reserve)
 	testenv.Eventually(t, "writes are taken again", func() bool { return write() == nil })
 	if p, err := r.Partition("orders", 0); err != nil || int(p.Next) != before+1 {
@@ -91,9 +91,9 @@ func testFullDiskRefusesWritesAndRecovers(t *testing.T) {
 	}
 }
 
-// TestFullDiskOfOneNode: a node whose disk is full hands over its shards and gets none back until it has space again.
-// The new leaders refuse writes that it would have to store, except for metadata. If all disks are full nothing moves,
-// and all writes are refused, forwarded ones too.
+// TestFullDiskOfOneNode: a node whose disk is full hands over its leaderships, and gets none back until it has space
+// again. The new leaders refuse writes that it would have to store, except for metadata. If all disks are full, no
+// leadership moves and all writes are refused, including forwarded ones.
 func TestFullDiskOfOneNode(t *testing.T) { virtual(t, testFullDiskOfOneNode) }
 func testFullDiskOfOneNode(t *testing.T) {
 	disks := make(map[string]*tightDisk)
@@ -106,7 +106,7 @@ func testFullDiskOfOneNode(t *testing.T) {
 	full := g.nodes[1]
 	all := full.shards.All()
 	leads := func() bool { return slices.ContainsFunc(all, (*shards.Shard).Leads) }
-	steered := func() bool { // to the full node, by anybody
+	steered := func() bool { // whether any node would transfer a leadership to the full one
 		return slices.ContainsFunc(g.nodes, func(r *running) bool {
 			return slices.ContainsFunc([]uint64{1, 2, 3, 4}, func(id uint64) bool { return r.control.Preferred(id) == full.ID() })
 		})
@@ -126,12 +126,12 @@ func testFullDiskOfOneNode(t *testing.T) {
 	for p := range int32(3) {
 		write := bus.Append{Topic: "orders", Partition: p, Block: block("y")}
 		_, err := full.Append(ctx, write)
-		kind(t, err, fault.NotLeader, "not_leader")
+		wantFault(t, err, fault.NotLeader, "not_leader")
 		_, err = full.Forwarding().Append(ctx, write)
-		kind(t, err, fault.DiskFull, "disk_full")
+		wantFault(t, err, fault.DiskFull, "disk_full")
 	}
 	g.createTopic("metadata-has-room", 1)
-	kind(t, g.nodes[g.leader(all[1].ID)].Transfer(ctx, all[1].ID, full.ID()), fault.Unavailable, "not_ready")
+	wantFault(t, g.nodes[g.leader(all[1].ID)].Transfer(ctx, all[1].ID, full.ID()), fault.Unavailable, "not_ready")
 	for _, d := range disks {
 		d.set(reserve - 1)
 	}
@@ -142,20 +142,20 @@ func testFullDiskOfOneNode(t *testing.T) {
 	})
 	for p := range int32(3) {
 		_, err := full.Forwarding().Append(ctx, bus.Append{Topic: "orders", Partition: p, Block: block("z")})
-		kind(t, err, fault.DiskFull, "disk_full")
+		wantFault(t, err, fault.DiskFull, "disk_full")
 	}
 	_, err := full.Forwarding().CreateTopic(ctx, "more", 1)
-	kind(t, err, fault.DiskFull, "disk_full")
+	wantFault(t, err, fault.DiskFull, "disk_full")
 	_, err = full.Forwarding().Transact(ctx, bus.Txn{Shard: all[1].ID, Puts: []bus.Doc{{Key: "k"}}})
-	kind(t, err, fault.DiskFull, "disk_full")
+	wantFault(t, err, fault.DiskFull, "disk_full")
 	if _, _, err := full.Forwarding().DeleteBefore(ctx, "orders", 0, 1); err != nil {
 		t.Errorf("what frees space is refused: %v", err)
 	}
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: "x", RaftAddress: "127.0.0.1:9"}, 0)
 	})
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "x") })
-	g.settled("a", "b", "c")
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "x") })
+	g.awaitMembers("a", "b", "c")
 	for _, d := range disks {
 		d.set(2 * reserve)
 	}
@@ -165,7 +165,7 @@ func testFullDiskOfOneNode(t *testing.T) {
 	}
 }
 
-// TestFailedMeasurement: the free space is measured again after the file system has failed to tell it.
+// TestFailedMeasurement: after a measurement of the free space has failed, the node measures again.
 func TestFailedMeasurement(t *testing.T) { virtual(t, testFailedMeasurement) }
 func testFailedMeasurement(t *testing.T) {
 	disk := newTightDisk(60 << 20)
@@ -179,8 +179,8 @@ func testFailedMeasurement(t *testing.T) {
 	testenv.Eventually(t, "and room", func() bool { return !r.disk.Full() })
 }
 
-// TestStartOnAFullDisk: a start that could not write its checkpoints is refused with the space that it needs; with as
-// much it succeeds.
+// TestStartOnAFullDisk: a start that would have no room for its checkpoints is refused, and the error says how much
+// space it needs. With that much space it succeeds.
 func TestStartOnAFullDisk(t *testing.T) { virtual(t, testStartOnAFullDisk) }
 func testStartOnAFullDisk(t *testing.T) {
 	disk := newTightDisk(60 << 20)
@@ -202,7 +202,7 @@ func testStartOnAFullDisk(t *testing.T) {
 	}
 	disk.set(startSpace + size - 1)
 	_, err := Open(t.Context(), c)
-	kind(t, err, fault.DiskFull, "disk_full")
+	wantFault(t, err, fault.DiskFull, "disk_full")
 	disk.set(startSpace + size)
 	if err := start(t, c).stop(); err != nil {
 		t.Fatal(err)

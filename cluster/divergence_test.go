@@ -22,13 +22,13 @@ func TestReplicaDiverges(t *testing.T) {
 	t.Parallel()
 	for _, leads := range []bool{false, true} {
 		runVirtual(t, fmt.Sprintf("leads=%t", leads), func(t *testing.T) {
-			strays := make(map[string]*stray)
+			strays := make(map[string]*divergenceTrigger)
 			g := startGroup(t, 3, func(c *Config) {
 				c.CompareEvery = 50 * time.Millisecond
-				own := &stray{}
+				own := &divergenceTrigger{}
 				strays[c.NodeID] = own
 				c.intercept = func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
-					return &strayMachine{m, shard, own}
+					return &divergingMachine{m, shard, own}
 				}
 			})
 			g.createTopic("orders", 1)
@@ -40,10 +40,10 @@ func TestReplicaDiverges(t *testing.T) {
 			}
 			g.awaitCompared(shard)
 			strays[g.configs[victim].NodeID].due.Store(shard)
-			// Comparisons follow what is written.
+			// Replicas are only compared after a write.
 			through := g.nodes[(victim+1)%3].Forwarding()
 			err := g.awaitEnd(victim, func() {
-				// It may be just the one asked that ends.
+				// The write may fail, because the node that handles it may be the one that stops.
 				_, _ = through.Append(within(t, time.Second), bus.Append{Topic: "orders", Block: block("more")})
 			})
 			if f := fault.As(err); f == nil || f.Code != "diverged" {
@@ -70,16 +70,17 @@ func TestReplicaDiverges(t *testing.T) {
 	}
 }
 
-// stray lets a shard of a node apply a change that the other nodes do not have, after its next entries.
-type stray struct{ due atomic.Uint64 } // the shard, 0 = none
+// divergenceTrigger makes one shard of a node diverge: after its next entries, it applies a change that the other nodes do not
+// have.
+type divergenceTrigger struct{ due atomic.Uint64 } // the shard, 0 = none
 
-type strayMachine struct {
+type divergingMachine struct {
 	sm.IOnDiskStateMachine
 	shard uint64
-	*stray
+	*divergenceTrigger
 }
 
-func (m *strayMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
+func (m *divergingMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	entries, err := m.IOnDiskStateMachine.Update(entries)
 	if err == nil && m.due.CompareAndSwap(m.shard, 0) {
 		other := proposal.Txn{Puts: []proposal.Put{{Key: "nobody wrote this"}}}
@@ -88,7 +89,7 @@ func (m *strayMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	return entries, err
 }
 
-// awaitCompared waits until every node was seen to have the state of the majority.
+// awaitCompared waits until a comparison has confirmed that every node has the state of the majority.
 func (g *group) awaitCompared(shard uint64) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "the replicas are compared", func() bool {
@@ -102,14 +103,14 @@ func (g *group) awaitCompared(shard uint64) {
 	})
 }
 
-// awaitEnd waits until a node ends by itself, and calls meanwhile until then.
+// awaitEnd waits until a node shuts down on its own. Until then it calls the function meanwhile repeatedly.
 func (g *group) awaitEnd(i int, meanwhile func()) error {
 	g.t.Helper()
 	deadline := time.After(testenv.Patience)
 	for {
 		select {
-		case err := <-g.nodes[i].over:
-			g.nodes[i].over <- nil // that is how it was meant to end
+		case err := <-g.nodes[i].result:
+			g.nodes[i].result <- nil // the failure was expected
 			return err
 		case <-deadline:
 			g.t.Fatalf("node %d goes on", i)

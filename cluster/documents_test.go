@@ -51,7 +51,7 @@ func testDocumentsExpireByLogTime(t *testing.T) {
 	if !expired("short") {
 		t.Error("the restart forgot that a document expired")
 	}
-	// Versions are never used again, not even that of the expiry.
+	// Versions are never reused, not even the version of an expiry.
 	again, err := r.Transact(ctx, bus.Txn{Shard: shard, Fence: &bus.Fence{Key: "short"}, Puts: []bus.Doc{{Key: "short"}}})
 	if err != nil || again.Versions[0] <= next {
 		t.Fatalf("created again: %+v, %v", again, err)
@@ -112,28 +112,28 @@ func testDocumentPagesAndDeletes(t *testing.T) {
 		t.Fatalf("deleted %+v, %v", done, err)
 	}
 	_, err = r.Transact(ctx, bus.Txn{Shard: shard, Fence: &bus.Fence{Key: "a/4", Version: 1}, Deletes: []string{"a/4"}})
-	kind(t, err, fault.Conflict, "fenced")
+	wantFault(t, err, fault.Conflict, "fenced")
 }
 
-// TestFollows: a transaction can be fenced by the value of a document.
-func TestFollows(t *testing.T) { virtual(t, testFollows) }
-func testFollows(t *testing.T) {
+// TestFenceByValue: a transaction can be fenced by the value of a document.
+func TestFenceByValue(t *testing.T) { virtual(t, testFenceByValue) }
+func testFenceByValue(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx, shard := within(t, 60*time.Second), r.DataShard("any")
 	put := func(value string, follows *bus.Doc) error {
 		_, err := r.Transact(ctx, bus.Txn{Shard: shard, Follows: follows, Puts: []bus.Doc{{Key: "a", Value: []byte(value)}}})
 		return err
 	}
-	kind(t, put("1", &bus.Doc{Key: "a"}), fault.Conflict, "fenced") // a missing document is not an empty one
+	wantFault(t, put("1", &bus.Doc{Key: "a"}), fault.Conflict, "fenced") // a missing document is not an empty one
 	must(t, put("1", nil))
 	must(t, put("2", &bus.Doc{Key: "a", Value: []byte("1")}))
-	kind(t, put("3", &bus.Doc{Key: "a", Value: []byte("1")}), fault.Conflict, "fenced")
+	wantFault(t, put("3", &bus.Doc{Key: "a", Value: []byte("1")}), fault.Conflict, "fenced")
 	if d, err := r.Doc(shard, "a"); err != nil || string(d.Value) != "2" {
 		t.Errorf("the document has %q, %v", d.Value, err)
 	}
 }
 
-// TestSlowWatchers: a watcher that falls behind is told so, and not given a part of the changes.
+// TestSlowWatchers: a watcher that falls behind gets an error instead of an incomplete list of changes.
 func TestSlowWatchers(t *testing.T) { virtual(t, testSlowWatchers) }
 func testSlowWatchers(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
@@ -164,8 +164,8 @@ func testSlowWatchers(t *testing.T) {
 	}
 }
 
-// A reader sees the documents of a transaction together, puts and deletes.
-func TestTransactionsAreSeenWhole(t *testing.T) {
+// A reader sees all puts and deletes of a transaction at once.
+func TestTransactionsAreAtomicForReaders(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	r := start(t, Config{Dir: t.TempDir()})

@@ -11,8 +11,8 @@ import (
 	"leat/log/crashfs"
 )
 
-// TestCrashDuringFirstStart interrupts the first start before each operation on the disk. The next start has to
-// succeed, and has to make durable whatever it takes over from the first one.
+// TestCrashDuringFirstStart interrupts the first start before each disk operation. The next start has to succeed, and
+// has to sync any files of the first start that it reuses.
 func TestCrashDuringFirstStart(t *testing.T) { virtual(t, testCrashDuringFirstStart) }
 func testCrashDuringFirstStart(t *testing.T) {
 	const dir = "/state/leat"

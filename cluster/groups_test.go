@@ -9,9 +9,9 @@ import (
 	"leat/log/bus"
 )
 
-// TestGroupsGoBack: a group is reset and deleted, which a restart keeps.
-func TestGroupsGoBack(t *testing.T) { virtual(t, testGroupsGoBack) }
-func testGroupsGoBack(t *testing.T) {
+// TestResetAndDeleteGroup: resetting and deleting a group both survive a restart.
+func TestResetAndDeleteGroup(t *testing.T) { virtual(t, testResetAndDeleteGroup) }
+func testResetAndDeleteGroup(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -33,7 +33,7 @@ func testGroupsGoBack(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	kind(t, r.ResetGroup(ctx, bus.GroupOffset{Group: "back", Topic: "nothing"}, 1, nil), fault.NotFound, "unknown_topic")
+	wantFault(t, r.ResetGroup(ctx, bus.GroupOffset{Group: "back", Topic: "nothing"}, 1, nil), fault.NotFound, "unknown_topic")
 	for _, want := range []bool{true, false} {
 		if known, err := r.DeleteGroup(ctx, "orders", "gone"); err != nil || known != want {
 			t.Fatalf("deleted %v, %v; want %v", known, err, want)

@@ -10,35 +10,35 @@ import (
 	"leat/log/bus"
 )
 
-// TestHandOver: a node that has handed over leads nothing, other nodes lead its shards, and it sends clients there.
+// TestHandOver: after HandOver, other nodes lead all shards, and the node redirects clients to them.
 func TestHandOver(t *testing.T) { virtual(t, testHandOver) }
 func testHandOver(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	ending := g.nodes[0]
 	ending.HandOver(within(t, time.Minute))
-	kind(t, ending.Ready(), fault.Unavailable, "not_ready")
+	wantFault(t, ending.Ready(), fault.Unavailable, "not_ready")
 	for _, s := range ending.shards.All() {
 		if lead := s.Leader().ID; lead == 0 || lead == ending.ID() {
 			t.Errorf("shard %d is led by %d", s.ID, lead)
 		}
 	}
 	_, err := ending.Append(within(t, testenv.Patience), bus.Append{Topic: "orders", Block: block("x")})
-	kind(t, err, fault.NotLeader, "not_leader")
+	wantFault(t, err, fault.NotLeader, "not_leader")
 	g.append("orders", 0, "y")
 }
 
-// TestBacklogCrossesOnce: what a node has missed is sent to it about once, while others write
-// on, and it tells meanwhile how much it lacks. On the slow link, raft repeats entries that are still in flight.
-func TestBacklogCrossesOnce(t *testing.T) {
+// TestMissedEntriesAreSentOnce: the entries that a node has missed are sent to it about once, although writes continue and
+// raft resends entries that are still in flight on the slow link. Meanwhile the node reports how far it is behind.
+func TestMissedEntriesAreSentOnce(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	runVirtual(t, "fast link", func(t *testing.T) { backlogCrossesOnce(t, 60, 100_000_000) })
-	runVirtual(t, "slow link", func(t *testing.T) { backlogCrossesOnce(t, 12, 2_000_000) })
+	runVirtual(t, "fast link", func(t *testing.T) { missedEntriesAreSentOnce(t, 60, 100_000_000) })
+	runVirtual(t, "slow link", func(t *testing.T) { missedEntriesAreSentOnce(t, 12, 2_000_000) })
 }
 
-func backlogCrossesOnce(t *testing.T, records int64, perSecond int) {
-	g := startLed(t)
+func missedEntriesAreSentOnce(t *testing.T, records int64, perSecond int) {
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	const size = 500_000
 	g.stop(2)

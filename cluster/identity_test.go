@@ -12,23 +12,23 @@ import (
 	"leat/log/bus"
 )
 
-// oneWriter is a disk that counts how often identity.json is written by two goroutines at once: they would share a
+// writerCountingFS is a file system that counts how often two goroutines write identity.json at once. They would share one
 // temporary file.
-type oneWriter struct {
+type writerCountingFS struct {
 	log.FS
 	writing, clashes atomic.Int64
 }
 
-// Create begins to write a file.
-func (o *oneWriter) Create(name string) (log.File, error) {
+// Create counts the beginning of a write.
+func (o *writerCountingFS) Create(name string) (log.File, error) {
 	if filepath.Base(name) == "identity.json.tmp" && o.writing.Add(1) > 1 {
 		o.clashes.Add(1)
 	}
 	return o.FS.Create(name)
 }
 
-// Rename puts it in its place.
-func (o *oneWriter) Rename(old, name string) error {
+// Rename counts the end of a write.
+func (o *writerCountingFS) Rename(old, name string) error {
 	if filepath.Base(name) == "identity.json" {
 		defer o.writing.Add(-1)
 	}
@@ -39,8 +39,8 @@ func (o *oneWriter) Rename(old, name string) error {
 // members.
 func TestIdentityHasOneWriter(t *testing.T) { virtual(t, testIdentityHasOneWriter) }
 func testIdentityHasOneWriter(t *testing.T) {
-	disk := &oneWriter{FS: log.OS()}
-	g := startLed(t, func(c *Config) {
+	disk := &writerCountingFS{FS: log.OS()}
+	g := startWithLeader(t, func(c *Config) {
 		if c.NodeID == "b" {
 			c.FS = disk
 		}

@@ -12,16 +12,16 @@ import (
 	"leat/log/bus"
 )
 
-// forgetful is a disk that fails just before the identity of a new node is written, as in a crash.
-type forgetful struct {
+// identityFailingFS is a file system that fails just before the identity of a new node is stored, as in a crash.
+type identityFailingFS struct {
 	log.FS
 	before func()
 }
 
 var errCrash = errors.New("a crash")
 
-// Rename fails where it is the identity's.
-func (f forgetful) Rename(old, name string) error {
+// Rename fails for the identity file.
+func (f identityFailingFS) Rename(old, name string) error {
 	if filepath.Base(name) != "identity.json" {
 		return f.FS.Rename(old, name)
 	}
@@ -29,26 +29,26 @@ func (f forgetful) Rename(old, name string) error {
 	return errCrash
 }
 
-// TestCrashBeforeTheIdentity: a new node that crashes before its identity is written, after the others have called
-// it, may connect when it starts again.
-func TestCrashBeforeTheIdentity(t *testing.T) { virtual(t, testCrashBeforeTheIdentity) }
-func testCrashBeforeTheIdentity(t *testing.T) {
+// TestCrashBeforeIdentityIsSaved: a new node crashes after the other nodes have called it, but before its identity is
+// stored. It can still connect when it starts again.
+func TestCrashBeforeIdentityIsSaved(t *testing.T) { virtual(t, testCrashBeforeIdentityIsSaved) }
+func testCrashBeforeIdentityIsSaved(t *testing.T) {
 	g := startGroup(t, 3)
 	c := Config{Dir: t.TempDir(), NodeID: "d", Dialer: g.newHost()}
 	hostOf(c).Capture()
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: "d", RaftAddress: raftAddress(c), Priority: 1}, 0)
 	})
 	c.Invitation = g.invitation()
 	crashing := listening(t, c)
-	crashing.FS = forgetful{log.OS(), func() {
+	crashing.FS = identityFailingFS{log.OS(), func() {
 		testenv.Eventually(t, "the others have called", func() bool {
 			for _, r := range g.nodes {
 				if r.peers.Admission.Knows(membership.Replica{ID: "d", ReplicaID: 4}) {
 					return true
 				}
 			}
-			return len(captured(c, "calls")) > len(g.nodes) // one has come again
+			return len(captured(c, "calls")) > len(g.nodes) // a node has reconnected
 		})
 	}}
 	if _, err := Open(t.Context(), crashing); !errors.Is(err, errCrash) {
@@ -60,5 +60,5 @@ func testCrashBeforeTheIdentity(t *testing.T) {
 		t.FailNow()
 	}
 	g.nodes[3].awaitReady(t)
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 }

@@ -16,7 +16,7 @@ import (
 	"leat/log/bus"
 )
 
-// keySender sends records with idempotency keys to a node whose clock it moves.
+// keySender sends records with idempotency keys to a node, and controls the node's clock.
 type keySender struct {
 	*running
 	t      *testing.T
@@ -63,7 +63,7 @@ func (k *keySender) send(partition int32, key string) (bus.Appended, error) {
 func (k *keySender) refuses(partition int32, key string) {
 	k.t.Helper()
 	_, err := k.send(partition, key)
-	kind(k.t, err, fault.Exhausted, "quota_exceeded")
+	wantFault(k.t, err, fault.Exhausted, "quota_exceeded")
 }
 
 func (k *keySender) takes(partition int32, key string) {
@@ -73,13 +73,13 @@ func (k *keySender) takes(partition int32, key string) {
 	}
 }
 
-// keysWithRoom is one more than the young keys that a partition takes.
+// keysWithRoom is one more than the number of recent keys that a partition accepts.
 const keysWithRoom = state.KeyWindow - state.KeyWindow/8 + 1
 
-// TestYoungKeysAreNotForgotten: a key is remembered for at least fsm.KeyAge. If a new key would have a young one
-// forgotten it is refused, until the other is old enough; known keys are accepted.
-func TestYoungKeysAreNotForgotten(t *testing.T) { virtual(t, testYoungKeysAreNotForgotten) }
-func testYoungKeysAreNotForgotten(t *testing.T) {
+// TestRecentIdempotencyKeysAreKept: an idempotency key is remembered for at least fsm.KeyAge. A new key that would evict a
+// more recent one is refused until that one is old enough. Known keys are still accepted.
+func TestRecentIdempotencyKeysAreKept(t *testing.T) { virtual(t, testRecentIdempotencyKeysAreKept) }
+func testRecentIdempotencyKeysAreKept(t *testing.T) {
 	k := newKeySender(t)
 	k.fill(0, 0, keysWithRoom)
 	if a, err := k.send(0, "k0"); err != nil || !a.Duplicate || a.Base != 0 {
@@ -91,10 +91,10 @@ func testYoungKeysAreNotForgotten(t *testing.T) {
 	k.refuses(0, "new")
 	k.passed.Add(int64(2 * time.Second))
 	k.takes(0, "new")
-	// The first keys are old and the next ones are young.
+	// The first keys are old, and the following ones are recent.
 	k.fill(0, keysWithRoom, keysWithRoom)
 	k.refuses(0, "newer")
-	// The promise outlives the records.
+	// Keys are still remembered after their records have been deleted.
 	for _, before := range []log.Offset{1000, 2*keysWithRoom + 1} {
 		if _, _, err := k.DeleteBefore(within(t, 60*time.Second), "orders", 0, before); err != nil {
 			t.Fatal(err)
@@ -105,10 +105,12 @@ func testYoungKeysAreNotForgotten(t *testing.T) {
 	k.takes(0, "newer")
 }
 
-// TestYoungKeysOfOthers: a further partition with keys may halve the windows of all others, and has to wait until
-// that costs no young key.
-func TestYoungKeysOfOthers(t *testing.T) { virtual(t, testYoungKeysOfOthers) }
-func testYoungKeysOfOthers(t *testing.T) {
+// TestRecentKeysOfOtherPartitionsAreKept: the first key in a further partition may halve the key windows of all other partitions. It is
+// refused until that would evict no recent key.
+func TestRecentKeysOfOtherPartitionsAreKept(t *testing.T) {
+	virtual(t, testRecentKeysOfOtherPartitionsAreKept)
+}
+func testRecentKeysOfOtherPartitionsAreKept(t *testing.T) {
 	k := newKeySender(t)
 	k.fill(0, 0, keysWithRoom-1)
 	for p := range int32(15) {
@@ -120,9 +122,9 @@ func testYoungKeysOfOthers(t *testing.T) {
 	k.takes(16, "one partition more")
 }
 
-// TestDroppedTopicsAreForgotten: what a node remembers of the writers of a topic is removed with the topic.
-func TestDroppedTopicsAreForgotten(t *testing.T) { virtual(t, testDroppedTopicsAreForgotten) }
-func testDroppedTopicsAreForgotten(t *testing.T) {
+// TestKeyQuotaForgetsDeletedTopics: a node's state about the idempotency keys of a topic is removed with the topic.
+func TestKeyQuotaForgetsDeletedTopics(t *testing.T) { virtual(t, testKeyQuotaForgetsDeletedTopics) }
+func testKeyQuotaForgetsDeletedTopics(t *testing.T) {
 	k := newKeySender(t)
 	k.fill(0, 0, keysWithRoom)
 	k.passed.Add(int64(fsm.KeyAge + time.Second))

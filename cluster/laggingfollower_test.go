@@ -16,7 +16,7 @@ type laggingCase struct {
 	before  func(context.Context, services) error // at the leader, before the follower lags; may be nil
 	earlier func(context.Context, services) error // at the leader, while the follower lags
 	write   func(context.Context, services) error // at the follower
-	done    func(leader *running) bool            // may be nil if the success of write says enough
+	done    func(leader *running) bool            // may be nil if it is enough that write succeeds
 }
 
 func produce(ctx context.Context, n services) error {
@@ -95,7 +95,7 @@ func TestWritesAtLaggingFollower(t *testing.T) {
 	t.Parallel()
 	for name, c := range laggingCases() {
 		runVirtual(t, name, func(t *testing.T) {
-			g := startLed(t, func(c *Config) { c.MaxGroups, c.MaxPartitions = 1, 1 })
+			g := startWithLeader(t, func(c *Config) { c.MaxGroups, c.MaxPartitions = 1, 1 })
 			leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 			g.createTopic("t", 1)
 			if c.before != nil {
@@ -104,8 +104,8 @@ func TestWritesAtLaggingFollower(t *testing.T) {
 			must(t, follower.Barrier(ctx, firstDataShard))
 			release := follower.hold(t, c.shard)
 			must(t, c.earlier(ctx, leader.Forwarding()))
-			// A write that does not wait for the follower has decided long before the release. One that waits is right
-			// whenever the release comes.
+			// A write that does not wait for the follower returns long before the release. A write that waits is
+			// correct regardless of when the release happens.
 			time.AfterFunc(200*time.Millisecond, release)
 			must(t, c.write(ctx, follower.Forwarding()))
 			must(t, leader.Barrier(ctx, firstDataShard))
@@ -119,7 +119,7 @@ func TestWritesAtLaggingFollower(t *testing.T) {
 // TestChangesReachProducers: every node knows of a change on which appends depend by the time it is acknowledged.
 func TestChangesReachProducers(t *testing.T) { virtual(t, testChangesReachProducers) }
 func testChangesReachProducers(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	for name, change := range map[string]func(topic string) error{
 		"partitions": func(topic string) error {
@@ -148,10 +148,11 @@ func testChangesReachProducers(t *testing.T) {
 	}
 }
 
-// TestTransferToTheLeader: a follower does not answer a transfer from its own knowledge of who leads.
+// TestTransferToTheLeader: a follower does not answer a leader transfer from its own, possibly outdated, knowledge of
+// the leader.
 func TestTransferToTheLeader(t *testing.T) { virtual(t, testTransferToTheLeader) }
 func testTransferToTheLeader(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	leader, follower, ctx := g.nodes[0], g.nodes[1], within(t, testenv.Patience)
 	must(t, follower.Confirm(ctx, firstDataShard))
 	must(t, follower.Transfer(ctx, firstDataShard, leader.ID()))

@@ -16,13 +16,13 @@ import (
 	"leat/log/bus"
 )
 
-// emptyFrame ends a snapshot, and is the answer once everything before it has been processed.
+// emptyFrame ends a snapshot stream. The receiver answers with the same frame once it has processed the stream.
 var emptyFrame = make([]byte, 8)
 
 // recordSnapshot starts a cluster, and returns the bytes of a connection over which a follower has received a snapshot.
-func recordSnapshot(t *testing.T) (*cutTrial, []byte) {
+func recordSnapshot(t *testing.T) (*interruptTrial, []byte) {
 	t.Helper()
-	g := &cutTrial{group: startGroup(t, 3, func(c *Config) {
+	g := &interruptTrial{group: startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 1<<20, 20*time.Millisecond
 	})}
 	g.createTopic("orders", 1)
@@ -70,13 +70,13 @@ func testSnapshotBeforeTheReplicaStarts(t *testing.T) {
 	g.wantValues(behind, "orders", 0, g.want)
 }
 
-// TestLateSnapshot: a snapshot that comes when the follower has applied more than it holds
-// is ignored by raft. Its files are removed all the same.
+// TestLateSnapshot: raft ignores a snapshot that is older than what the follower has applied. Its files are still
+// removed.
 func TestLateSnapshot(t *testing.T) { virtual(t, testLateSnapshot) }
 func testLateSnapshot(t *testing.T) {
 	testenv.Slow(t)
 	g, late := recordSnapshot(t)
-	g.fallBehind(t) // the next snapshot takes the place of the first
+	g.fallBehind(t) // the next snapshot replaces the first
 	g.restart(behind)
 	g.wantValues(behind, "orders", 0, g.want)
 	tidy := func() bool { return g.snapshotBytes(t, behind) < 1<<20 }

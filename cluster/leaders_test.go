@@ -13,29 +13,29 @@ import (
 	"leat/internal/testenv"
 )
 
-// pad is the log of a node.
-type pad struct {
+// logBuffer collects the log output of a node.
+type logBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (p *pad) Write(b []byte) (int, error) {
+func (p *logBuffer) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.text.Write(b)
 }
 
-func (p *pad) has(text string) bool { return p.count(text) > 0 }
+func (p *logBuffer) has(text string) bool { return p.count(text) > 0 }
 
-// count is how often something was logged.
-func (p *pad) count(text string) int {
+// count returns how often text was logged.
+func (p *logBuffer) count(text string) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return strings.Count(p.text.String(), text)
 }
 
-// of has a node log to p.
-func (p *pad) of(node string) func(*Config) {
+// of returns a configuration change that makes the named node log to p.
+func (p *logBuffer) of(node string) func(*Config) {
 	return func(c *Config) {
 		if c.NodeID == node {
 			c.Logger = slog.New(slog.NewTextHandler(p, nil))
@@ -43,11 +43,11 @@ func (p *pad) of(node string) func(*Config) {
 	}
 }
 
-// TestWatchLeaders: a node that has lost the majority logs which shards have no leader and which nodes are missing,
+// TestLeaderChangesAreLogged: a node that has lost the majority logs which shards have no leader and which nodes are missing,
 // and its readiness says so too. Once the nodes are back it logs the new leaders.
-func TestWatchLeaders(t *testing.T) { virtual(t, testWatchLeaders) }
-func testWatchLeaders(t *testing.T) {
-	var log pad
+func TestLeaderChangesAreLogged(t *testing.T) { virtual(t, testLeaderChangesAreLogged) }
+func testLeaderChangesAreLogged(t *testing.T) {
+	var log logBuffer
 	g := startGroup(t, 3, log.of("a"))
 	testenv.Eventually(t, "the first leaders are in the log", func() bool { return log.has(`"a shard has a leader" shard=1 node=`) })
 	g.stop(1)
@@ -66,12 +66,12 @@ func testWatchLeaders(t *testing.T) {
 	testenv.Eventually(t, "the log tells of the leader", func() bool { return log.has(`"a shard has a leader" shard=1 node=`) })
 }
 
-// TestEndedLeader: a leader whose process has ended is replaced without waiting for an election timeout.
-func TestEndedLeader(t *testing.T) { virtual(t, testEndedLeader) }
-func testEndedLeader(t *testing.T) {
+// TestFailoverAfterLeaderExits: a leader whose process has exited is replaced without waiting for an election timeout.
+func TestFailoverAfterLeaderExits(t *testing.T) { virtual(t, testFailoverAfterLeaderExits) }
+func testFailoverAfterLeaderExits(t *testing.T) {
 	_, election := shards.RaftTicks(false)
-	timeout := time.Duration(election) * shards.TickMs * time.Millisecond // the shortest
-	g := startLed(t)
+	timeout := time.Duration(election) * shards.TickMs * time.Millisecond // its lower bound
+	g := startWithLeader(t)
 	began := time.Now()
 	g.disconnect(0, (*simnet.Host).Kill)
 	testenv.Eventually(t, "another node leads", func() bool {
@@ -82,10 +82,11 @@ func testEndedLeader(t *testing.T) {
 	}
 }
 
-// TestNeverReached: a node with wrong addresses of the others logs that, and its readiness says so too.
-func TestNeverReached(t *testing.T) { virtual(t, testNeverReached) }
-func testNeverReached(t *testing.T) {
-	var log pad
+// TestUnreachablePeersAreReported: a node that has never reached the other nodes logs their addresses, and names them in its readiness
+// error.
+func TestUnreachablePeersAreReported(t *testing.T) { virtual(t, testUnreachablePeersAreReported) }
+func testUnreachablePeersAreReported(t *testing.T) {
+	var log logBuffer
 	g := newGroup(t, 3, log.of("a"))
 	g.open(0)
 	for _, c := range g.configs[1:] {

@@ -64,10 +64,10 @@ func testLockCommitsAllShardsOrNone(t *testing.T) {
 	r, topic := startWithLocks(t)
 	lock := r.lockAndAppend(t, topic, "a")
 	r.wantCommitted(t)
-	kind(t, r.expectEnd(t.Context(), bus.AnyEnd), fault.Conflict, bus.CodePartitionLocked)
+	wantFault(t, r.expectEnd(t.Context(), bus.AnyEnd), fault.Conflict, bus.CodePartitionLocked)
 	must(t, lock.Commit(t.Context()))
 	r.wantCommitted(t, "a")
-	kind(t, r.expectEnd(t.Context(), 0), fault.Conflict, bus.CodePartitionChanged)
+	wantFault(t, r.expectEnd(t.Context(), 0), fault.Conflict, bus.CodePartitionChanged)
 	must(t, r.expectEnd(t.Context(), 1))
 
 	r.lockAndAppend(t, topic, "aborted").Abort()
@@ -139,10 +139,11 @@ func testLockOfADeletedTopic(t *testing.T) {
 	r, topic := startWithLocks(t)
 	must(t, r.DeleteTopic(t.Context(), "t"))
 	_, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
-	kind(t, err, fault.NotFound, raftfault.CodeUnknownTopic)
+	wantFault(t, err, fault.NotFound, raftfault.CodeUnknownTopic)
 }
 
-// TestLockMovesWithItsPartitions: it still excludes other statements in the new shards, and commits there.
+// TestLockMovesWithItsPartitions: after its partitions have moved, a lock still excludes other statements, and commits
+// in the new shards.
 func TestLockMovesWithItsPartitions(t *testing.T) { virtual(t, testLockMovesWithItsPartitions) }
 func testLockMovesWithItsPartitions(t *testing.T) {
 	const partitions = 6
@@ -188,7 +189,8 @@ func testLockMovesWithItsPartitions(t *testing.T) {
 	}
 }
 
-// TestEarlyPrepareCommitsAfterAllAppends: no moment between two appends has only the first of them.
+// TestEarlyPrepareCommitsAfterAllAppends: a moment between two appends of a statement does not include just the first
+// of them.
 func TestEarlyPrepareCommitsAfterAllAppends(t *testing.T) {
 	virtual(t, testEarlyPrepareCommitsAfterAllAppends)
 }

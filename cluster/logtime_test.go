@@ -9,16 +9,16 @@ import (
 	"leat/log/bus"
 )
 
-// TestQuiet: a partition is quiet once log time is a span after its last append, or after the creation of its topic
-// if it has no records. Log time moves without other writes.
-func TestQuiet(t *testing.T) { virtual(t, testQuiet) }
-func testQuiet(t *testing.T) {
+// TestQuietPartition: a partition is quiet once the given span of log time has passed since its last append, or since the
+// creation of its topic if it has no records. Log time advances even without other writes.
+func TestQuietPartition(t *testing.T) { virtual(t, testQuietPartition) }
+func testQuietPartition(t *testing.T) {
 	clock := newWallClock()
 	c := Config{Dir: t.TempDir(), Clock: clock.now, DataShards: 1}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
 	const hour = 3_600_000
-	// Each shard has its own clock, so the topic may be created in the future of its partitions.
+	// Each shard has its own clock, so a topic's creation time may be ahead of the log time of its partitions.
 	r.shards.Meta().Clock.Anchor(clock.now().Add(10 * time.Second).UnixMilli())
 	if _, err := r.CreateTopic(ctx, "t", 2); err != nil {
 		t.Fatal(err)
@@ -43,7 +43,7 @@ func testQuiet(t *testing.T) {
 	quiet(0, false, 2)
 	clock.advance(2 * time.Minute)
 	quiet(0, true, 2)
-	// Records that have been trimmed away were appended nevertheless.
+	// A trimmed record still counts as the last append.
 	if _, err := r.Append(ctx, bus.Append{Topic: "t", Block: block("c")}); err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,8 @@ func testQuiet(t *testing.T) {
 	}
 }
 
-// TestLogTimes: log time is moved forward only when the caller needs that, and comes with the ends of the partitions.
+// TestLogTimes: LogTimes advances log time only when the caller needs it, and also returns the end offsets of the
+// partitions.
 func TestLogTimes(t *testing.T) { virtual(t, testLogTimes) }
 func testLogTimes(t *testing.T) {
 	clock := newWallClock()

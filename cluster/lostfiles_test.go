@@ -12,9 +12,9 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestGuardAlone: a node that runs alone refuses to start with less than it had, each time by the one check that can
-// tell.
-func TestGuardAlone(t *testing.T) {
+// TestSingleNodeDetectsLostFiles: a single node refuses to start after it has lost files. Each kind of loss is detected by a different
+// check.
+func TestSingleNodeDetectsLostFiles(t *testing.T) {
 	t.Parallel()
 	c := Config{Dir: t.TempDir(), CheckpointEvery: 10 * time.Millisecond}
 	early := t.TempDir()
@@ -49,8 +49,8 @@ func TestGuardAlone(t *testing.T) {
 		}},
 		{"the last half of the raft log", "log_truncated", "the raft log in ", func(dir string) error { return older(dir, "raft") }},
 		{"the last half of the state", "corrupt", "the raft log relies on it", func(dir string) error { return older(dir, "shards") }},
-		{"a byte of what names the directory for raft", "", "", func(dir string) error { return spoil(dir, "NODEHOST.ID") }},
-		{"a byte of what describes the directory for raft", "", "", func(dir string) error { return spoil(dir, "dragonboat.ds") }},
+		{"a byte of what names the directory for raft", "", "", func(dir string) error { return corruptLastByte(dir, "NODEHOST.ID") }},
+		{"a byte of what describes the directory for raft", "", "", func(dir string) error { return corruptLastByte(dir, "dragonboat.ds") }},
 		{"a bit of what the directory is", "", "", func(dir string) error {
 			name := filepath.Join(dir, "identity.json")
 			content, err := os.ReadFile(name)
@@ -85,8 +85,8 @@ func TestGuardAlone(t *testing.T) {
 	}
 }
 
-// spoil changes the last byte of a file of dragonboat's own.
-func spoil(dir, name string) error {
+// corruptLastByte changes the last byte of one of dragonboat's own files.
+func corruptLastByte(dir, name string) error {
 	name = filepath.Join(dir, "nodehost", name)
 	content, err := os.ReadFile(name)
 	if err != nil {

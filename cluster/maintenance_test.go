@@ -19,14 +19,14 @@ import (
 	"leat/log/bus"
 )
 
-// imageEvery is by how much a state log grows until an image is due.
+// imageEvery is the growth of a state log, in bytes, after which an image is due.
 const imageEvery = 1 << 20
 
 // fullForImages is a file system without space for images until full is closed.
 type fullForImages struct {
 	*metered
 	full chan struct{} // closed = there is room
-	hits chan struct{} // an image that found none
+	hits chan struct{} // receives when an image fails for lack of space
 }
 
 func (f *fullForImages) Create(name string) (log.File, error) {
@@ -44,11 +44,10 @@ func (f *fullForImages) Create(name string) (log.File, error) {
 	return f.metered.Create(name)
 }
 
-// TestNodeMakesImages: a node whose state log grows makes an image, also after one has failed for lack of space, and
-// a checkpoint names it. After the process was killed, the next start has every document, and reads only what follows
-// the image.
-func TestNodeMakesImages(t *testing.T) { virtual(t, testNodeMakesImages) }
-func testNodeMakesImages(t *testing.T) {
+// TestNodeWritesImages: a node whose state log grows writes an image, even after one has failed for lack of space, and a
+// checkpoint refers to it. After a kill, the next start has every document, and reads only what follows the image.
+func TestNodeWritesImages(t *testing.T) { virtual(t, testNodeWritesImages) }
+func testNodeWritesImages(t *testing.T) {
 	disk := &fullForImages{metered: &metered{FS: log.OS()}, full: make(chan struct{}), hits: make(chan struct{}, 1)}
 	c := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: 10 * time.Millisecond}
 	r := start(t, c)
@@ -101,7 +100,7 @@ func testNodeMakesImages(t *testing.T) {
 	}
 }
 
-// failsImages is a disk that is broken for images.
+// failsImages is a file system on which creating an image fails with an I/O error.
 type failsImages struct{ log.FS }
 
 func (f failsImages) Create(name string) (log.File, error) {
@@ -111,15 +110,15 @@ func (f failsImages) Create(name string) (log.File, error) {
 	return f.FS.Create(name)
 }
 
-// TestNodeEndsWhereAnImageFails: an error of the disk other than lack of space ends the node, as it does for a
-// checkpoint.
-func TestNodeEndsWhereAnImageFails(t *testing.T) { virtual(t, testNodeEndsWhereAnImageFails) }
-func testNodeEndsWhereAnImageFails(t *testing.T) {
+// TestImageErrorStopsNode: if an image fails for any reason other than lack of space, the node shuts down, as it
+// does for a checkpoint.
+func TestImageErrorStopsNode(t *testing.T) { virtual(t, testImageErrorStopsNode) }
+func testImageErrorStopsNode(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), FS: failsImages{log.OS()}, CheckpointEvery: 10 * time.Millisecond})
 	_, err := r.Transact(within(t, testenv.Patience), bus.Txn{
 		Shard: firstDataShard, Puts: []bus.Doc{{Key: "k", Value: make([]byte, imageEvery)}},
 	})
-	if err != nil && fault.KindOf(err) != fault.Timeout { // the node may end before it answers
+	if err != nil && fault.KindOf(err) != fault.Timeout { // the node may stop before it answers
 		t.Fatal(err)
 	}
 	testenv.Eventually(t, "the node ends", func() bool { return r.Ready() != nil })
@@ -132,7 +131,7 @@ func testNodeEndsWhereAnImageFails(t *testing.T) {
 // the others and measures its disk.
 func TestMaintenanceBeforeReady(t *testing.T) { virtual(t, testMaintenanceBeforeReady) }
 func testMaintenanceBeforeReady(t *testing.T) {
-	g := startLed(t, func(c *Config) { c.CheckpointEvery = 20 * time.Millisecond })
+	g := startWithLeader(t, func(c *Config) { c.CheckpointEvery = 20 * time.Millisecond })
 	g.createTopic("orders", 1)
 	g.stop(1)
 	g.append("orders", 0, "x")
@@ -166,12 +165,13 @@ func testMaintenanceBeforeReady(t *testing.T) {
 func TestCompactionKeepsNeededEntries(t *testing.T) { virtual(t, testCompactionKeepsNeededEntries) }
 func testCompactionKeepsNeededEntries(t *testing.T) {
 	testenv.Slow(t)
-	g := startLed(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
+	g := startWithLeader(t, func(c *Config) { c.RaftLogBytes, c.CheckpointEvery = 1<<20, 20*time.Millisecond })
 	g.createTopic("orders", 1)
 	leader, shard := g.nodes[0], uint64(firstDataShard)
 	machine := leader.shards.FindLocal(shard).Machine
 	value := strings.Repeat("x", 64<<10)
-	// write appends more than a compaction keeps otherwise, and returns the first entry in the log after a compaction.
+	// write appends more entries than a compaction normally retains, and returns the first index of the raft log after
+	// the next compaction.
 	write := func() (first uint64) {
 		t.Helper()
 		const entries = 160

@@ -19,7 +19,7 @@ import (
 	"leat/log/bus"
 )
 
-// startPlaced starts five nodes, three of which keep each of five data shards.
+// startPlaced starts five nodes with five data shards. Each shard has three replicas.
 func startPlaced(t *testing.T) *group {
 	t.Helper()
 	g := startGroup(t, 5, func(c *Config) { c.DataShards = 5 })
@@ -46,7 +46,7 @@ func (g *group) without(shard uint64) (found *running) {
 	return found
 }
 
-// showsObstacle reports whether every running node shows an obstacle whose reason contains a text.
+// showsObstacle reports whether every running node shows an obstacle whose reason contains the given text.
 func (g *group) showsObstacle(text string) bool {
 	return !slices.ContainsFunc(g.nodes, func(r *running) bool {
 		return r != nil && !slices.ContainsFunc(r.Members(), func(m bus.Member) bool {
@@ -60,10 +60,10 @@ func (g *group) awaitObstacle(text string) {
 	testenv.Eventually(g.t, fmt.Sprintf("all nodes say %q", text), func() bool { return g.showsObstacle(text) })
 }
 
-// TestCallsOutliveTheReplica: a call that looked up a shard before this node got a replica, or before it gave one up,
-// goes on with the shard as it is now.
-func TestCallsOutliveTheReplica(t *testing.T) { virtual(t, testCallsOutliveTheReplica) }
-func testCallsOutliveTheReplica(t *testing.T) {
+// TestCallsSurviveReplicaChanges: a call that looked up a shard before this node gained or lost its replica continues with
+// the current shard.
+func TestCallsSurviveReplicaChanges(t *testing.T) { virtual(t, testCallsSurviveReplicaChanges) }
+func testCallsSurviveReplicaChanges(t *testing.T) {
 	testenv.Slow(t)
 	g := startPlaced(t)
 	const id = firstDataShard
@@ -112,7 +112,7 @@ func testCallsOutliveTheReplica(t *testing.T) {
 	check("in a shard that was added later", unknown)
 }
 
-// TestStatusFromEveryNode: a node knows the leader, the lag and the size of the shards that it does not keep.
+// TestStatusFromEveryNode: a node knows the leader, the lag and the size even of shards of which it has no replica.
 func TestStatusFromEveryNode(t *testing.T) { virtual(t, testStatusFromEveryNode) }
 func testStatusFromEveryNode(t *testing.T) {
 	g := startPlaced(t)
@@ -143,7 +143,7 @@ func testStatusFromEveryNode(t *testing.T) {
 	}
 }
 
-// TestShardWithoutMajority: a shard that has lost two of its three nodes stops nothing else.
+// TestShardWithoutMajority: a shard that has lost two of its three replicas does not block the other shards.
 func TestShardWithoutMajority(t *testing.T) { virtual(t, testShardWithoutMajority) }
 func testShardWithoutMajority(t *testing.T) {
 	testenv.Slow(t)
@@ -154,7 +154,7 @@ func testShardWithoutMajority(t *testing.T) {
 		g.append("orders", p, "x")
 	}
 	const lost = firstDataShard
-	inLost := int32(slices.Index(g.up().shardsOf(t, "orders"), lost))
+	inLost := int32(slices.Index(g.anyNode().shardsOf(t, "orders"), lost))
 	keepers := g.voters(lost)
 	first, second, survivor := g.index(keepers[0]), g.index(keepers[1]), g.index(keepers[2])
 	g.stop(first)
@@ -182,9 +182,9 @@ func testShardWithoutMajority(t *testing.T) {
 	})
 	g.restart(survivor) // it becomes ready although it cannot catch up with the shard
 
-	// The shard can do without the first node, if the second one returns. So that one has to stay a member.
+	// The shard can do without the first node if the second one returns. So the second has to remain a member.
 	for _, name := range keepers[:2] {
-		g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, name) })
+		g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, name) })
 		testenv.Eventually(t, "the first node is removed", func() bool { return other.peers.Members().Node(keepers[0]) == nil })
 	}
 	g.awaitObstacle(fmt.Sprintf("node %q cannot leave", keepers[1]))
@@ -195,18 +195,18 @@ func testShardWithoutMajority(t *testing.T) {
 	})
 
 	g.open(second)
-	kind(t, g.ended(second), fault.Conflict, "member_removed")
+	wantFault(t, g.awaitShutdown(second), fault.Conflict, "member_removed")
 	g.append("orders", inLost, "y")
 	g.wantValues(survivor, "orders", inLost, []string{"x", "y"})
 }
 
-// checkOthersWork checks the calls of a node that span all shards, one of which is down.
+// checkOthersWork checks that a node's calls that span all shards work while one shard is down.
 func checkOthersWork(t *testing.T, g *group, r *running, lost uint64, inLost int32) {
 	t.Helper()
 	ctx := within(t, testenv.Patience)
 	must(t, r.Barrier(ctx, bus.MetaShard))
-	kind(t, r.Barrier(within(t, 50*time.Millisecond), lost), fault.Unavailable, "no_quorum")
-	kind(t, r.Barrier(within(t, 50*time.Millisecond), bus.MetaShard, "orders"), fault.Unavailable, "no_quorum")
+	wantFault(t, r.Barrier(within(t, 50*time.Millisecond), lost), fault.Unavailable, "no_quorum")
+	wantFault(t, r.Barrier(within(t, 50*time.Millisecond), bus.MetaShard, "orders"), fault.Unavailable, "no_quorum")
 	if got := r.values(t, "orders", inLost); len(got) > 1 { // the survivor may not know that "x" is committed
 		t.Errorf("the remaining replica has %v", got)
 	}
@@ -242,14 +242,14 @@ func testRejoinOfALostMajority(t *testing.T) {
 		g.stop(g.index(name))
 	}
 	for _, name := range lost {
-		i, old := g.index(name), g.up().peers.Members().Node(name).ReplicaID
-		g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+		i, old := g.index(name), g.anyNode().peers.Members().Node(name).ReplicaID
+		g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 			return n.AddMember(ctx, bus.Member{ID: name}, old)
 		})
 		_, err := membership.Rejoin(log.OS(), g.configs[i].Dir, name, g.invitation())
 		must(t, err)
 		g.restart(i)
-		testenv.Eventually(t, "the node votes", func() bool { return g.up().peers.Members().Changing(nil) == nil })
+		testenv.Eventually(t, "the node votes", func() bool { return g.anyNode().peers.Members().Changing(nil) == nil })
 	}
-	g.settled("a", "b", "c", "d", "e")
+	g.awaitMembers("a", "b", "c", "d", "e")
 }

@@ -20,13 +20,13 @@ import (
 	"leat/internal/testenv"
 )
 
-// mute answers no call.
-type mute struct{}
+// failingHandler is an RPC handler that fails every call.
+type failingHandler struct{}
 
-// Stand fails.
-func (mute) Stand(int, *members.Status) error { return errors.New("it is broken") }
+// Stand fails every status poll.
+func (failingHandler) Stand(int, *members.Status) error { return errors.New("it is broken") }
 
-// admissionOf is that of a node with an empty directory.
+// admissionOf returns the connection admission of a node with an empty directory.
 func admissionOf(t *testing.T, c *Config) *membership.Admission {
 	t.Helper()
 	whole := c.withDefaults()
@@ -35,14 +35,14 @@ func admissionOf(t *testing.T, c *Config) *membership.Admission {
 	return a
 }
 
-// broken stops a node, and returns connections to the others in its name.
-func (g *group) broken(t *testing.T, i int, credentials *peer.Credentials) *peer.Network {
+// impersonate stops a node, and returns a network that connects to the other nodes with its identity.
+func (g *group) impersonate(t *testing.T, i int, credentials *peer.Credentials) *peer.Network {
 	t.Helper()
 	id, c := g.nodes[i].identity, g.configs[i]
 	g.stop(i)
 	c.Dir = t.TempDir()
 	self := peer.Hello{Cluster: id.Cluster, Node: c.NodeID, Replica: id.ReplicaID, Incarnation: id.Incarnation}
-	network, err := peer.New(self, 4, admissionOf(t, &c), listening(t, c).RaftListener, c.Dialer, mute{}, credentials, c.withDefaults().Logger)
+	network, err := peer.New(self, 4, admissionOf(t, &c), listening(t, c).RaftListener, c.Dialer, failingHandler{}, credentials, c.withDefaults().Logger)
 	must(t, err)
 	t.Cleanup(func() { _ = network.Close() })
 	network.Create(dbconfig.NodeHostConfig{}, func(pb.MessageBatch) {}, func(pb.Chunk) bool { return false })
@@ -50,7 +50,7 @@ func (g *group) broken(t *testing.T, i int, credentials *peer.Credentials) *peer
 	return network
 }
 
-// chunkTo is a chunk of a snapshot of the first data shard, from the third node to the first.
+// chunkTo returns a snapshot chunk of the first data shard, sent from the third node to the first.
 func chunkTo(index, id uint64) pb.Chunk {
 	c := pb.Chunk{
 		ShardID: firstDataShard, From: 3, ReplicaID: 1, Index: index, Term: 1 << 20, ChunkId: id, FileChunkId: id, Filepath: "snapshot.gbsnap",
@@ -70,16 +70,16 @@ func chunkTo(index, id uint64) pb.Chunk {
 	return c
 }
 
-// TestBrokenMember: a member with the right certificate sends malformed messages and snapshots. The node that
-// receives them keeps running, and so does the cluster. It cuts more snapshot streams than dragonboat keeps track of:
-// the next one is received all the same.
-func TestBrokenMember(t *testing.T) { virtual(t, testBrokenMember) }
-func testBrokenMember(t *testing.T) {
+// TestMalformedMessagesFromMember: a member with a valid certificate sends malformed messages and snapshots. The receiving node and
+// the cluster keep running. The member also breaks off more snapshot streams than dragonboat can track, and the next
+// snapshot is still received.
+func TestMalformedMessagesFromMember(t *testing.T) { virtual(t, testMalformedMessagesFromMember) }
+func testMalformedMessagesFromMember(t *testing.T) {
 	testenv.Slow(t)
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })
 	g.createTopic("orders", 1)
-	network := g.broken(t, 2, ca.issue(t, "c"))
+	network := g.impersonate(t, 2, ca.issue(t, "c"))
 	stream := func(chunks ...pb.Chunk) {
 		t.Helper()
 		c, err := network.GetSnapshotConnection(within(t, testenv.Patience), "a")
@@ -116,8 +116,8 @@ func testBrokenMember(t *testing.T) {
 	stream(begun, chunkTo(1<<40, 2))
 	stream(begun, change(chunkTo(1<<40, 1), func(c *pb.Chunk) { c.Filepath = "other" }))
 	stream(begun, change(chunkTo(1<<40, 1), func(c *pb.Chunk) { c.ChunkCount = pb.LastChunkCount }))
-	sayNonsense(t, network)
-	// Dragonboat has room for 128.
+	sendMalformed(t, network)
+	// Dragonboat tracks at most 128 streams.
 	for i := range uint64(140) {
 		stream(chunkTo(1<<40+i, 0))
 	}
@@ -135,8 +135,8 @@ func testBrokenMember(t *testing.T) {
 	}
 }
 
-// sayNonsense sends malformed messages.
-func sayNonsense(t *testing.T, network *peer.Network) {
+// sendMalformed sends malformed messages.
+func sendMalformed(t *testing.T, network *peer.Network) {
 	t.Helper()
 	messages, err := network.GetConnection(t.Context(), "a")
 	must(t, err)

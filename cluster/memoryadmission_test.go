@@ -19,7 +19,7 @@ import (
 const (
 	smallMemory = 8 << 20
 	pageBytes   = 60_000
-	// pageMemory is more than a page takes in memory.
+	// pageMemory is an upper bound for the memory of one page.
 	pageMemory = 66_000
 )
 
@@ -39,7 +39,8 @@ func (r *running) transact(t testing.TB, txn bus.Txn) error {
 	}
 }
 
-// fillPages writes to all data shards with many writers, until each is refused with a message that has a text.
+// fillPages writes to all data shards concurrently, until each writer is refused with a message that contains the given
+// text.
 func (r *running) fillPages(t *testing.T, text string) {
 	var writers sync.WaitGroup
 	for _, shard := range r.DataShards() {
@@ -58,7 +59,7 @@ func (r *running) fillPages(t *testing.T, text string) {
 	writers.Wait()
 }
 
-// wantFull checks that the values of a node that has all shards are within one page per shard of half of smallMemory.
+// wantFull checks that the values on a node with all shards take half of smallMemory, give or take one page per shard.
 func (r *running) wantFull(t *testing.T) {
 	t.Helper()
 	var used, shards int64
@@ -120,7 +121,8 @@ func testFullKeyValueStore(t *testing.T) {
 	must(t, r.transact(t, putPage(firstDataShard, "new")))
 }
 
-// TestFullMetadata: on a node without any memory, what exists continues and nothing new begins.
+// TestFullMetadata: on a node without free memory, existing topics, groups and producers keep working, and new ones are
+// refused.
 func TestFullMetadata(t *testing.T) { virtual(t, testFullMetadata) }
 func testFullMetadata(t *testing.T) {
 	config, ctx := Config{Dir: t.TempDir()}, within(t, testenv.Patience)
@@ -188,7 +190,7 @@ func testWritesWaitForTheValuesOfABackup(t *testing.T) {
 	must(t, r.transact(t, txn))
 }
 
-func TestSmallestReplicaDecides(t *testing.T) {
+func TestSmallestReplicaLimitsWrites(t *testing.T) {
 	t.Parallel()
 	for name, isDown := range map[string]bool{"running": false, "down": true} {
 		runVirtual(t, name, func(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"leat/log/bus"
 )
 
-// known is what a shard knows of the partitions of topic "moving" besides their records.
-type known struct {
+// partitionState is the expected state of the partitions of the topic "moving", apart from their records.
+type partitionState struct {
 	g      *group
 	topic  bus.Topic
 	owners []uint64 // version of a document about each partition
@@ -21,7 +21,7 @@ type known struct {
 
 const movingPartitions = 6
 
-func (k *known) append(a bus.Append) (done bus.Appended) {
+func (k *partitionState) append(a bus.Append) (done bus.Appended) {
 	k.g.t.Helper()
 	a.Topic = "moving"
 	done, err := k.g.nodes[0].Forwarding().Topics.Append(within(k.g.t, testenv.Patience), a)
@@ -29,15 +29,15 @@ func (k *known) append(a bus.Append) (done bus.Appended) {
 	return done
 }
 
-func (k *known) keyed(p int32) bus.Append {
+func (k *partitionState) keyed(p int32) bus.Append {
 	return bus.Append{Partition: p, Block: block("keyed"), IdempotencyKey: "key"}
 }
 
-func (k *known) numbered(p int32) bus.Append {
+func (k *partitionState) numbered(p int32) bus.Append {
 	return bus.Append{Partition: p, Block: block("numbered"), Producer: &bus.Producer{ID: 7}}
 }
 
-func (k *known) owner(p int32) string { return fmt.Sprintf("owner/%d/%d/g", k.topic.ID, p) }
+func (k *partitionState) owner(p int32) string { return fmt.Sprintf("owner/%d/%d/g", k.topic.ID, p) }
 
 func group0(p int32, name string) bus.GroupOffset {
 	return bus.GroupOffset{Group: name, Topic: "moving", Partition: p}
@@ -45,9 +45,9 @@ func group0(p int32, name string) bus.GroupOffset {
 
 var noted = bus.Commit{Offset: -1, Metadata: "text", Negative: -2}
 
-// begin gives each partition records, keys, producers, groups, a queue and a document. All records of the last one are
-// deleted.
-func (k *known) begin() {
+// begin gives each partition records, idempotency keys, producers, groups, a queue and a document. It deletes all
+// records of the last partition.
+func (k *partitionState) begin() {
 	k.g.t.Helper()
 	ctx, services := within(k.g.t, testenv.Patience), k.g.nodes[0].Forwarding()
 	for p := range int32(movingPartitions) {
@@ -71,8 +71,8 @@ func (k *known) begin() {
 	must(k.g.t, err)
 }
 
-// check compares everything with what begin has written, in the shards where the partitions are.
-func (k *known) check(next []log.Offset) {
+// check compares the state of the partitions, in their current shards, with what was written at the beginning.
+func (k *partitionState) check(next []log.Offset) {
 	t := k.g.t
 	t.Helper()
 	ctx, r := within(t, testenv.Patience), k.g.nodes[0]
@@ -108,8 +108,8 @@ func (k *known) check(next []log.Offset) {
 	}
 }
 
-// awaitNext returns the ends of the partitions, once another node has everything up to there.
-func (k *known) awaitNext() (ends [movingPartitions]log.Offset) {
+// awaitNext returns the end offsets of the partitions, once another node has all records up to them.
+func (k *partitionState) awaitNext() (ends [movingPartitions]log.Offset) {
 	k.g.t.Helper()
 	for p := range ends {
 		at, err := k.g.nodes[0].Partition("moving", int32(p))
@@ -127,8 +127,8 @@ func (k *known) awaitNext() (ends [movingPartitions]log.Offset) {
 	return ends
 }
 
-// restore makes a backup that continues an older one, and compares what it has.
-func (k *known) restore(older string) {
+// restore makes an incremental backup, restores it, and compares its contents.
+func (k *partitionState) restore(older string) {
 	t, r := k.g.t, k.g.nodes[0]
 	t.Helper()
 	newer := older + "-continued"
@@ -139,8 +139,8 @@ func (k *known) restore(older string) {
 	}
 }
 
-// TestMovedPartitions: when shards are added, partitions move to them with all that is known of them, while a client
-// writes and another one waits for the next record. Neither notices.
+// TestMovedPartitions: when shards are added, partitions move to them with all their state. A client that writes and
+// one that waits for the next record do not notice the move.
 func TestMovedPartitions(t *testing.T) { virtual(t, testMovedPartitions) }
 func testMovedPartitions(t *testing.T) {
 	testenv.Slow(t)
@@ -153,7 +153,7 @@ func testMovedPartitions(t *testing.T) {
 	open := alone.beginUncoordinated(t, "undecided", 2, "open")
 	file := alone.backUp(t)
 	must(t, alone.stop())
-	k := &known{g: startGroup(t, 3, func(c *Config) { c.Restore = file })}
+	k := &partitionState{g: startGroup(t, 3, func(c *Config) { c.Restore = file })}
 	r := k.g.nodes[0]
 	k.topic, _ = r.Topic("moving")
 	k.begin()
@@ -175,8 +175,8 @@ func testMovedPartitions(t *testing.T) {
 	}
 	clients.Go(func() { open.endWhileMoving(ctx, t, k.g.nodes[2]) })
 	older := ""
-	clients.Go(func() { // the last of these backups may be of the moment when partitions move
-		for older == "" || ctx.Err() == nil && different(r.shardsOf(t, "moving")) == 1 {
+	clients.Go(func() { // the last of these backups may coincide with the move
+		for older == "" || ctx.Err() == nil && countDistinct(r.shardsOf(t, "moving")) == 1 {
 			older = r.backUp(t)
 		}
 	})
@@ -189,7 +189,7 @@ func testMovedPartitions(t *testing.T) {
 			t.Errorf("partition %d: the reader waits at %d, %d were written", p, seen[p], after[p])
 		}
 	}
-	if shards := r.shardsOf(t, "moving"); different(shards) != 3 {
+	if shards := r.shardsOf(t, "moving"); countDistinct(shards) != 3 {
 		t.Errorf("the partitions are in %v", shards)
 	}
 	k.check(written)
@@ -200,7 +200,7 @@ func testMovedPartitions(t *testing.T) {
 		k.g.restart(i)
 	}
 	k.check(written)
-	if shards := k.g.nodes[0].shardsOf(t, "undecided"); different(shards) == 1 {
+	if shards := k.g.nodes[0].shardsOf(t, "undecided"); countDistinct(shards) == 1 {
 		t.Errorf("the partitions of the transaction are in %v", shards)
 	}
 	open.commitsWhole(t, k.g.nodes[0])

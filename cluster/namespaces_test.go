@@ -16,12 +16,12 @@ import (
 	"leat/log/bus"
 )
 
-// tenant uses a namespace, and knows what it has.
+// tenant is a client of one namespace, with the contents that it expects.
 type tenant struct {
 	t      *testing.T
 	prefix string
 	keys   map[string]uint64 // version by key, of the keys without a TTL
-	last   uint64            // version
+	last   uint64            // the version of the last write
 	writes int
 }
 
@@ -37,7 +37,7 @@ func repeatIfUnknown[T any](ctx context.Context, write func() (T, error)) (T, er
 	}
 }
 
-// write puts a key and deletes an older one; some expire soon. Versions have to grow.
+// write puts a key and deletes an older one. Some keys have a short TTL. It checks that versions increase.
 func (n *tenant) write(r *running) {
 	ctx, docs := within(n.t, testenv.Patience), r.Forwarding().Documents
 	put := bus.Doc{Key: fmt.Sprint(n.prefix, n.writes), Value: make([]byte, 2000)}
@@ -89,8 +89,8 @@ func (n *tenant) use(ctx context.Context, g *group) {
 	}
 }
 
-// TestMovedNamespaces: when shards are added, namespaces move to them while clients write. Each read has the last write,
-// keys expire, the progress of sinks goes along, and backups from that time have each key once.
+// TestMovedNamespaces: when shards are added, namespaces move to them while clients write. Each read sees the last
+// write, keys expire, the progress of sinks moves too, and backups made during the move have each key once.
 func TestMovedNamespaces(t *testing.T) { virtual(t, testMovedNamespaces) }
 func testMovedNamespaces(t *testing.T) {
 	testenv.Slow(t)
@@ -111,7 +111,7 @@ func testMovedNamespaces(t *testing.T) {
 		clients.Go(func() { n.use(ctx, g) })
 	}
 	during := ""
-	clients.Go(func() { // the last of these backups may be of the moment when slots move
+	clients.Go(func() { // the last of these backups may coincide with the move
 		for during == "" || ctx.Err() == nil && len(r.shards.Store(firstDataShard).Moves().Slots()) == 0 {
 			during = r.backUp(t)
 		}

@@ -18,8 +18,8 @@ import (
 type running struct {
 	*Node
 	services
-	stop func() error
-	over chan error // why it has ended by itself; who takes it there is nobody to stop
+	stop   func() error
+	result chan error // receives the result of Run; a test that takes it must send nil, for stop
 }
 
 // services has the methods of all services of a node.
@@ -53,7 +53,7 @@ func (s services) leased(g bus.GroupOffset) (records, attempts int) {
 	return records, attempts
 }
 
-// groups returns the names of groups, and groupLags how far they are behind.
+// groups returns the names of a topic's groups.
 func (s services) groups(topic, after string, limit int) []string {
 	names, _ := s.Groups(topic, after, limit)
 	return names
@@ -70,7 +70,7 @@ func (s services) docs(shard uint64, prefix string) []bus.Doc {
 	return all
 }
 
-// Forwarding has the services of the node that forward writes.
+// Forwarding returns the services of the node that forward writes.
 func (r *running) Forwarding() services { return servicesOf(r.Node.Forwarding) }
 
 // start opens a node and runs it until the test ends or stop is called.
@@ -92,7 +92,7 @@ func serve(t testing.TB, n *Node) *running {
 	return r
 }
 
-// run is serve without waiting.
+// run is like serve, but does not wait until the node is ready.
 func run(t testing.TB, n *Node) *running {
 	t.Helper()
 	requireVirtualTime(t)
@@ -100,7 +100,7 @@ func run(t testing.TB, n *Node) *running {
 	ended := make(chan error, 1)
 	go func() { ended <- n.Run(ctx) }()
 	stopped := false
-	r := &running{Node: n, services: servicesOf(n.Services), over: ended}
+	r := &running{Node: n, services: servicesOf(n.Services), result: ended}
 	r.stop = func() error {
 		if stopped {
 			return nil
@@ -210,7 +210,7 @@ func testAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
 	if err != nil || a.BatchID != 0 {
 		t.Fatalf("%+v, %v", a, err)
 	}
-	// A later append that is waited for comes after it.
+	// A later synchronous append is stored after it.
 	b, err := r.Append(ctx, bus.Append{Topic: "orders", Block: block("y")})
 	if err != nil || b.Base != 1 {
 		t.Fatalf("%+v, %v", b, err)
@@ -221,8 +221,8 @@ func testAsyncAppendsAreAnsweredWhenQueued(t *testing.T) {
 	}
 }
 
-// TestMemoryOfIdlePartitions holds what docs/operations/memory.md says an idle partition costs. It measures the heap, so
-// it does not run in parallel.
+// TestMemoryOfIdlePartitions checks the memory of an idle partition against the figure in docs/operations/memory.md. It
+// measures the heap, so it does not run in parallel.
 func TestMemoryOfIdlePartitions(t *testing.T) { testenv.VirtualTime(t, testMemoryOfIdlePartitions) }
 func testMemoryOfIdlePartitions(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})

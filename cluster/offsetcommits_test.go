@@ -10,10 +10,10 @@ import (
 	"leat/log/bus"
 )
 
-// TestCommits changes the commit in one partition of a topic in every way. Each commit reads back as it was written,
-// also after a restart, and the other partition keeps its own.
-func TestCommits(t *testing.T) { virtual(t, testCommits) }
-func testCommits(t *testing.T) {
+// TestOffsetCommits changes the committed offset of one partition with every method. Each commit reads back as written, also
+// after a restart, and the offset of the other partition is unaffected.
+func TestOffsetCommits(t *testing.T) { virtual(t, testOffsetCommits) }
+func testOffsetCommits(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r, ctx := start(t, c), within(t, testenv.Patience)
 	_, err := r.CreateTopic(ctx, "orders", 2)
@@ -33,7 +33,7 @@ func testCommits(t *testing.T) {
 		"deleted":        {func(g bus.GroupOffset) error { return r.DeleteCommit(ctx, g) }, nil},
 		"over HTTP":      {func(g bus.GroupOffset) error { _, err := r.CommitGroup(ctx, g, 9); return err }, &bus.Commit{Offset: 9}},
 		"fenced": {func(g bus.GroupOffset) error {
-			kind(t, r.SetCommit(ctx, g, text, &bus.Fence{Key: "missing", Version: 1}), fault.Conflict, "fenced")
+			wantFault(t, r.SetCommit(ctx, g, text, &bus.Fence{Key: "missing", Version: 1}), fault.Conflict, "fenced")
 			return nil
 		}, &first},
 	}

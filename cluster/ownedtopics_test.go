@@ -30,7 +30,7 @@ func testOwnedTopics(t *testing.T) {
 	_, err = r.CreateTopic(ctx, "shop.mine", 1)
 	must(t, err)
 	_, err = r.CreateOwned(ctx, "shop.mine", firstDataShard)
-	kind(t, err, fault.Conflict, "topic_exists")
+	wantFault(t, err, fault.Conflict, "topic_exists")
 	must(t, r.DeleteOwned(ctx, "shop.mine"))
 	must(t, r.stop())
 	r = start(t, config)

@@ -15,7 +15,7 @@ import (
 	"leat/log/bus"
 )
 
-// packedOf returns a batch whose bytes are those of a block, behind a mark that only the Unpacker of a test removes.
+// packedOf returns a fake packed batch: the bytes of a block after a prefix that only the test's Unpacker removes.
 func packedOf(values ...string) *log.Packed {
 	b := block(values...)
 	return &log.Packed{Bytes: append([]byte{0xFF}, b.Bytes...), Count: b.Count, UnpackedBytes: len(b.Bytes), Keyless: true}
@@ -32,8 +32,8 @@ func (r *running) wantPacked(t *testing.T, topic string, partition int32, skippe
 	}
 }
 
-// TestPackedBatches takes batches whose first records are deleted through a backup, a restore, a move to other shards
-// and a repair. They stay packed, and only readers unpack them.
+// TestPackedBatches takes packed batches, whose first records have been deleted, through a backup, a restore, a move to
+// other shards and a repair. They stay packed, and only readers unpack them.
 func TestPackedBatches(t *testing.T) { virtual(t, testPackedBatches) }
 func testPackedBatches(t *testing.T) {
 	const partitions, deleted = 3, 2
@@ -76,7 +76,7 @@ func testPackedBatches(t *testing.T) {
 		t.Errorf("there are %d damaged places, and %d repaired ones", damaged, repaired)
 	}
 	g.addShards(3)
-	if shards := r.shardsOf(t, "moving"); different(shards) != 3 {
+	if shards := r.shardsOf(t, "moving"); countDistinct(shards) != 3 {
 		t.Errorf("the partitions are in %v", shards)
 	}
 	for p := range int32(partitions) {
@@ -92,7 +92,7 @@ func testPackedBatches(t *testing.T) {
 	}
 }
 
-// TestPackedBatchesAreRefused by a compacted partition if keys are missing.
+// TestPackedBatchesAreRefused: a compacted partition refuses a packed batch with records that lack a key.
 func TestPackedBatchesAreRefused(t *testing.T) { virtual(t, testPackedBatchesAreRefused) }
 func testPackedBatchesAreRefused(t *testing.T) {
 	ctx, r := within(t, testenv.Patience), start(t, Config{Dir: t.TempDir()})
@@ -106,5 +106,5 @@ func testPackedBatchesAreRefused(t *testing.T) {
 		t.Errorf("batches are kept: %v", kept)
 	}
 	_, err = r.Append(ctx, a)
-	kind(t, err, fault.Invalid, "missing_key")
+	wantFault(t, err, fault.Invalid, "missing_key")
 }

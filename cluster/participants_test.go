@@ -32,7 +32,7 @@ func (r *running) beginUncoordinated(t testing.TB, topic string, producer int64,
 	t.Helper()
 	ctx, found := within(t, testenv.Patience), r.shards.Topic(topic)
 	u := uncoordinated{TxnRef: state.TxnRef{Transactor: bus.Transactor{ID: value, Producer: producer}, Number: 1}, topic: topic}
-	u.StartedMs = time.Now().Add(time.Hour).UnixMilli() // too young for watchOrphans
+	u.StartedMs = time.Now().Add(time.Hour).UnixMilli() // too recent to count as an orphan
 	var offsets []bus.PendingCommit
 	for p := range int32(len(found.Shards)) {
 		u.ids = append(u.ids, state.PartitionID{Topic: found.ID, Partition: p})
@@ -82,8 +82,8 @@ func (r *running) inFiles(t testing.TB, topic string, id state.PartitionID) stri
 	return strings.Join(all, " ")
 }
 
-// commitsWhole commits a transaction "open" that follows a transaction "aborted", and checks all partitions before and
-// after that.
+// commitsWhole commits a transaction "open" that follows a transaction "aborted". It checks all partitions before and
+// after the commit.
 func (u uncoordinated) commitsWhole(t testing.TB, r *running) {
 	t.Helper()
 	check := func(want string, open bool) {
@@ -115,7 +115,7 @@ func (u uncoordinated) endWhileMoving(ctx context.Context, t testing.TB, r *runn
 	}
 }
 
-// TestTransactionsInBackups: an incremental backup hides records that were undecided in the backup that it continues.
+// TestTransactionsInBackups: an incremental backup hides aborted records that were still undecided in its base.
 func TestTransactionsInBackups(t *testing.T) { virtual(t, testTransactionsInBackups) }
 func testTransactionsInBackups(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
@@ -143,7 +143,7 @@ func testTransactionsEndOnAFullDiskAndInDeletedTopics(t *testing.T) {
 	must(t, err)
 	trimmed := r.beginUncoordinated(t, "t", 3, "trimmed")
 	a, b := r.beginUncoordinated(t, "t", 1, "a"), r.beginUncoordinated(t, "t", 2, "b")
-	kind(t, r.asCoordinator().Open(ctx, deleted.TxnRef, deleted.ids), fault.NotFound, "unknown_topic")
+	wantFault(t, r.asCoordinator().Open(ctx, deleted.TxnRef, deleted.ids), fault.NotFound, "unknown_topic")
 	deleted.end(t, r, true)
 
 	disk.set(reserve - 1)

@@ -23,8 +23,8 @@ import (
 	"leat/log/bus"
 )
 
-// payloadHarms are the ways in which a payload file is damaged at a position. Each is applied to all its names.
-func payloadHarms() map[string]func(name string, at int64) error {
+// payloadDamages are the ways to damage a payload file at a position. Each is applied to all hard links of the file.
+func payloadDamages() map[string]func(name string, at int64) error {
 	return map[string]func(string, int64) error{
 		"wrong byte": func(name string, at int64) error {
 			f, err := os.OpenFile(name, os.O_WRONLY, 0)
@@ -39,8 +39,8 @@ func payloadHarms() map[string]func(name string, at int64) error {
 	}
 }
 
-// harmPayload damages the payload file with largeValue(i) in a data directory, and returns its name in the raft log.
-func harmPayload(t *testing.T, dir string, i int, harm func(string, int64) error) string {
+// damagePayload damages the payload file with largeValue(i) in a data directory, and returns its name in the raft log.
+func damagePayload(t *testing.T, dir string, i int, harm func(string, int64) error) string {
 	t.Helper()
 	for _, file := range payloadFiles(filepath.Join(dir, "raft")) {
 		content, err := os.ReadFile(file)
@@ -69,7 +69,7 @@ type payloadTrial struct {
 
 func startPayloadTrial(t *testing.T, checkpointEvery time.Duration) *payloadTrial {
 	g := &payloadTrial{}
-	g.group = startLed(t, func(c *Config) {
+	g.group = startWithLeader(t, func(c *Config) {
 		g.disks = append(g.disks, &metered{FS: log.OS()})
 		c.FS, c.CheckpointEvery = g.disks[len(g.disks)-1], checkpointEvery
 	})
@@ -77,7 +77,7 @@ func startPayloadTrial(t *testing.T, checkpointEvery time.Duration) *payloadTria
 	return g
 }
 
-// write appends three large records, and returns the number of the second one.
+// write appends three large records, and returns the number of the second one for largeValue.
 func (g *payloadTrial) write() int {
 	for range 3 {
 		g.want = append(g.want, largeValue(len(g.want)))
@@ -86,7 +86,7 @@ func (g *payloadTrial) write() int {
 	return len(g.want) - 2
 }
 
-func (g *payloadTrial) level() {
+func (g *payloadTrial) awaitEqual() {
 	g.t.Helper()
 	for i, n := range g.nodes {
 		if n != nil {
@@ -133,7 +133,7 @@ func TestRepairPayloads(t *testing.T) {
 		}},
 		"while a follower is stopped": {often, func(g *payloadTrial, harm harm) {
 			record := g.write()
-			g.level()
+			g.awaitEqual()
 			g.stop(1)
 			harm(1, record)
 			g.restart(1)
@@ -144,19 +144,19 @@ func TestRepairPayloads(t *testing.T) {
 			g.write()
 			g.append("orders", 0, "small")
 			g.want = append(g.want, "small")
-			g.level()
+			g.awaitEqual()
 			g.kill(1)
 			harm(1, record)
 			g.restart(1)
 			g.awaitRepair(1)
 		}},
 	} {
-		for name, do := range payloadHarms() {
+		for name, do := range payloadDamages() {
 			runVirtual(t, name+" "+moment, func(t *testing.T) {
 				g := startPayloadTrial(t, c.checkpointEvery)
-				c.suffer(g, func(node, record int) { harmPayload(t, g.configs[node].Dir, record, do) })
+				c.suffer(g, func(node, record int) { damagePayload(t, g.configs[node].Dir, record, do) })
 				g.write()
-				g.level()
+				g.awaitEqual()
 				for i, n := range g.nodes {
 					if snapshot, err := n.raftLog.DB().GetSnapshot(firstDataShard, n.ID()); err != nil || snapshot.Index > 0 {
 						t.Errorf("node %d has needed a snapshot: %v", i, err)
@@ -167,7 +167,7 @@ func TestRepairPayloads(t *testing.T) {
 	}
 }
 
-// corrupting is a state machine that gets the entries with large records as raft reads them from a damaged file.
+// corrupting is a state machine that receives entries with large records as if raft had read them from a damaged file.
 type corrupting struct {
 	sm.IOnDiskStateMachine
 	read func(*sm.Entry)
@@ -199,7 +199,7 @@ func testPayloadDamagedBeforeItIsApplied(t *testing.T) {
 			testenv.Eventually(t, "the entry is saved", func() bool {
 				return node.raftLog.DB().DurableIndex(shard, node.ID()) >= e.Index
 			})
-			harmPayload(t, g.configs[1].Dir, 1, payloadHarms()["wrong byte"])
+			damagePayload(t, g.configs[1].Dir, 1, payloadDamages()["wrong byte"])
 			e.Cmd, _, _ = node.raftLog.Proposal(shard, node.ID(), e.Index)
 		}}
 	}
@@ -207,7 +207,7 @@ func testPayloadDamagedBeforeItIsApplied(t *testing.T) {
 	node = g.nodes[1]
 	started.Done()
 	g.write()
-	g.level()
+	g.awaitEqual()
 	g.awaitRepair(1)
 }
 
@@ -220,18 +220,18 @@ func testPayloadWithoutACopy(t *testing.T) {
 	g.stop(2)
 	g.append("deleted", 0, largeValue(99))
 	g.write()
-	g.level()
+	g.awaitEqual()
 	g.do(bus.MetaShard, func(n *running) error { return n.DeleteTopic(within(t, testenv.Patience), "deleted") })
 	for i, n := range g.nodes[:2] {
 		testenv.Eventually(t, "only the raft log has the deleted record", func() bool {
 			return len(payloadFiles(filepath.Join(g.configs[i].Dir, "shards"))) == 1
 		})
 		n.maintenance.CompactRaftLog(within(t, testenv.Patience)) // raft takes no further snapshot without a new entry
-		harmPayload(t, g.configs[i].Dir, 99, payloadHarms()["truncated"])
+		damagePayload(t, g.configs[i].Dir, 99, payloadDamages()["truncated"])
 	}
 	g.restart(2)
 	g.write()
-	g.level()
+	g.awaitEqual()
 	if snapshot, err := g.nodes[2].raftLog.DB().GetSnapshot(firstDataShard, g.nodes[2].ID()); err != nil || snapshot.Index == 0 {
 		t.Errorf("the node has caught up without a snapshot: %v", err)
 	}
@@ -244,9 +244,9 @@ func testStartWaitsForACopy(t *testing.T) {
 	g := startPayloadTrial(t, time.Hour)
 	record := g.write()
 	g.write()
-	g.level()
+	g.awaitEqual()
 	g.kill(1)
-	harmPayload(t, g.configs[1].Dir, record, payloadHarms()["wrong byte"])
+	damagePayload(t, g.configs[1].Dir, record, payloadDamages()["wrong byte"])
 	leader := g.nodes[0]
 	s := leader.shards.FindLocal(firstDataShard)
 	_, err := s.Call(within(t, testenv.Patience), proposal.CommandHeaderBytes, proposal.EncodeTick)
@@ -273,14 +273,14 @@ func testStartWaitsForACopy(t *testing.T) {
 	}
 	g.nodes[1].awaitReady(t)
 	g.write()
-	g.level()
+	g.awaitEqual()
 }
 
-// TestPayloadOfALoneNode: a node without others starts, reports the damaged records and serves the rest at their offsets,
-// whether or not it has to apply their entry again.
-func TestPayloadOfALoneNode(t *testing.T) {
+// TestDamagedPayloadOnSingleNode: a single node with a damaged payload starts, reports the damaged records, and serves the
+// others at their offsets. It does so whether or not it has to apply the damaged entry again.
+func TestDamagedPayloadOnSingleNode(t *testing.T) {
 	t.Parallel()
-	for name, harm := range payloadHarms() {
+	for name, harm := range payloadDamages() {
 		for _, killed := range []bool{false, true} {
 			runVirtual(t, fmt.Sprintf("%s, killed %t", name, killed), func(t *testing.T) {
 				disk := &metered{FS: log.OS()}
@@ -299,7 +299,7 @@ func TestPayloadOfALoneNode(t *testing.T) {
 				disk.dead.Store(killed)
 				must(t, r.stop())
 				disk.dead.Store(false)
-				harmPayload(t, c.Dir, 0, harm)
+				damagePayload(t, c.Dir, 0, harm)
 				c.CheckpointEvery = 20 * time.Millisecond
 				for range 2 {
 					r = start(t, c)
@@ -311,11 +311,11 @@ func TestPayloadOfALoneNode(t *testing.T) {
 	}
 }
 
-// TestPayloadOfTheLastAppend: damage in the last append before a kill is not taken for a torn write, which would give
-// its offsets to other records.
-func TestPayloadOfTheLastAppend(t *testing.T) {
+// TestDamagedPayloadOfLastAppend: damage in the last append before a kill is not mistaken for a torn write. Otherwise its
+// offsets would be reused for other records.
+func TestDamagedPayloadOfLastAppend(t *testing.T) {
 	t.Parallel()
-	for name, harm := range payloadHarms() {
+	for name, harm := range payloadDamages() {
 		runVirtual(t, name, func(t *testing.T) {
 			disk := &metered{FS: log.OS()}
 			c, ctx := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}, within(t, testenv.Patience)
@@ -332,7 +332,7 @@ func TestPayloadOfTheLastAppend(t *testing.T) {
 			disk.dead.Store(true)
 			must(t, r.stop())
 			disk.dead.Store(false)
-			harmPayload(t, c.Dir, 0, harm)
+			damagePayload(t, c.Dir, 0, harm)
 			c.CheckpointEvery = 20 * time.Millisecond
 			r = start(t, c)
 			if torn := r.raftLog.DB().Torn(); torn != "" {
@@ -351,7 +351,7 @@ func wantLostRecords(t *testing.T, r *running) {
 		return slices.ContainsFunc(r.Shards()[1].Damaged, func(d bus.Damage) bool { return d.From == 1 && d.To == 3 })
 	})
 	_, err := r.Read("orders", 0, 1, 1, nil)
-	kind(t, err, fault.Corrupt, "corrupt_record")
+	wantFault(t, err, fault.Corrupt, "corrupt_record")
 	for offset, want := range map[log.Offset]string{0: "before", 3: "after"} {
 		frames, err := r.Read("orders", 0, offset, 1, nil)
 		must(t, err)
@@ -365,7 +365,8 @@ func wantLostRecords(t *testing.T, r *running) {
 	}
 }
 
-// TestLostPayloadOfACompactedTopic: a node without others does not guess whether the partition had taken the records.
+// TestLostPayloadOfACompactedTopic: a single node does not guess whether a compacted partition had accepted records
+// that are lost.
 func TestLostPayloadOfACompactedTopic(t *testing.T) { virtual(t, testLostPayloadOfACompactedTopic) }
 func testLostPayloadOfACompactedTopic(t *testing.T) {
 	disk := &metered{FS: log.OS()}
@@ -376,14 +377,14 @@ func testLostPayloadOfACompactedTopic(t *testing.T) {
 	must(t, r.SetRetention(ctx, "table", bus.AnyPartition, bus.Retention{Cleanup: bus.CleanupCompact}))
 	must(t, r.maintenance.Checkpoint())
 	_, err = r.Append(ctx, bus.Append{Topic: "table", Block: block(largeValue(0))})
-	kind(t, err, fault.Invalid, "missing_key")
+	wantFault(t, err, fault.Invalid, "missing_key")
 	disk.dead.Store(true)
 	must(t, r.stop())
 	disk.dead.Store(false)
-	file := harmPayload(t, c.Dir, 0, payloadHarms()["wrong byte"])
+	file := damagePayload(t, c.Dir, 0, payloadDamages()["wrong byte"])
 	c.BootID = "after a power cut"
 	_, err = Open(ctx, c)
-	kind(t, err, fault.Corrupt, "raft_log_corrupt")
+	wantFault(t, err, fault.Corrupt, "raft_log_corrupt")
 	if fault.As(err).Detail["file"] != file {
 		t.Errorf("the damaged file is %s: %v", file, err)
 	}

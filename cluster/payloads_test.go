@@ -16,10 +16,10 @@ import (
 	"leat/log/crashfs"
 )
 
-// largeValue is large enough for a payload file.
+// largeValue returns a value that is large enough to be stored in a payload file.
 func largeValue(i int) string { return fmt.Sprintf("record %d ", i) + strings.Repeat("x", 100<<10) }
 
-// countingFS counts the bytes that are written, except zeros ahead of the raft log.
+// countingFS counts the bytes written, except the zeros that preallocate the raft log.
 type countingFS struct {
 	log.FS
 	written atomic.Int64
@@ -58,8 +58,8 @@ func payloadFiles(dir string) (names []string) {
 	return names
 }
 
-// TestLargeAppendsAreWrittenOnce appends in each way. The records outlast their raft entries, and their files are freed
-// with their topic.
+// TestLargeAppendsAreWrittenOnce uses every kind of append. The records outlive their raft entries, and their files are
+// freed when the topic is deleted.
 func TestLargeAppendsAreWrittenOnce(t *testing.T) { virtual(t, testLargeAppendsAreWrittenOnce) }
 func testLargeAppendsAreWrittenOnce(t *testing.T) {
 	files := &countingFS{FS: log.OS()}
@@ -125,8 +125,8 @@ func testLargeAppendsAreWrittenOnce(t *testing.T) {
 	testenv.Eventually(t, "the payload files are removed", func() bool { return len(payloadFiles(c.Dir)) == 0 })
 }
 
-// TestPowerCutKeepsLargeAppends cuts the power after appends, between which the node writes checkpoints. The start
-// that follows applies entries again whose frames are lost, or partly lost.
+// TestPowerCutKeepsLargeAppends cuts the power after a series of appends and checkpoints. The next start has to reapply
+// entries whose frames are partly or completely lost.
 func TestPowerCutKeepsLargeAppends(t *testing.T) { virtual(t, testPowerCutKeepsLargeAppends) }
 func testPowerCutKeepsLargeAppends(t *testing.T) {
 	disk := crashfs.New(testenv.Seed(t))

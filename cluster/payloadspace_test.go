@@ -31,8 +31,8 @@ func payloadBytes(dir string) (n int64) {
 	return n
 }
 
-// TestDeletingFreesPayloads fills a payload file for each of many partitions, and deletes the records in each way. The
-// raft log still has the last append of each partition, which must not keep the earlier ones on any node's disk.
+// TestDeletingFreesPayloads fills a payload file for each of many partitions, and deletes the records by every method.
+// The raft log still has the last append of each partition. That must not keep the earlier appends on any node's disk.
 func TestDeletingFreesPayloads(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -50,7 +50,7 @@ func TestDeletingFreesPayloads(t *testing.T) {
 		},
 	} {
 		runVirtual(t, name, func(t *testing.T) {
-			g := startLed(t, func(c *Config) { c.FS, c.CheckpointEvery = emptyDisk{log.OS()}, 50*time.Millisecond })
+			g := startWithLeader(t, func(c *Config) { c.FS, c.CheckpointEvery = emptyDisk{log.OS()}, 50*time.Millisecond })
 			g.createTopic("wide", partitions)
 			g.createTopic("other", 1)
 			for i := range int32(rounds * partitions) {

@@ -16,13 +16,14 @@ import (
 	"leat/log/bus"
 )
 
-// placed waits until each data shard has the voters that it should, and the members keep almost the same number of shards.
+// placed waits until each data shard has the right number of voters, and all members have about the same number of
+// replicas.
 func (g *group) placed(shards int, members ...string) {
 	g.t.Helper()
 	load := make(map[string]int)
 	testenv.Eventually(g.t, fmt.Sprintf("%d shards are distributed over %v", shards, members), func() bool {
 		clear(load)
-		r := g.up()
+		r := g.anyNode()
 		if len(r.shards.Data()) != shards || slices.ContainsFunc(r.shards.Data(), r.shards.IsFilling) {
 			return false
 		}
@@ -44,8 +45,8 @@ func (g *group) placed(shards int, members ...string) {
 	g.t.Log(load)
 }
 
-// TestFiveReplicas: if one node asks for it, five of six members keep each shard, which then takes writes while two of
-// them are down.
+// TestFiveReplicas: if one node is configured for five replicas, each shard gets five among six members. It then
+// accepts writes while two of them are down.
 func TestFiveReplicas(t *testing.T) { virtual(t, testFiveReplicas) }
 func testFiveReplicas(t *testing.T) {
 	testenv.Slow(t)
@@ -59,7 +60,7 @@ func testFiveReplicas(t *testing.T) {
 		return !slices.ContainsFunc(g.nodes, func(r *running) bool { return r.peers.Replicas() != 5 })
 	})
 	g.add("f")
-	g.settled("a", "b", "c", "d", "e", "f")
+	g.awaitMembers("a", "b", "c", "d", "e", "f")
 	g.placed(6, "a", "b", "c", "d", "e", "f")
 	g.createTopic("orders", 6)
 	g.stop(3)
@@ -69,10 +70,10 @@ func testFiveReplicas(t *testing.T) {
 	}
 }
 
-// TestPlacedShards: when there are more than three members, each data shard is kept by three of them. Every node still
-// answers about all.
-func TestPlacedShards(t *testing.T) { virtual(t, testPlacedShards) }
-func testPlacedShards(t *testing.T) {
+// TestReplicaPlacement: with more than three members, each data shard has three replicas. Every node still serves all
+// shards.
+func TestReplicaPlacement(t *testing.T) { virtual(t, testReplicaPlacement) }
+func testReplicaPlacement(t *testing.T) {
 	testenv.Slow(t)
 	g := startGroup(t, 3)
 	const partitions = 6
@@ -95,7 +96,7 @@ func testPlacedShards(t *testing.T) {
 	}
 	write("three members")
 	g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	write("four members")
 	g.placed(4, "a", "b", "c", "d")
 	write("distributed")
@@ -106,31 +107,31 @@ func testPlacedShards(t *testing.T) {
 		write(fmt.Sprint("restart ", i))
 	}
 	check()
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "a") })
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "a") })
 	write("a leaves")
 	g.placed(4, "b", "c", "d")
-	kind(t, g.ended(0), fault.Conflict, "member_removed")
+	wantFault(t, g.awaitShutdown(0), fault.Conflict, "member_removed")
 	write("a has left")
 	check()
 	g.stop(1)
-	g.change(func(ctx context.Context, n *running) (bus.Member, error) {
+	g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) {
 		return n.AddMember(ctx, bus.Member{ID: "b"}, 2)
 	})
 	if _, err := membership.Rejoin(log.OS(), g.configs[1].Dir, "b", g.invitation()); err != nil {
 		t.Fatal(err)
 	}
-	g.configs[1].Members = g.configs[1].Members[1:] // without a
+	g.configs[1].Members = g.configs[1].Members[1:] // without node a
 	g.restart(1)
 	g.placed(4, "b", "c", "d")
 	write("b has lost its data")
 	check()
-	file := g.up().backUp(t)
+	file := g.anyNode().backUp(t)
 	g = startGroup(t, 3, func(c *Config) { c.Restore = file })
 	check()
 }
 
-// TestNineMembers: nine nodes keep a third of the shards each and lead one. Seven of them vote in the metadata shard. If
-// one dies, others keep its shards; when it comes back, it gets its share again.
+// TestNineMembers: each of nine nodes has replicas of a third of the shards, and leads one. Seven nodes vote in the
+// metadata shard. If a node dies, others take over its replicas. When it returns, it gets its share again.
 func TestNineMembers(t *testing.T) { virtual(t, testNineMembers) }
 func testNineMembers(t *testing.T) {
 	testenv.Slow(t)
@@ -141,7 +142,7 @@ func testNineMembers(t *testing.T) {
 	for _, name := range []string{"d", "e", "f", "g", "h", "i"} {
 		all = append(all, name)
 		g.add(name, after)
-		g.settled(all...)
+		g.awaitMembers(all...)
 		for p := range int32(9) {
 			g.append("orders", p, name)
 		}
@@ -170,10 +171,10 @@ func testNineMembers(t *testing.T) {
 	}
 }
 
-// TestFullMemberGivesUpShards: others take over the shards of a member whose disk is full. Once it has space, it gets its
+// TestReplicasLeaveFullMember: others take over the shards of a member whose disk is full. Once it has space, it gets its
 // share again.
-func TestFullMemberGivesUpShards(t *testing.T) { virtual(t, testFullMemberGivesUpShards) }
-func testFullMemberGivesUpShards(t *testing.T) {
+func TestReplicasLeaveFullMember(t *testing.T) { virtual(t, testReplicasLeaveFullMember) }
+func testReplicasLeaveFullMember(t *testing.T) {
 	testenv.Slow(t)
 	g, disk := startGroup(t, 3), newTightDisk(60<<20)
 	g.createTopic("orders", 4)
@@ -181,7 +182,7 @@ func testFullMemberGivesUpShards(t *testing.T) {
 		g.append("orders", p, "x")
 	}
 	g.add("d", func(c *Config) { c.FS = disk })
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	disk.set(reserve - 1)
 	g.placed(4, "a", "b", "c")
@@ -207,8 +208,8 @@ func (g *group) editList(change func(*membership.List)) {
 	})
 }
 
-// TestDeathDuringCopy: a member that dies while a shard is being copied to it can be removed, or is replaced.
-func TestDeathDuringCopy(t *testing.T) {
+// TestMemberFailsDuringCopy: a member that dies while a shard is being copied to it can be removed, or is replaced.
+func TestMemberFailsDuringCopy(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	for name, replaceAfter := range map[string]time.Duration{"removed": 0, "replaced": 2 * time.Second} {
@@ -216,7 +217,7 @@ func TestDeathDuringCopy(t *testing.T) {
 			after := func(c *Config) { c.ReplaceAfter = replaceAfter }
 			g := startGroup(t, 3, after)
 			dead := g.add("d", after)
-			g.settled("a", "b", "c", "d")
+			g.awaitMembers("a", "b", "c", "d")
 			g.placed(4, "a", "b", "c", "d")
 			g.stop(dead)
 			g.editList(func(l *membership.List) {
@@ -227,12 +228,12 @@ func TestDeathDuringCopy(t *testing.T) {
 				}
 			})
 			if replaceAfter == 0 {
-				g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
-				g.settled("a", "b", "c")
+				g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "d") })
+				g.awaitMembers("a", "b", "c")
 			}
 			g.placed(4, "a", "b", "c")
 			testenv.Eventually(t, "no shard waits for the member", func() bool {
-				return !slices.ContainsFunc(g.up().peers.Members().Placements, func(kept membership.Placement) bool {
+				return !slices.ContainsFunc(g.anyNode().peers.Members().Placements, func(kept membership.Placement) bool {
 					return len(kept) != 3
 				})
 			})
@@ -247,7 +248,7 @@ func testNewReplicaAfterAbsence(t *testing.T) {
 	testenv.Slow(t)
 	g := startGroup(t, 3)
 	absent := g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	shard := slices.IndexFunc(g.nodes[absent].shards.Data(), (*shards.Shard).IsLocal)
 	id, old := firstDataShard+uint64(shard), g.nodes[absent].shards.Data()[shard].ReplicaID

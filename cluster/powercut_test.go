@@ -15,7 +15,7 @@ import (
 	"leat/log/crashfs"
 )
 
-// ledger is what clients were told.
+// ledger records the writes that were acknowledged to clients.
 type ledger struct {
 	mu    sync.Mutex
 	acked map[string]log.Offset // value → offset in partition 0
@@ -37,7 +37,7 @@ func (l *ledger) copy() map[string]log.Offset {
 	return acked
 }
 
-// lost counts acknowledged records that a node does not have where it said.
+// lost counts the acknowledged records that a node does not have at their acknowledged offsets.
 func (l *ledger) lost(t *testing.T, r *running, acked map[string]log.Offset) int {
 	t.Helper()
 	values := r.values(t, "orders", 0)
@@ -50,9 +50,8 @@ func (l *ledger) lost(t *testing.T, r *running, acked map[string]log.Offset) int
 	return lost
 }
 
-// cutThePower loads a node on a disk that forgets what was not synced, cuts the
-// power in the middle of the load, and reports how many of the records that had
-// been acknowledged by then are lost.
+// cutThePower runs a load against a node whose disk loses unsynced data, and cuts the power in the middle. It reports
+// how many acknowledged records were lost.
 func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked, lost int) {
 	t.Helper()
 	disk := crashfs.New(seed)
@@ -77,7 +76,7 @@ func cutThePower(t *testing.T, seed uint64, prepare func(*crashfs.Disk)) (acked,
 					return
 				}
 				book.add(v, a.Base)
-				time.Sleep(time.Duration(1+w%2) * 2 * time.Millisecond) // so that checkpoints fall among the appends
+				time.Sleep(time.Duration(1+w%2) * 2 * time.Millisecond) // so that checkpoints happen between the appends
 				if i == 20+int(seed%6) {
 					select {
 					case enough <- struct{}{}:
@@ -112,7 +111,7 @@ func testPowerCutLosesNothingAcknowledged(t *testing.T) {
 	}
 }
 
-// TestPowerCutIsNoticedWithoutSync: on a disk whose syncs do nothing, the test above finds lost records.
+// TestPowerCutIsNoticedWithoutSync: on a disk that ignores syncs, the previous test does detect lost records.
 func TestPowerCutIsNoticedWithoutSync(t *testing.T) { virtual(t, testPowerCutIsNoticedWithoutSync) }
 func testPowerCutIsNoticedWithoutSync(t *testing.T) {
 	for seed := range testenv.Seeds(t, 6) {
@@ -123,8 +122,8 @@ func testPowerCutIsNoticedWithoutSync(t *testing.T) {
 	t.Fatal("no acknowledged record was lost although nothing was synced")
 }
 
-// TestSyncPrecedesAcknowledgement: no answer is given before the sync that covers it: a crash at the moment of an
-// answer keeps the record.
+// TestSyncPrecedesAcknowledgement: a write is acknowledged only after it is synced, so a crash at the moment of the
+// acknowledgement keeps the record.
 func TestSyncPrecedesAcknowledgement(t *testing.T) { virtual(t, testSyncPrecedesAcknowledgement) }
 func testSyncPrecedesAcknowledgement(t *testing.T) {
 	disk := crashfs.New(7)

@@ -10,8 +10,8 @@ import (
 	"leat/log/crashfs"
 )
 
-// TestPowerCutWhileShardsMove: a node loses power several times while it gets and gives up replicas. Each time it starts
-// with what a disk may have kept, and in the end it has its share, and every node has all records.
+// TestPowerCutWhileShardsMove: a node loses power several times while it gains and loses replicas. Each time it
+// restarts with what a disk may have kept. In the end it has its share of the replicas, and every node has all records.
 func TestPowerCutWhileShardsMove(t *testing.T) { virtual(t, testPowerCutWhileShardsMove) }
 func testPowerCutWhileShardsMove(t *testing.T) {
 	testenv.Slow(t)
@@ -39,7 +39,7 @@ func testPowerCutWhileShardsMove(t *testing.T) {
 		boot(&g.configs[d])
 		g.open(d)
 	}
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	for i := range g.nodes {
 		for p := range int32(3) {

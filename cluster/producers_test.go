@@ -12,7 +12,7 @@ import (
 	"leat/log/bus"
 )
 
-// TestProducerThroughFollower lets a producer resume, and searches its timestamps, on a node that has to ask the leader
+// TestProducerThroughFollower resumes a producer and searches for its timestamps, on a node that has to ask the leader
 // for both.
 func TestProducerThroughFollower(t *testing.T) { virtual(t, testProducerThroughFollower) }
 func testProducerThroughFollower(t *testing.T) {
@@ -31,7 +31,7 @@ func testProducerThroughFollower(t *testing.T) {
 		a.Block.AddRecord(&log.Record{Attributes: log.AppendAttributes(nil, log.Origin{TimestampMs: ms})})
 	}
 	_, err := topics.Append(ctx, a)
-	kind(t, err, fault.Conflict, "unknown_producer")
+	wantFault(t, err, fault.Conflict, "unknown_producer")
 
 	a.Producer.Resumes = true
 	old := proposal.Append{
@@ -58,5 +58,5 @@ func testProducerThroughFollower(t *testing.T) {
 	ended, cancel := context.WithCancel(ctx)
 	cancel()
 	_, err = topics.OffsetAtTimestamp(ended, "t", 0, 0)
-	kind(t, err, fault.Unavailable, "not_ready")
+	wantFault(t, err, fault.Unavailable, "not_ready")
 }

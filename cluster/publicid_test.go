@@ -23,7 +23,7 @@ func (g *group) publicID() (id string) {
 	return id
 }
 
-// asRelease04 gives a node a data directory as release 0.4 makes it.
+// asRelease04 gives a node a data directory as release 0.4 would create it.
 func asRelease04(t *testing.T, c Config) {
 	t.Helper()
 	c.FS = log.OS()
@@ -58,7 +58,7 @@ func testPublicIDOfNewClusters(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	id = g.publicID()
 	wantNew("a cluster", id)
-	file := g.up().backUp(t)
+	file := g.anyNode().backUp(t)
 	g.stop(0)
 	g.restart(0)
 	g.nodes[g.add("d")].awaitReady(t)
@@ -70,8 +70,8 @@ func testPublicIDOfNewClusters(t *testing.T) {
 	wantNew("a restored node", id)
 }
 
-// TestPublicIDOfRelease04: a cluster that release 0.4 has begun keeps its ID, even if one of its first nodes gets its
-// data directory from a later release.
+// TestPublicIDOfRelease04: a cluster that was first started with release 0.4 keeps its ID, even if one of its founders
+// creates its data directory with a later release.
 func TestPublicIDOfRelease04(t *testing.T) { virtual(t, testPublicIDOfRelease04) }
 func testPublicIDOfRelease04(t *testing.T) {
 	c := Config{Dir: t.TempDir(), DataShards: 1}

@@ -46,7 +46,7 @@ func (q *queue) want(what string, got []bus.Leased, want ...bus.Leased) {
 	}
 }
 
-// startQueue makes a topic of one partition with so many records.
+// startQueue creates a topic with one partition and the given number of records.
 func startQueue(t *testing.T, r *running, records int) *queue {
 	t.Helper()
 	ctx := within(t, 60*time.Second)
@@ -61,8 +61,8 @@ func startQueue(t *testing.T, r *running, records int) *queue {
 	return &queue{t, bus.GroupOffset{Group: "g", Topic: "jobs"}, r.services}
 }
 
-// TestQueue: a record is handed out once per lease, again after it has failed or its lease has ended, and never once it
-// is acknowledged, also after restarts with and without an image of the state.
+// TestQueue: a record is delivered once per lease. It is delivered again after a failure or the end of its lease, but
+// never after it is acknowledged. This also holds after restarts, with and without an image of the state.
 func TestQueue(t *testing.T) { virtual(t, testQueue) }
 func testQueue(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
@@ -121,9 +121,9 @@ func testQueue(t *testing.T) {
 	}
 }
 
-// TestQueueExtended: a worker that needs more time keeps its records, unless another one has them.
-func TestQueueExtended(t *testing.T) { virtual(t, testQueueExtended) }
-func testQueueExtended(t *testing.T) {
+// TestQueueLeaseExtension: a worker can extend the leases of its records, unless another worker has leased them since.
+func TestQueueLeaseExtension(t *testing.T) { virtual(t, testQueueLeaseExtension) }
+func testQueueLeaseExtension(t *testing.T) {
 	q := startQueue(t, start(t, Config{Dir: t.TempDir()}), 1)
 	q.want("a short lease", q.lease(1, 1), bus.Leased{Offset: 0, Attempt: 1})
 	testenv.Succeeds(t, "the record is handed out again", func() error {
@@ -143,7 +143,8 @@ func testQueueExtended(t *testing.T) {
 	}
 }
 
-// TestQueueReset: after a reset, workers receive all later records again, those too that were acknowledged or are leased.
+// TestQueueReset: after a reset, workers receive all later records again, even those that were acknowledged or are
+// leased.
 func TestQueueReset(t *testing.T) { virtual(t, testQueueReset) }
 func testQueueReset(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
@@ -170,7 +171,7 @@ func (q *queue) shard() uint64 {
 	return p.Shard
 }
 
-// TestQueueWindow: a queue waits for its oldest record once it has handed out as many as it may after that one.
+// TestQueueWindow: a queue stops delivering when it is a full window ahead of its oldest unacknowledged record.
 func TestQueueWindow(t *testing.T) { virtual(t, testQueueWindow) }
 func testQueueWindow(t *testing.T) {
 	const window = 1 << 14
@@ -187,10 +188,10 @@ func testQueueWindow(t *testing.T) {
 	}
 }
 
-// TestQueueLeaders: workers take, acknowledge and drop records while leaders change. No record comes again once its
-// acknowledgement was answered, none has two workers at a time, and in the end all are acknowledged.
-func TestQueueLeaders(t *testing.T) { virtual(t, testQueueLeaders) }
-func testQueueLeaders(t *testing.T) {
+// TestQueueDuringLeaderChanges: workers lease, acknowledge and abandon records while the leaders change. No record is redelivered
+// after a confirmed acknowledgement, none has two workers at a time, and in the end all are acknowledged.
+func TestQueueDuringLeaderChanges(t *testing.T) { virtual(t, testQueueDuringLeaderChanges) }
+func testQueueDuringLeaderChanges(t *testing.T) {
 	testenv.Slow(t)
 	rng := testenv.Rand(t)
 	g := startGroup(t, 3)
@@ -219,7 +220,7 @@ func testQueueLeaders(t *testing.T) {
 		q.r = node.Forwarding()
 		asked := logTime()
 		leased, err := q.r.Lease(within(t, 10*time.Second), q.g, 1+rng.IntN(8), leaseMs)
-		if err != nil { // what it has handed out comes again
+		if err != nil { // any records that it has leased are redelivered
 			for offset := range maps.Clone(held) {
 				delete(held, offset)
 			}

@@ -25,21 +25,21 @@ import (
 	"leat/log/bus"
 )
 
-// harm is a way to damage a raft log. code is that of the error with which the node then refuses to start, "" if it
-// has to start with all entries.
-type harm struct {
+// logDamage is a way to damage a raft log. code is the error code with which the node must then refuse to start, or "" if it
+// must start with all entries.
+type logDamage struct {
 	name, code string
 	do         func(t *testing.T, d *damaged)
 }
 
-// damaged is the directory of a node that was killed.
+// damaged is the data directory of a killed node.
 type damaged struct {
 	dir, early string // early is a copy of dir/raft with half of the entries
 	whole      string // a copy of dir at that time
 	replica    uint64
 }
 
-// wal is the segment that is written to, where its records begin and what they are.
+// wal returns the active segment of the raft log, with the positions and the contents of its records.
 func (d *damaged) wal(t *testing.T) (name string, content []byte, records []int64) {
 	t.Helper()
 	found, err := filepath.Glob(filepath.Join(d.dir, "raft", "*.wal"))
@@ -70,7 +70,7 @@ func (d *damaged) wal(t *testing.T) (name string, content []byte, records []int6
 	return name, content, records
 }
 
-// rewrite changes the segment; at is where a record in the middle begins.
+// rewrite modifies the active segment. at is the position of a record in its middle.
 func rewrite(change func(content []byte, at int64) []byte) func(*testing.T, *damaged) {
 	return func(t *testing.T, d *damaged) {
 		t.Helper()
@@ -81,10 +81,10 @@ func rewrite(change func(content []byte, at int64) []byte) func(*testing.T, *dam
 	}
 }
 
-// harms are the ways in which a raft log may be damaged.
-func harms() []harm {
+// logDamages are the ways in which a raft log may be damaged.
+func logDamages() []logDamage {
 	const header, page = 64, 4096
-	return []harm{
+	return []logDamage{
 		{"nothing, it was killed", "", func(*testing.T, *damaged) {}},
 		{"one bit flipped in an entry", "raft_log_corrupt", rewrite(func(b []byte, at int64) []byte { b[at+header+3] ^= 4; return b })},
 		{"one bit flipped in a record of an entry", "raft_log_corrupt", func(t *testing.T, d *damaged) {
@@ -128,8 +128,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-// lastEntries is where the last records begin that the data shard's last ten entries
-// are in.
+// lastEntries returns the position from which the segment holds the last ten entries of the data shard.
 func lastEntries(t *testing.T, d *damaged) (name string, content []byte, at int64) {
 	t.Helper()
 	name, content, records := d.wal(t)
@@ -157,7 +156,7 @@ func zeroLast(t *testing.T, d *damaged) {
 	must(t, os.WriteFile(name, content, 0o600))
 }
 
-// tear appends an entry as the node would have, and leaves the first half of the write.
+// tear simulates a torn write: it appends an entry as the node would, and keeps only the first half.
 func tear(t *testing.T, d *damaged) {
 	name, before, _ := d.wal(t)
 	db, err := raftlog.Open(filepath.Join(d.dir, "raft"), raftlog.Options{FS: log.OS()})
@@ -186,7 +185,7 @@ func tear(t *testing.T, d *damaged) {
 	}
 }
 
-// damageTrial is a cluster of which one node is damaged again and again.
+// damageTrial is a cluster in which one node, the victim, is damaged repeatedly.
 type damageTrial struct {
 	*group
 	disks []*metered
@@ -229,8 +228,9 @@ func (g *damageTrial) write(n int) (acknowledged int) {
 	return n
 }
 
-// level waits until all nodes have equally many records, at least atLeast, and compares them with offsets and times.
-func (g *damageTrial) level(atLeast int) int {
+// awaitEqual waits until all nodes have the same number of records, at least atLeast. It then compares the records with
+// their offsets and times.
+func (g *damageTrial) awaitEqual(atLeast int) int {
 	g.t.Helper()
 	must(g.t.(*testing.T), g.nodes[0].Barrier(within(g.t, testenv.Patience), bus.MetaShard))
 	p, err := g.nodes[0].Partition("orders", 0)
@@ -247,7 +247,7 @@ func (g *damageTrial) level(atLeast int) int {
 			own, err := n.Partition("orders", 0)
 			return err == nil && own.Next >= p.Next
 		})
-		all := g.everything(n)
+		all := g.dump(n)
 		if first == nil {
 			first = all
 		}
@@ -258,8 +258,8 @@ func (g *damageTrial) level(atLeast int) int {
 	return int(p.Next)
 }
 
-// everything is all of a partition: offsets, times and records.
-func (g *damageTrial) everything(n *running) []byte {
+// dump returns the offsets, times and values of all records of a partition.
+func (g *damageTrial) dump(n *running) []byte {
 	g.t.Helper()
 	var all []byte
 	p, err := n.Partition("orders", 0)
@@ -287,9 +287,9 @@ func (g *damageTrial) kill() {
 	g.disks[victim].dead.Store(false)
 }
 
-// TestDamagedRaftLog: one of three nodes is killed, and its raft log with 2,000 acknowledged entries is damaged in
-// every way of the table. The node never starts without them: it refuses with the reason, or repairs what was never
-// acknowledged. The others keep running, and after a rejoin all have the same.
+// TestDamagedRaftLog: one of three nodes is killed, and its raft log with 2,000 acknowledged entries is damaged in each
+// of the listed ways. The node never starts without those entries: it either refuses with the reason, or discards only
+// what was never acknowledged. The other nodes keep running, and after a rejoin all have the same records.
 func TestDamagedRaftLog(t *testing.T) { virtual(t, testDamagedRaftLog) }
 func testDamagedRaftLog(t *testing.T) {
 	testenv.Slow(t)
@@ -303,25 +303,25 @@ func testDamagedRaftLog(t *testing.T) {
 		i++
 	})
 	g.createTopic("orders", 1)
-	for _, h := range harms() {
+	for _, h := range logDamages() {
 		t.Log(h.name)
-		g.suffer(t, &h)
+		g.inject(t, &h)
 	}
 }
 
-// suffer damages the victim in one way.
-func (g *damageTrial) suffer(t *testing.T, h *harm) {
-	had := g.level(0)
+// inject applies one kind of damage to the victim.
+func (g *damageTrial) inject(t *testing.T, h *logDamage) {
+	had := g.awaitEqual(0)
 	had += g.write(1000)
 	c := &g.configs[victim]
 	d := damaged{dir: c.Dir, early: t.TempDir(), whole: t.TempDir(), replica: g.nodes[victim].ID()}
 	for _, n := range g.nodes {
-		n.maintenance.CompactRaftLog(within(t, testenv.Patience)) // now, and not while the victim is dead
+		n.maintenance.CompactRaftLog(within(t, testenv.Patience)) // compact now, so that it does not happen while the victim is down
 	}
 	g.kill()
 	must(t, errors.Join(os.CopyFS(d.early, os.DirFS(filepath.Join(c.Dir, "raft"))), os.CopyFS(d.whole, os.DirFS(c.Dir))))
 	g.restart(victim)
-	had = g.level(had + g.write(1000))
+	had = g.awaitEqual(had + g.write(1000))
 	testenv.Eventually(t, "the others have seen it with all", func() bool {
 		for _, i := range []int{0, 2} {
 			seen := g.nodes[i].peers.Admission.Applied(d.replica, firstDataShard)
@@ -333,7 +333,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 	})
 	g.kill()
 	h.do(t, &d)
-	had += g.write(20) // the others go on
+	had += g.write(20) // the other nodes continue
 	n, err := Open(t.Context(), listening(t, *c))
 	if err == nil {
 		g.nodes[victim] = run(g.t, n)
@@ -345,7 +345,7 @@ func (g *damageTrial) suffer(t *testing.T, h *harm) {
 		g.rejoin(t)
 	}
 	g.nodes[victim].awaitReady(t)
-	g.level(had)
+	g.awaitEqual(had)
 }
 
 // rejoin replaces the victim by a new member.
@@ -369,5 +369,5 @@ func (g *damageTrial) rejoin(t *testing.T) {
 	}
 	c.Invitation = nil
 	g.restart(victim)
-	g.settled("a", "b", "c")
+	g.awaitMembers("a", "b", "c")
 }

@@ -11,10 +11,10 @@ import (
 	"leat/log/bus"
 )
 
-// TestReadsOfOneNode: a node that runs alone asks raft for confirmations until it has applied its raft log, then no
-// more, and refuses reads once it has ended.
-func TestReadsOfOneNode(t *testing.T) { virtual(t, testReadsOfOneNode) }
-func testReadsOfOneNode(t *testing.T) {
+// TestReadConfirmationOnSingleNode: a single node confirms reads through raft only until it has applied its raft log. It refuses
+// reads after it has stopped.
+func TestReadConfirmationOnSingleNode(t *testing.T) { virtual(t, testReadConfirmationOnSingleNode) }
+func testReadConfirmationOnSingleNode(t *testing.T) {
 	dir := t.TempDir()
 	for range 2 { // the second time there is something to catch up with
 		n, err := Open(t.Context(), Config{Dir: dir})
@@ -40,6 +40,6 @@ func testReadsOfOneNode(t *testing.T) {
 		if err := <-ended; err != nil {
 			t.Fatal(err)
 		}
-		kind(t, n.Documents.Confirm(t.Context(), bus.MetaShard), fault.Unavailable, "shutting_down")
+		wantFault(t, n.Documents.Confirm(t.Context(), bus.MetaShard), fault.Unavailable, "shutting_down")
 	}
 }

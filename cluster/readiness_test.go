@@ -13,14 +13,15 @@ import (
 	"leat/log/bus"
 )
 
-// TestReplicaThatIsBehind: a node is not ready while a replica lacks old entries, even if its start has ended.
-func TestReplicaThatIsBehind(t *testing.T) {
+// TestLaggingReplicaIsNotReady: a node is not ready while one of its replicas lags behind the leader, even after its startup
+// is complete.
+func TestLaggingReplicaIsNotReady(t *testing.T) {
 	for name, sinceStart := range map[string]bool{"since the start": true, "later": false} {
-		t.Run(name, func(t *testing.T) { virtual(t, func(t *testing.T) { testReplicaThatIsBehind(t, sinceStart) }) })
+		t.Run(name, func(t *testing.T) { virtual(t, func(t *testing.T) { testLaggingReplicaIsNotReady(t, sinceStart) }) })
 	}
 }
 
-func testReplicaThatIsBehind(t *testing.T, sinceStart bool) {
+func testLaggingReplicaIsNotReady(t *testing.T, sinceStart bool) {
 	const margin = 5 // entries that the replica still applies
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 1)

@@ -10,12 +10,14 @@ import (
 	"leat/log/bus"
 )
 
-// TestDelayIsLoggedOnce: a change that has to wait, here for a node without which no majority would answer, is logged
-// once for each shard, and not ten times a second.
-func TestDelayIsLoggedOnce(t *testing.T) { virtual(t, testDelayIsLoggedOnce) }
-func testDelayIsLoggedOnce(t *testing.T) {
-	var log pad
-	g := startLed(t, log.of("a"))
+// TestBlockedReconfigurationIsLoggedOnce: a membership change that has to wait is logged once per shard, not ten times a second. Here it
+// waits for a node that is needed for a majority.
+func TestBlockedReconfigurationIsLoggedOnce(t *testing.T) {
+	virtual(t, testBlockedReconfigurationIsLoggedOnce)
+}
+func testBlockedReconfigurationIsLoggedOnce(t *testing.T) {
+	var log logBuffer
+	g := startWithLeader(t, log.of("a"))
 	g.stop(1)
 	leader := g.nodes[0]
 	testenv.Eventually(t, "it is noticed", func() bool { return leader.peers.Status(2) == nil })
@@ -30,7 +32,7 @@ func testDelayIsLoggedOnce(t *testing.T) {
 	const waits = "cannot change the replicas yet"
 	testenv.Eventually(t, "the change waits", func() bool { return log.count(waits) > 0 })
 	g.restart(1)
-	kind(t, g.ended(2), fault.Conflict, "member_removed")
+	wantFault(t, g.awaitShutdown(2), fault.Conflict, "member_removed")
 	if n := log.count(waits); n > 3*len(leader.shards.All()) {
 		t.Errorf("%d lines", n)
 	}

@@ -9,8 +9,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestReadsOfTransactions reads a partition with an aborted record, its marker, an open transaction and a committed one.
-// It uses the local replica, and then the requests of a node without one.
+// TestReadsOfTransactions reads a partition with an aborted record, its marker, an open transaction and a committed
+// one. It reads the local replica first, and then reads as a node without a replica would.
 func TestReadsOfTransactions(t *testing.T) { virtual(t, testReadsOfTransactions) }
 func testReadsOfTransactions(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir()}), within(t, testenv.Patience)

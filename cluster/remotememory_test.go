@@ -8,8 +8,8 @@ import (
 	"leat/internal/testenv"
 )
 
-func TestReadsForOthersReleaseMemory(t *testing.T) { virtual(t, testReadsForOthersReleaseMemory) }
-func testReadsForOthersReleaseMemory(t *testing.T) {
+func TestRemoteReadsReleaseMemory(t *testing.T) { virtual(t, testRemoteReadsReleaseMemory) }
+func testRemoteReadsReleaseMemory(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards, c.Memory = 1, memory.NewBudget(1<<30) })
 	g.createTopic("orders", 1)
 	g.append("orders", 0, "record")

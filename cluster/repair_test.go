@@ -38,13 +38,13 @@ func flip(t testing.TB, dir, value string) (file string) {
 	return ""
 }
 
-// repairs is what a node says about damage in the data shard.
+// repairs returns what a node reports about damage and repairs in the data shard.
 func (r *running) repairs() (damaged, repaired int) {
 	shards := r.Shards()
 	return len(shards[1].Damaged), shards[1].Repaired
 }
 
-// startDamaged is a cluster with one data shard and some records.
+// startDamaged starts a cluster with one data shard and some records.
 func startDamaged(t *testing.T) (g *group, want []string) {
 	g = startGroup(t, 3, func(c *Config) { c.DataShards = 1 })
 	g.createTopic("orders", 1)
@@ -80,8 +80,8 @@ func testRepairRecords(t *testing.T) {
 	g.wantValues(1, "orders", 0, want)
 }
 
-// TestDamagedLeader: a leader with damaged records that no node can replace makes another node the leader. It gets the
-// records once the node that has them is back.
+// TestDamagedLeader: a leader with damaged records that no running node can replace transfers its leadership. It
+// repairs the records once the node that has them is back.
 func TestDamagedLeader(t *testing.T) { virtual(t, testDamagedLeader) }
 func testDamagedLeader(t *testing.T) {
 	g, want := startDamaged(t)
@@ -94,7 +94,7 @@ func testDamagedLeader(t *testing.T) {
 		}
 	}
 	_, err := g.nodes[leader].Read("orders", 0, 7, 1, nil)
-	kind(t, err, fault.Unavailable, "not_ready")
+	wantFault(t, err, fault.Unavailable, "not_ready")
 	if got := g.nodes[leader].Shards()[1].Damaged; len(got) != 1 || got[0].Topic != "orders" || got[0].From > 7 || got[0].To <= 7 {
 		t.Errorf("the node reports %+v", got)
 	}
@@ -111,9 +111,9 @@ func testDamagedLeader(t *testing.T) {
 	}
 }
 
-// TestDamageOfALoneNode: a node without others names the file, and serves everything else.
-func TestDamageOfALoneNode(t *testing.T) { virtual(t, testDamageOfALoneNode) }
-func testDamageOfALoneNode(t *testing.T) {
+// TestDamagedRecordsOnSingleNode: a single node names the damaged file, and serves all other records.
+func TestDamagedRecordsOnSingleNode(t *testing.T) { virtual(t, testDamagedRecordsOnSingleNode) }
+func testDamagedRecordsOnSingleNode(t *testing.T) {
 	config := Config{Dir: t.TempDir()}
 	for _, restarted := range []bool{false, true} {
 		n, err := Open(t.Context(), config)
@@ -139,7 +139,7 @@ func testDamageOfALoneNode(t *testing.T) {
 			r.awaitReady(t)
 		}
 		_, err = r.Read(topic, 0, 50, 1, nil)
-		kind(t, err, fault.Corrupt, "corrupt_record")
+		wantFault(t, err, fault.Corrupt, "corrupt_record")
 		f := fault.As(err)
 		if f.Detail["file"] != file {
 			t.Errorf("the damaged file is %s, the error says %v", file, f.Detail)

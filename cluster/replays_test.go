@@ -13,7 +13,7 @@ import (
 	"leat/log/bus"
 )
 
-// replayingQuery stands for a query that would read the records from 2 to 10 of the topic "in" again.
+// replayingQuery simulates a query that would replay offsets 2 to 10 of the topic "in" after a crash.
 type replayingQuery struct {
 	saved atomic.Bool  // it has saved its state, and needs no records
 	asked atomic.Int64 // calls of replays
@@ -27,7 +27,7 @@ func (q *replayingQuery) replays(context.Context, []string) map[bus.TopicPartiti
 	return map[bus.TopicPartition][]bus.OffsetRange{{Topic: "in"}: {{From: 2, To: 10}}}
 }
 
-// TestReplaysKeepTheirRecords: whatever removes records waits until the query has saved its state.
+// TestReplaysKeepTheirRecords: every way of removing records waits until the query has saved its state.
 func TestReplaysKeepTheirRecords(t *testing.T) {
 	t.Parallel()
 	setPolicy := func(p bus.Retention) func(context.Context, *running) error {

@@ -10,7 +10,7 @@ import (
 	"leat/log/bus"
 )
 
-// wallClock is a clock the test moves.
+// wallClock is a wall clock that the test advances.
 type wallClock struct{ offset chan time.Duration }
 
 func newWallClock() *wallClock {
@@ -64,10 +64,10 @@ func testRetentionByAge(t *testing.T) {
 	}
 }
 
-// TestRetentionForEver: a topic or partition without a bound keeps its records whatever the wider policies say.
-// Policies as release 0.1 wrote them inherit the bounds that they do not set.
-func TestRetentionForEver(t *testing.T) { virtual(t, testRetentionForEver) }
-func testRetentionForEver(t *testing.T) {
+// TestUnlimitedRetention: an explicitly unlimited topic or partition keeps its records, whatever the broader policies
+// say. Policies in the format of release 0.1 inherit the limits that they do not set.
+func TestUnlimitedRetention(t *testing.T) { virtual(t, testUnlimitedRetention) }
+func testUnlimitedRetention(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	r := start(t, c)
 	ctx := within(t, 60*time.Second)
@@ -152,7 +152,7 @@ func testRetentionBySizeAndDeleteBefore(t *testing.T) {
 		t.Fatalf("deleted again: %d, %v", records, err)
 	}
 	_, err = r.Read("orders", 1, 9, 100, nil)
-	kind(t, err, fault.OutOfRange, "offset_out_of_range")
+	wantFault(t, err, fault.OutOfRange, "offset_out_of_range")
 	if err := r.SetRetention(ctx, "orders", 1, bus.Retention{MaxBytes: 30_000}); err != nil {
 		t.Fatal(err)
 	}
@@ -160,7 +160,7 @@ func testRetentionBySizeAndDeleteBefore(t *testing.T) {
 	if p, err := r.Partition("orders", 1); err != nil || p.First > 75 || p.Next != 100 {
 		t.Fatalf("kept too little: %+v, %v", p, err)
 	}
-	kind(t, r.SetRetention(ctx, "nothing", bus.AnyPartition, bus.Retention{TTLMs: 1}), fault.NotFound, "unknown_topic")
+	wantFault(t, r.SetRetention(ctx, "nothing", bus.AnyPartition, bus.Retention{TTLMs: 1}), fault.NotFound, "unknown_topic")
 	if err := r.DeleteTopic(ctx, "orders"); err != nil {
 		t.Fatal(err)
 	}
@@ -168,6 +168,6 @@ func testRetentionBySizeAndDeleteBefore(t *testing.T) {
 		t.Fatalf("policies outlive their topic: %v", docs)
 	}
 	records, _, err = r.DeleteBefore(ctx, "orders", 1, 5)
-	kind(t, err, fault.NotFound, "unknown_topic")
+	wantFault(t, err, fault.NotFound, "unknown_topic")
 	_ = records
 }

@@ -16,7 +16,7 @@ import (
 // does not send clients to an empty address.
 func TestUnknownLeader(t *testing.T) { virtual(t, testUnknownLeader) }
 func testUnknownLeader(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	n := g.nodes[1]
 	if _, err := n.AwaitPartition(within(t, testenv.Patience), "orders", 0); err != nil {
@@ -30,19 +30,19 @@ func testUnknownLeader(t *testing.T) {
 	unknown := known.Clone()
 	unknown.Members = slices.DeleteFunc(unknown.Members, func(m membership.Member) bool { return m.ReplicaID == 1 })
 	n.peers.Use(unknown, known.Version+1)
-	kind(t, write(n.services, 200*time.Millisecond), fault.Unavailable, "no_quorum")
-	kind(t, write(n.Forwarding(), 200*time.Millisecond), fault.Unavailable, "no_quorum")
+	wantFault(t, write(n.services, 200*time.Millisecond), fault.Unavailable, "no_quorum")
+	wantFault(t, write(n.Forwarding(), 200*time.Millisecond), fault.Unavailable, "no_quorum")
 	n.peers.Use(known.List, known.Version+2)
-	kind(t, write(n.services, 20*time.Second), fault.NotLeader, "not_leader")
+	wantFault(t, write(n.services, 20*time.Second), fault.NotLeader, "not_leader")
 	if err := write(n.Forwarding(), 20*time.Second); err != nil {
 		t.Error(err)
 	}
 }
 
-// TestLeaderThatEnds: a write that the leader refuses because it is shutting down is done by the next one.
-func TestLeaderThatEnds(t *testing.T) { virtual(t, testLeaderThatEnds) }
-func testLeaderThatEnds(t *testing.T) {
-	g := startLed(t)
+// TestWriteDuringLeaderShutdown: a write that the leader refuses because it is shutting down is executed by the next leader.
+func TestWriteDuringLeaderShutdown(t *testing.T) { virtual(t, testWriteDuringLeaderShutdown) }
+func testWriteDuringLeaderShutdown(t *testing.T) {
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	ending, next := g.nodes[0], g.nodes[1]
 	if _, err := next.AwaitPartition(within(t, testenv.Patience), "orders", 0); err != nil {
@@ -50,7 +50,7 @@ func testLeaderThatEnds(t *testing.T) {
 	}
 	over, end := context.WithCancel(t.Context())
 	end()
-	ending.shards.Get(firstDataShard).Coalescer.Run(over, 0) // which closes it
+	ending.shards.Get(firstDataShard).Coalescer.Run(over, 0) // this closes the coalescer
 	write := func(n *running, d time.Duration) error {
 		_, err := n.Forwarding().Append(within(t, d), bus.Append{Topic: "orders", Block: block("x")})
 		return err
@@ -66,11 +66,11 @@ func testLeaderThatEnds(t *testing.T) {
 	}
 }
 
-// TestHungLeader: a write that waits for a leader that hangs ends after another one is elected. It is sent again only if
-// it has an idempotency key.
+// TestHungLeader: a write that waits for a hung leader returns once another leader is elected. It is retried only if it
+// has an idempotency key.
 func TestHungLeader(t *testing.T) { virtual(t, testHungLeader) }
 func testHungLeader(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	hung, next, other := g.nodes[0], g.nodes[1], g.nodes[2]
 	_, err := other.AwaitPartition(within(t, testenv.Patience), "orders", 0)
@@ -88,16 +88,16 @@ func testHungLeader(t *testing.T) {
 		testenv.Eventually(t, "the leader has the write", func() bool { return queue.QueuedBytes() > before })
 	}
 	must(t, hung.Transfer(within(t, testenv.Patience), firstDataShard, next.ID()))
-	kind(t, <-answers[""], fault.Timeout, "unknown_outcome")
+	wantFault(t, <-answers[""], fault.Timeout, "unknown_outcome")
 	must(t, <-answers["key"])
 	g.wantValues(2, "orders", 0, []string{"with key"})
 }
 
-// TestLatePollIsNoHang: a leader that sends heartbeats does not hang, however old its last status is. Otherwise a write
-// that was forwarded to it would get no answer when it hands the leadership over.
-func TestLatePollIsNoHang(t *testing.T) { virtual(t, testLatePollIsNoHang) }
-func testLatePollIsNoHang(t *testing.T) {
-	g := startLed(t)
+// TestHeartbeatsOutweighFailedPolls: a leader that sends heartbeats does not count as hung, even if its polls fail. Otherwise a
+// write that was forwarded to it would be abandoned when it transfers the leadership.
+func TestHeartbeatsOutweighFailedPolls(t *testing.T) { virtual(t, testHeartbeatsOutweighFailedPolls) }
+func testHeartbeatsOutweighFailedPolls(t *testing.T) {
+	g := startWithLeader(t)
 	leader, peers := g.nodes[0].ID(), g.nodes[2].peers
 	other := peers.Members().Others[leader]
 	cancelled, cancel := context.WithCancel(t.Context())
@@ -109,10 +109,11 @@ func testLatePollIsNoHang(t *testing.T) {
 	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.IsHung(leader) })
 }
 
-// TestNothingIsHandedBack: a node that is shutting down is made the leader of no shard, even if it is preferred.
-func TestNothingIsHandedBack(t *testing.T) { virtual(t, testNothingIsHandedBack) }
-func testNothingIsHandedBack(t *testing.T) {
-	g := startLed(t)
+// TestStoppingNodeGetsNoLeadership: a node that is shutting down is not given the leadership of any shard, even if it is the
+// preferred leader.
+func TestStoppingNodeGetsNoLeadership(t *testing.T) { virtual(t, testStoppingNodeGetsNoLeadership) }
+func testStoppingNodeGetsNoLeadership(t *testing.T) {
+	g := startWithLeader(t)
 	ending, other := g.nodes[0], g.nodes[1]
 	testenv.Eventually(t, "the node that leads is reached", func() bool { return other.control.Preferred(0) == ending.ID() })
 	prefers := func() bool {

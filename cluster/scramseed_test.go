@@ -25,7 +25,7 @@ func testScramSeed(t *testing.T) {
 			t.Errorf("node %d has the seed %q, want %q", i, got, want)
 		}
 	}
-	restored := start(t, Config{Dir: t.TempDir(), Restore: g.up().backUp(t)})
+	restored := start(t, Config{Dir: t.TempDir(), Restore: g.anyNode().backUp(t)})
 	if got := seedOf(restored.Forwarding().Admin); got != want {
 		t.Errorf("a restored node has the seed %q, want %q", got, want)
 	}

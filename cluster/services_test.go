@@ -20,8 +20,8 @@ import (
 	"leat/log/bus"
 )
 
-// kind fails the test unless an error has this kind and code.
-func kind(t *testing.T, err error, want fault.Kind, code string) {
+// wantFault fails the test unless an error has this kind and code.
+func wantFault(t *testing.T, err error, want fault.Kind, code string) {
 	t.Helper()
 	f := fault.As(err)
 	if f == nil || f.Kind != want || f.Code != code {
@@ -50,7 +50,7 @@ func testIdempotencyKeys(t *testing.T) {
 			t.Fatalf("round %d: %+v, %v; the first was %+v", round, again, err, first)
 		}
 		_, err = r.Append(ctx, other)
-		kind(t, err, fault.Unprocessable, "idempotency_conflict")
+		wantFault(t, err, fault.Unprocessable, "idempotency_conflict")
 		if got := r.values(t, "orders", first.Partition); !slices.Equal(got, []string{"a", "b"}) {
 			t.Fatalf("round %d: stored %v", round, got)
 		}
@@ -74,20 +74,20 @@ func testTopics(t *testing.T) {
 		t.Fatalf("the same again: %+v, %v", again, err)
 	}
 	_, err = r.CreateTopic(ctx, "orders", 4)
-	kind(t, err, fault.Conflict, "topic_exists")
+	wantFault(t, err, fault.Conflict, "topic_exists")
 	for p := range int32(3) {
 		if _, err := r.Append(ctx, bus.Append{Topic: "orders", Partition: p, Block: block("x")}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	_, err = r.Append(ctx, bus.Append{Topic: "orders", Partition: 3, Block: block("x")})
-	kind(t, err, fault.Invalid, "invalid_partition")
+	wantFault(t, err, fault.Invalid, "invalid_partition")
 	_, err = r.Append(ctx, bus.Append{Topic: "nothing", Block: block("x")})
-	kind(t, err, fault.NotFound, "unknown_topic")
+	wantFault(t, err, fault.NotFound, "unknown_topic")
 	if err := r.DeleteTopic(ctx, "orders"); err != nil {
 		t.Fatal(err)
 	}
-	kind(t, r.DeleteTopic(ctx, "orders"), fault.NotFound, "unknown_topic")
+	wantFault(t, r.DeleteTopic(ctx, "orders"), fault.NotFound, "unknown_topic")
 	if len(r.ListTopics()) != 0 {
 		t.Fatalf("topics: %v", r.ListTopics())
 	}
@@ -107,10 +107,10 @@ func testTopics(t *testing.T) {
 	}
 }
 
-// TestTurns: appends without a key go to the partitions in turn: one at a time if each is waited for, a batch at a
-// time if they come together.
-func TestTurns(t *testing.T) { virtual(t, testTurns) }
-func testTurns(t *testing.T) {
+// TestRoundRobinPartitioning: appends without a key are distributed round-robin. Sequential appends change the partition each time, and
+// concurrent ones with each batch.
+func TestRoundRobinPartitioning(t *testing.T) { virtual(t, testRoundRobinPartitioning) }
+func testRoundRobinPartitioning(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
 	ctx := within(t, 60*time.Second)
 	const partitions, clients, each = 4, 16, 50
@@ -230,9 +230,9 @@ func testInterruptedDeletionIsFinished(t *testing.T) {
 	})
 }
 
-// TestTopicChangeInTheWay: a change of topics waits no longer than its deadline for another change that is in progress.
-func TestTopicChangeInTheWay(t *testing.T) { virtual(t, testTopicChangeInTheWay) }
-func testTopicChangeInTheWay(t *testing.T) {
+// TestTopicChangeRespectsDeadline: a change of topics waits no longer than its deadline for another change that is in progress.
+func TestTopicChangeRespectsDeadline(t *testing.T) { virtual(t, testTopicChangeRespectsDeadline) }
+func testTopicChangeRespectsDeadline(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	if _, err := r.CreateTopic(ctx, "there", 1); err != nil {
@@ -255,7 +255,7 @@ func testTopicChangeInTheWay(t *testing.T) {
 	}
 	cancel()
 	for range changes {
-		kind(t, <-failed, fault.Unavailable, "no_quorum")
+		wantFault(t, <-failed, fault.Unavailable, "no_quorum")
 	}
 	r.shared.changes.slots.Release(allChanges)
 	if _, err := r.CreateTopic(ctx, "new", 1); err != nil {
@@ -292,7 +292,7 @@ func testQuotas(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err := r.CreateTopic(ctx, "more", 2)
-	kind(t, err, fault.Exhausted, "quota_exceeded")
+	wantFault(t, err, fault.Exhausted, "quota_exceeded")
 	if _, err := r.CreateTopic(ctx, "orders", 4); err != nil {
 		t.Fatalf("the same topic again: %v", err)
 	}
@@ -326,7 +326,7 @@ func testGroupLags(t *testing.T) {
 			}
 		}
 	}
-	if _, _, err := r.DeleteBefore(ctx, "a", 0, 2); err != nil { // 13 records are left
+	if _, _, err := r.DeleteBefore(ctx, "a", 0, 2); err != nil { // this leaves 13 records
 		t.Fatal(err)
 	}
 	for _, c := range []struct {
@@ -356,8 +356,8 @@ func testGroupLags(t *testing.T) {
 	}
 }
 
-func TestTransactionsAreFencedAndWhole(t *testing.T) { virtual(t, testTransactionsAreFencedAndWhole) }
-func testTransactionsAreFencedAndWhole(t *testing.T) {
+func TestTransactionsAreFencedAndAtomic(t *testing.T) { virtual(t, testTransactionsAreFencedAndAtomic) }
+func testTransactionsAreFencedAndAtomic(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})
 	ctx := within(t, 60*time.Second)
 	shard := r.DataShard("q")
@@ -377,7 +377,7 @@ func testTransactionsAreFencedAndWhole(t *testing.T) {
 	}
 	<-changed
 	_, err = r.Transact(ctx, txn)
-	kind(t, err, fault.Conflict, "fenced")
+	wantFault(t, err, fault.Conflict, "fenced")
 	txn.Fence.Version = done.Versions[0]
 	txn.Trims = []bus.Trim{{Topic: "$results/1", Before: 2}}
 	if _, err := r.Transact(ctx, txn); err != nil {
@@ -387,10 +387,10 @@ func testTransactionsAreFencedAndWhole(t *testing.T) {
 		t.Fatalf("results %v", got)
 	}
 	_, err = r.Read("$results/1", 0, 1, 100, nil)
-	kind(t, err, fault.OutOfRange, "offset_out_of_range")
+	wantFault(t, err, fault.OutOfRange, "offset_out_of_range")
 	txn.Fence, txn.Appends = nil, []bus.Append{{Topic: "$results/1", Block: block("x")}, {Topic: "$missing", Block: block("x")}}
 	_, err = r.Transact(ctx, txn)
-	kind(t, err, fault.NotFound, "unknown_topic")
+	wantFault(t, err, fault.NotFound, "unknown_topic")
 	if p, err := r.Partition("$results/1", 0); err != nil || p.Next != 6 {
 		t.Fatalf("a refused transaction left %+v, %v", p, err)
 	}
@@ -441,7 +441,7 @@ func testDataDirectoryIsLocked(t *testing.T) {
 	c := Config{Dir: t.TempDir()}
 	start(t, c)
 	_, err := Open(t.Context(), c)
-	kind(t, err, fault.Conflict, "data_dir_in_use")
+	wantFault(t, err, fault.Conflict, "data_dir_in_use")
 }
 
 // TestDataDirectoryMoves: a data directory can be used on a machine with another name.
@@ -478,7 +478,7 @@ func testDataDirectoryMoves(t *testing.T) {
 	}
 }
 
-// TestFencedCommit: a commit that depends on a document is refused once that has changed.
+// TestFencedCommit: a fenced offset commit is refused once the document of its fence has changed.
 func TestFencedCommit(t *testing.T) { virtual(t, testFencedCommit) }
 func testFencedCommit(t *testing.T) {
 	g := startGroup(t, 3)
@@ -509,7 +509,7 @@ func testFencedCommit(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = forwarding(1).CommitFenced(ctx, where, 9, fence)
-	kind(t, err, fault.Conflict, "fenced")
+	wantFault(t, err, fault.Conflict, "fenced")
 	if err := g.nodes[2].Confirm(ctx, p.Shard); err != nil {
 		t.Fatal(err)
 	}

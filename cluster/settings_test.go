@@ -80,7 +80,7 @@ func testConcurrentSettings(t *testing.T) {
 	}
 }
 
-// TestCompactionBeginsAndEnds: a partition needs keys exactly while its topic is compacted.
+// TestCompactionBeginsAndEnds: a partition requires keys while its topic is compacted, and only then.
 func TestCompactionBeginsAndEnds(t *testing.T) { virtual(t, testCompactionBeginsAndEnds) }
 func testCompactionBeginsAndEnds(t *testing.T) {
 	c := Config{Dir: t.TempDir(), CheckpointEvery: time.Hour} // so that only the calls change the partitions
@@ -117,15 +117,15 @@ func testCompactionBeginsAndEnds(t *testing.T) {
 	})
 }
 
-// TestCompactionLags runs the compaction by hand, at chosen times.
+// TestCompactionLags runs the compaction manually, at chosen times.
 func TestCompactionLags(t *testing.T) {
 	t.Parallel()
 	const hour, day, written = "3600000", "86400000", 100
 	for name, test := range map[string]struct {
 		named     bus.NamedSettings
 		deletions time.Duration
-		large     int           // further records of a MiB, which make a compaction worthwhile at once
-		kept, due time.Duration // all records are there at the first age, and compacted at the second
+		large     int           // extra records of 1 MiB each, which exceed the threshold of compaction
+		kept, due time.Duration // at age kept all records still exist, and at age due they are compacted
 	}{
 		"neither":              {nil, 24 * time.Hour, 0, 23 * time.Hour, 25 * time.Hour},
 		"a minimum":            {bus.NamedSettings{bus.MinCompactionLag: day}, time.Minute, 0, 23 * time.Hour, 25 * time.Hour},

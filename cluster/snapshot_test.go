@@ -16,7 +16,7 @@ import (
 	"leat/log/bus"
 )
 
-// stream takes a machine's snapshot.
+// stream returns the snapshot of a state machine.
 func stream(t *testing.T, from *fsm.Machine) []byte {
 	t.Helper()
 	cut, err := from.PrepareSnapshot()
@@ -26,7 +26,7 @@ func stream(t *testing.T, from *fsm.Machine) []byte {
 	return b.Bytes()
 }
 
-// atEnd calls a function once everything has been read but the end.
+// atEnd is an empty reader that calls a function when it is read.
 type atEnd struct{ do func() }
 
 func (e atEnd) Read([]byte) (int, error) {
@@ -34,7 +34,7 @@ func (e atEnd) Read([]byte) (int, error) {
 	return 0, io.EOF
 }
 
-// pausing reads a snapshot, and calls a function before its last section, which is empty.
+// pausing returns a reader of a snapshot that calls do just before the last section, which is empty.
 func pausing(image []byte, do func()) io.Reader {
 	end := len(image) - 8
 	return io.MultiReader(bytes.NewReader(image[:end]), atEnd{do}, bytes.NewReader(image[end:]))
@@ -56,9 +56,9 @@ func dataWithDoc(t *testing.T, index uint64, doc string, values ...string) *fsm.
 	return fsmtest.Machine(t, 2, index, proposal.EncodeOpen(nil, 1, []int32{0}), txn.Encode(nil))
 }
 
-// TestReadersDuringASnapshot: while a snapshot is restored, readers see the old documents and topic table, and reads of
-// records are refused instead of finding none. Those who wait for records or documents are woken. Checkpoints and
-// backups do not wait.
+// TestReadersDuringASnapshot: while a snapshot is being restored, readers see the old documents and topic table. Reads
+// of records fail instead of returning nothing. Callers that wait for records or documents are woken. Checkpoints and
+// backups do not block.
 func TestReadersDuringASnapshot(t *testing.T) {
 	t.Parallel()
 	meta, data := metaWithTopic(t), dataWithDoc(t, 6, "old", "a")

@@ -16,8 +16,8 @@ import (
 	"leat/log/bus"
 )
 
-// cutTrial is a cluster whose third node needs a snapshot again and again, and the stream is cut each time.
-type cutTrial struct {
+// interruptTrial is a cluster whose third node repeatedly needs a snapshot. The stream is interrupted each time.
+type interruptTrial struct {
 	*group
 	want []string
 }
@@ -26,17 +26,18 @@ const (
 	behind     = 2
 	cutRecords = 250
 	cutRecord  = 64 << 10
-	// cutAfter is in the third chunk, so that the first two have been stored.
+	// cutAfter is the position at which a stream is interrupted. It is in the third chunk, so the first two have been
+	// stored.
 	cutAfter = 5 << 20
 )
 
-// TestSnapshotStreamCut: a snapshot stream ends in the middle, because the connection breaks, or the sender or
-// receiver stops. The follower catches up all the same, and nothing is left of the attempt: no files, nothing that
-// keeps files, no goroutine.
-func TestSnapshotStreamCut(t *testing.T) { virtual(t, testSnapshotStreamCut) }
-func testSnapshotStreamCut(t *testing.T) {
+// TestInterruptedSnapshotStream: a snapshot stream is interrupted, because the connection breaks or the sender or receiver
+// stops. The follower still catches up, and the attempt leaves behind no files, no references to files and no
+// goroutines.
+func TestInterruptedSnapshotStream(t *testing.T) { virtual(t, testInterruptedSnapshotStream) }
+func testInterruptedSnapshotStream(t *testing.T) {
 	testenv.Slow(t)
-	g := &cutTrial{group: startGroup(t, 3, func(c *Config) {
+	g := &interruptTrial{group: startGroup(t, 3, func(c *Config) {
 		c.DataShards, c.RaftLogBytes, c.CheckpointEvery = 1, 1<<20, 20*time.Millisecond
 	})}
 	g.createTopic("orders", 1)
@@ -49,24 +50,24 @@ func testSnapshotStreamCut(t *testing.T) {
 		{"the receiver starts again", g.restartReceiver},
 	} {
 		t.Log(cut.name)
-		g.suffer(t, cut.do)
+		g.interruptSnapshot(t, cut.do)
 	}
 	for i := range g.nodes {
 		g.stop(i)
 	}
 	for i := range g.configs {
-		g.wantTidy(t, i)
+		g.wantNoLeftovers(t, i)
 	}
 }
 
 // fallBehind stops the follower until it needs a snapshot: the others have dropped the entries that it lacks.
-func (g *cutTrial) fallBehind(t *testing.T) {
+func (g *interruptTrial) fallBehind(t *testing.T) {
 	t.Helper()
 	if g.leader(firstDataShard) == behind {
 		g.do(firstDataShard, func(n *running) error { return n.Transfer(within(t, 10*time.Second), firstDataShard, g.nodes[0].ID()) })
 	}
 	g.stop(behind)
-	had := g.configs[behind].has(t)
+	had := g.configs[behind].stoppedIndex(t)
 	padding := strings.Repeat("x", cutRecord)
 	for range cutRecords {
 		g.want = append(g.want, fmt.Sprint(len(g.want), padding))
@@ -81,8 +82,9 @@ func (g *cutTrial) fallBehind(t *testing.T) {
 	}
 }
 
-// awaitDropped waits until a node has dropped the raft entries up to an index, which a stopped follower lacks. It writes
-// meanwhile: nodes keep what others need until they miss them, and compact again only after more writes.
+// awaitDropped waits until a node has removed the raft entries up to an index, which a stopped follower lacks. It keeps
+// writing, because nodes retain entries until they notice that the follower is down, and only compact again after
+// further writes.
 func (g *group) awaitDropped(n *running, had uint64, write func()) {
 	g.t.Helper()
 	testenv.Eventually(g.t, "a node drops what the follower lacks", func() bool {
@@ -96,13 +98,13 @@ func (g *group) awaitDropped(n *running, had uint64, write func()) {
 	})
 }
 
-// suffer has the follower receive a snapshot, and cuts the stream.
-func (g *cutTrial) suffer(t *testing.T, cut func(*testing.T, simnet.Stream)) {
+// interruptSnapshot makes the follower receive a snapshot, and interrupts the stream.
+func (g *interruptTrial) interruptSnapshot(t *testing.T, cut func(*testing.T, simnet.Stream)) {
 	g.fallBehind(t)
 	hostOf(g.configs[behind]).Capture()
 	g.open(behind)
 	var stream simnet.Stream
-	testenv.Eventually(t, "a part of a snapshot has come", func() bool { // at Config.CopyRate, all of it takes a second
+	testenv.Eventually(t, "a part of a snapshot has come", func() bool { // the whole snapshot takes a second at Config.CopyRate
 		if all := captured(g.configs[behind], "snapshot"); len(all) > 0 {
 			stream = all[len(all)-1]
 		}
@@ -126,7 +128,7 @@ func (g *cutTrial) suffer(t *testing.T, cut func(*testing.T, simnet.Stream)) {
 }
 
 // wantFilesRemoved checks that no node keeps the files of a deleted topic, as it does while it streams a snapshot.
-func (g *cutTrial) wantFilesRemoved(t *testing.T) {
+func (g *interruptTrial) wantFilesRemoved(t *testing.T) {
 	t.Helper()
 	g.createTopic("deleted", 1)
 	topic, _ := g.nodes[g.leader(bus.MetaShard)].Topic("deleted")
@@ -144,8 +146,8 @@ func (g *cutTrial) wantFilesRemoved(t *testing.T) {
 	}
 }
 
-// received are the directories that the follower stores a snapshot in.
-func (g *cutTrial) received() []string {
+// received returns the directories in which the follower is storing a snapshot.
+func (g *interruptTrial) received() []string {
 	var found []string
 	_ = filepath.WalkDir(g.configs[behind].Dir, func(name string, _ fs.DirEntry, _ error) error {
 		if strings.HasSuffix(name, ".receiving") {
@@ -156,19 +158,19 @@ func (g *cutTrial) received() []string {
 	return found
 }
 
-// another makes the next snapshot differ from the one that is cut.
-func (g *cutTrial) another() {
+// changeData makes the next snapshot differ from the interrupted one.
+func (g *interruptTrial) changeData() {
 	g.want = append(g.want, "one more")
 	g.append("orders", 0, "one more")
 }
 
-func (g *cutTrial) breakConnection(_ *testing.T, stream simnet.Stream) {
-	g.another()
+func (g *interruptTrial) breakConnection(_ *testing.T, stream simnet.Stream) {
+	g.changeData()
 	stream.Reset()
 }
 
 // killSender stops the leader as if it was killed: nothing that it still sends arrives.
-func (g *cutTrial) killSender(_ *testing.T, _ simnet.Stream) {
+func (g *interruptTrial) killSender(_ *testing.T, _ simnet.Stream) {
 	sender := g.leader(firstDataShard)
 	g.disconnect(sender, (*simnet.Host).Kill)
 	g.stop(sender)
@@ -178,8 +180,8 @@ func (g *cutTrial) killSender(_ *testing.T, _ simnet.Stream) {
 
 // restartReceiver stops the follower as if it was killed: the files of the snapshot are still there when it starts
 // again.
-func (g *cutTrial) restartReceiver(t *testing.T, _ simnet.Stream) {
-	g.another()
+func (g *interruptTrial) restartReceiver(t *testing.T, _ simnet.Stream) {
+	g.changeData()
 	kept := make(map[string]string)
 	for _, dir := range g.received() {
 		kept[dir] = t.TempDir()
@@ -196,8 +198,8 @@ func (g *cutTrial) restartReceiver(t *testing.T, _ simnet.Stream) {
 	}
 }
 
-// snapshotBytes is the size of what raft keeps of snapshots in a node's directory.
-func (g *cutTrial) snapshotBytes(t *testing.T, i int) (sum int64) {
+// snapshotBytes returns the size of raft's snapshot files in a node's directory.
+func (g *interruptTrial) snapshotBytes(t *testing.T, i int) (sum int64) {
 	t.Helper()
 	must(t, filepath.WalkDir(filepath.Join(g.configs[i].Dir, "nodehost"), func(_ string, e fs.DirEntry, err error) error {
 		if err == nil && e.Type().IsRegular() {
@@ -214,8 +216,8 @@ func (g *cutTrial) snapshotBytes(t *testing.T, i int) (sum int64) {
 	return sum
 }
 
-// wantTidy checks that a node that has ended has left nothing of a snapshot's stream.
-func (g *cutTrial) wantTidy(t *testing.T, i int) {
+// wantNoLeftovers checks that a stopped node has left no files of a snapshot stream.
+func (g *interruptTrial) wantNoLeftovers(t *testing.T, i int) {
 	t.Helper()
 	must(t, filepath.WalkDir(g.configs[i].Dir, func(name string, _ fs.DirEntry, err error) error {
 		if err != nil {

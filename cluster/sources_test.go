@@ -20,7 +20,7 @@ import (
 	"leat/log/bus"
 )
 
-// fakeSource writes as a source does. Its position is the number of its transactions.
+// fakeSource writes like a source. Its position is the number of its transactions.
 type fakeSource struct {
 	name    string
 	node    services
@@ -84,7 +84,7 @@ func (s *fakeSource) write(ctx context.Context, shard uint64, topics []string, b
 	return err
 }
 
-// commit appends a record to each topic, in the shard where they are.
+// commit appends a record to each topic, in the topics' current shard.
 func (s *fakeSource) commit(t *testing.T, key, value string, whole bool) {
 	t.Helper()
 	ctx := within(t, testenv.Patience)
@@ -144,8 +144,9 @@ func (r *running) segments(t *testing.T) map[string]time.Time {
 	return all
 }
 
-// TestCompactionStopsAtTheCut: records after the cut neither replace others nor are removed, also after a restart and
-// before there is a cut. Nothing is rewritten while the cut stands, and no deletion gets old.
+// TestCompactionStopsAtTheCut: compaction does not remove records after the source's cut, and these do not replace
+// earlier ones. That also holds after a restart and before the first cut. While the cut does not advance, nothing is
+// rewritten and no tombstone expires.
 func TestCompactionStopsAtTheCut(t *testing.T) { virtual(t, testCompactionStopsAtTheCut) }
 func testCompactionStopsAtTheCut(t *testing.T) {
 	clock := newWallClock()
@@ -206,8 +207,9 @@ func (i interrupting) Call(
 	return i.Shards.Call(ctx, shard, size, grows, encode)
 }
 
-// TestSourceChangesDuringItsMove adds a table to a source, writes to it and makes a backup before each command of a move,
-// which is interrupted once. The source then has all of its topics and documents in one shard, also in each backup.
+// TestSourceChangesDuringItsMove adds a table to a source, writes to it and makes a backup before each command of a
+// move. The move is interrupted once. Afterwards, and in each backup, all topics and documents of the source are in one
+// shard.
 func TestSourceChangesDuringItsMove(t *testing.T) { virtual(t, testSourceChangesDuringItsMove) }
 func testSourceChangesDuringItsMove(t *testing.T) {
 	r, ctx := start(t, Config{Dir: t.TempDir(), DataShards: 2}), within(t, testenv.Patience)
@@ -299,8 +301,8 @@ func testDocumentsOfDeletedSources(t *testing.T) {
 	}
 }
 
-// TestSourcesInAGrowingCluster: sources write while a node joins, so that they move and not every node keeps their
-// shard. No node shows a cut without its records, and an incremental backup has the same as the cluster.
+// TestSourcesInAGrowingCluster: a node joins while sources write, so the sources move and some nodes have no replica of
+// their shard. No node shows a cut without its records, and an incremental backup has the same data as the cluster.
 func TestSourcesInAGrowingCluster(t *testing.T) { virtual(t, testSourcesInAGrowingCluster) }
 func testSourcesInAGrowingCluster(t *testing.T) {
 	testenv.Slow(t)
@@ -323,7 +325,7 @@ func testSourcesInAGrowingCluster(t *testing.T) {
 		}
 	})
 	g.add("d")
-	g.settled("a", "b", "c", "d")
+	g.awaitMembers("a", "b", "c", "d")
 	g.placed(4, "a", "b", "c", "d")
 	stop()
 	clients.Wait()
@@ -340,17 +342,17 @@ func testSourcesInAGrowingCluster(t *testing.T) {
 			}
 		}
 	}
-	if different(shards) == 1 {
+	if countDistinct(shards) == 1 {
 		t.Errorf("the sources are in the shards %v", shards)
 	}
 	if !reflect.DeepEqual(restored.content(t), g.nodes[0].content(t)) {
 		t.Error("the restored cluster has other records")
 	}
 	_, err := restored.Append(t.Context(), bus.Append{Topic: "a.t", Block: keyed("k", "v")})
-	kind(t, err, fault.Conflict, bus.CodeOwned)
+	wantFault(t, err, fault.Conflict, bus.CodeOwned)
 }
 
-// commitAgain is commit in a cluster whose leaders change. It reads what is stored before each attempt.
+// commitAgain is like commit, but retries after a change of leader. It reads the stored position before each attempt.
 func (s *fakeSource) commitAgain(t *testing.T, key string) {
 	ctx, want := within(t, testenv.Patience), s.written+1
 	for s.written < want && !t.Failed() {

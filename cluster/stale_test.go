@@ -15,11 +15,11 @@ import (
 	"leat/log/bus"
 )
 
-// TestOutdatedLeaderForwardsNothing: a node that has not yet noticed the end of its term gives raft a proposal. That
-// does not reach the new leader, and the node knows that it was not written.
+// TestOutdatedLeaderForwardsNothing: a node that has not noticed the end of its term submits a proposal to raft. The
+// proposal does not reach the new leader, and the node knows that it was not written.
 func TestOutdatedLeaderForwardsNothing(t *testing.T) { virtual(t, testOutdatedLeaderForwardsNothing) }
 func testOutdatedLeaderForwardsNothing(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	_, err := g.nodes[1].LatestPartition(within(t, testenv.Patience), "orders", 0)
 	must(t, err)
@@ -36,14 +36,14 @@ func testOutdatedLeaderForwardsNothing(t *testing.T) {
 	}()
 	time.Sleep(2 * shards.TickMs * time.Millisecond) // raft handles the proposal
 	setLeader(lead.ID)
-	kind(t, <-answer, fault.Unavailable, "no_quorum")
+	wantFault(t, <-answer, fault.Unavailable, "no_quorum")
 }
 
 // TestWritesOfAnEndedTerm: a write waits in the queue of the leader while the term ends. If its request depends on the
 // term, it is refused, even if the node is the leader again. Otherwise it is stored once.
 func TestWritesOfAnEndedTerm(t *testing.T) { virtual(t, testWritesOfAnEndedTerm) }
 func testWritesOfAnEndedTerm(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	first, second := g.nodes[0], g.nodes[1]
 	queue := first.shards.Get(firstDataShard).Coalescer
@@ -72,8 +72,8 @@ func testWritesOfAnEndedTerm(t *testing.T) {
 			moveTo(n)
 		}
 		queue.Release()
-		kind(t, <-answers[firstDataShard], fault.NotLeader, "not_leader")
-		kind(t, <-answers[arrival.EachShard], fault.NotLeader, "not_leader")
+		wantFault(t, <-answers[firstDataShard], fault.NotLeader, "not_leader")
+		wantFault(t, <-answers[arrival.EachShard], fault.NotLeader, "not_leader")
 		must(t, <-answers[0])
 		want = append(want, "any term")
 		g.wantValues(2, "orders", 0, want)
@@ -85,15 +85,15 @@ func testWritesOfAnEndedTerm(t *testing.T) {
 	must(t, err)
 	must(t, first.Transfer(within(t, testenv.Patience), bus.MetaShard, second.ID()))
 	_, err = first.Forwarding().Append(ctx, bus.Append{Topic: "orders", Block: block("stale")})
-	kind(t, err, fault.NotLeader, "not_leader")
+	wantFault(t, err, fault.NotLeader, "not_leader")
 	g.wantValues(2, "orders", 0, append(want, "in time"))
 }
 
-// TestLateForwardedCommand: the leader executes a command that has been on its way for long only if the sender still
-// wants it.
+// TestLateForwardedCommand: the leader executes a forwarded command that arrives late only if the sender is still
+// waiting for it.
 func TestLateForwardedCommand(t *testing.T) { virtual(t, testLateForwardedCommand) }
 func testLateForwardedCommand(t *testing.T) {
-	g := startLed(t)
+	g := startWithLeader(t)
 	g.createTopic("orders", 1)
 	leader, sender := g.nodes[0].ID(), g.nodes[1].peers
 	for name, c := range map[string]struct {

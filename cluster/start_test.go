@@ -14,8 +14,8 @@ import (
 	"leat/log/bus"
 )
 
-// metered is a file system that counts what is read. Once it is dead it drops all writes, as if the process was
-// killed then.
+// metered is a file system that counts the bytes read. Once it is marked dead, it drops all writes, as if the process
+// had been killed.
 type metered struct {
 	log.FS
 	dead atomic.Bool
@@ -96,7 +96,7 @@ func (f meteredFile) Truncate(size int64) error {
 	return f.File.Truncate(size)
 }
 
-// The syncs of a process that is killed are not what is tested.
+// Sync does nothing, because this test only simulates a kill, not a power cut.
 func (f meteredFile) Sync() error { return nil }
 
 // readToStart writes records, kills the node, and returns how many bytes the next start reads.
@@ -132,7 +132,7 @@ func readToStart(t *testing.T, records int) int64 {
 	}
 	disk.dead.Store(false)
 	disk.takeRead()
-	c.CheckpointEvery = time.Hour // the log is verified with each checkpoint, which is not a part of the start
+	c.CheckpointEvery = time.Hour // each checkpoint verifies the log, which must not count as startup
 	again := start(t, c)
 	read, byFile := disk.takeRead()
 	maps.DeleteFunc(byFile, func(_ string, n int64) bool { return n < 1<<20 })
@@ -148,10 +148,10 @@ func readToStart(t *testing.T, records int) int64 {
 	return read
 }
 
-// TestStartReadsTheTail: how much a start reads does not depend on how much was ever written: after two million records,
-// which take 150 MB, it stays within the same limit as after 200,000.
-func TestStartReadsTheTail(t *testing.T) { virtual(t, testStartReadsTheTail) }
-func testStartReadsTheTail(t *testing.T) {
+// TestStartupReadsOnlyTheTail: the amount that a start reads does not grow with the total written. After two million records
+// (150 MB) it stays within the same limit as after 200,000.
+func TestStartupReadsOnlyTheTail(t *testing.T) { virtual(t, testStartupReadsOnlyTheTail) }
+func testStartupReadsOnlyTheTail(t *testing.T) {
 	testenv.Slow(t)
 	few, many := readToStart(t, 200_000), readToStart(t, 2_000_000)
 	t.Logf("read until ready: %d bytes after 200 k records, %d after 2 M", few, many)

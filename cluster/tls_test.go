@@ -16,7 +16,7 @@ import (
 	"leat/internal/fault"
 )
 
-// pki makes credentials of one CA.
+// pki issues credentials that are signed by one CA.
 type pki struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
@@ -35,7 +35,7 @@ func newPKI(t *testing.T) *pki {
 	return &pki{cert: cert, key: key}
 }
 
-// issue makes the credentials of a name.
+// issue returns the credentials for a node name.
 func (p *pki) issue(t *testing.T, name string) *peer.Credentials {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -57,10 +57,10 @@ func (p *pki) issue(t *testing.T, name string) *peer.Credentials {
 	return c
 }
 
-// TestSecureCluster: three nodes with certificates elect leaders, take writes, and accept one that was away. A node
-// with its directory and another certificate, or none, is refused.
-func TestSecureCluster(t *testing.T) { virtual(t, testSecureCluster) }
-func testSecureCluster(t *testing.T) {
+// TestClusterWithTLS: three nodes with certificates elect leaders, accept writes, and accept a node that returns. A node
+// that has a member's directory but the wrong certificate, or none, is refused.
+func TestClusterWithTLS(t *testing.T) { virtual(t, testClusterWithTLS) }
+func testClusterWithTLS(t *testing.T) {
 	ca := newPKI(t)
 	g := startGroup(t, 3, func(c *Config) { c.Credentials = ca.issue(t, c.NodeID) })
 	g.createTopic("orders", 1)

@@ -17,8 +17,8 @@ import (
 	"leat/log/bus"
 )
 
-// startLed is a group whose first node leads all shards: the metadata and one of data.
-func startLed(t *testing.T, change ...func(*Config)) *group {
+// startWithLeader starts a group with one data shard, in which the first node leads both shards.
+func startWithLeader(t *testing.T, change ...func(*Config)) *group {
 	t.Helper()
 	g := startGroup(t, 3, append(change, func(c *Config) { c.DataShards, c.Members[0].Priority, c.intercept = 1, 2, brakes() })...)
 	for _, shard := range []uint64{bus.MetaShard, firstDataShard} {
@@ -37,7 +37,7 @@ func startLed(t *testing.T, change ...func(*Config)) *group {
 // gate makes goroutines wait while it is shut. Unlike a mutex, it lets virtual time pass. The zero value is open.
 type gate struct{ opened atomic.Pointer[chan struct{}] }
 
-// shut shuts an open gate until the first call of open.
+// shut shuts an open gate, and returns a function that opens it again.
 func (g *gate) shut() (open func()) {
 	opened := make(chan struct{})
 	g.opened.Store(&opened)
@@ -63,7 +63,8 @@ func (b *brake) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	return b.IOnDiskStateMachine.Update(entries)
 }
 
-// brakes puts a brake in front of each machine of a node. Called without a machine it returns the brake of a shard.
+// brakes puts a brake in front of each state machine of a node. Called with a nil machine, the interceptor returns the
+// brake of a shard.
 func brakes() func(uint64, sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
 	var all sync.Map
 	return func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
@@ -75,7 +76,7 @@ func brakes() func(uint64, sm.IOnDiskStateMachine) sm.IOnDiskStateMachine {
 	}
 }
 
-// hold keeps a node from applying anything of a shard until the function returned is called, or the test ends.
+// hold stops a node from applying the entries of a shard, until the returned function is called or the test ends.
 func (r *running) hold(t *testing.T, shard uint64) (release func()) {
 	synctest.Wait() // for an Update that has passed the gate
 	release = r.config.intercept(shard, nil).(*brake).shut()
@@ -83,11 +84,11 @@ func (r *running) hold(t *testing.T, shard uint64) (release func()) {
 	return release
 }
 
-// TestNewTopicElsewhere: a node that has not applied the creation of a topic or of its partitions yet waits, and does
-// not answer that there is no such topic.
-func TestNewTopicElsewhere(t *testing.T) { virtual(t, testNewTopicElsewhere) }
-func testNewTopicElsewhere(t *testing.T) {
-	g := startLed(t)
+// TestLaggingNodeWaitsForNewTopic: a node that has not yet applied the creation of a topic or its partitions waits for it,
+// instead of reporting an unknown topic.
+func TestLaggingNodeWaitsForNewTopic(t *testing.T) { virtual(t, testLaggingNodeWaitsForNewTopic) }
+func testLaggingNodeWaitsForNewTopic(t *testing.T) {
+	g := startWithLeader(t)
 	behind := g.nodes[1]
 	for _, s := range behind.shards.All() {
 		id := s.ID
@@ -101,22 +102,22 @@ func testNewTopicElsewhere(t *testing.T) {
 		_, waiting := behind.AwaitPartition(within(t, 300*time.Millisecond), name, 1)
 		_, _, deleting := behind.Forwarding().DeleteBefore(within(t, 300*time.Millisecond), name, 1, 0)
 		release()
-		kind(t, here, fault.NotFound, "unknown_topic") // else this test sees nothing
-		kind(t, waiting, fault.Unavailable, "no_quorum")
-		kind(t, deleting, fault.Unavailable, "no_quorum")
+		wantFault(t, here, fault.NotFound, "unknown_topic") // otherwise this test proves nothing
+		wantFault(t, waiting, fault.Unavailable, "no_quorum")
+		wantFault(t, deleting, fault.Unavailable, "no_quorum")
 		if p, err := behind.AwaitPartition(within(t, testenv.Patience), name, 1); err != nil || p.Shard != firstDataShard || p.Partition != 1 {
 			t.Errorf("%+v, %v", p, err)
 		}
 	}
 	_, err := behind.AwaitPartition(within(t, testenv.Patience), "none", 0)
-	kind(t, err, fault.NotFound, "unknown_topic")
+	wantFault(t, err, fault.NotFound, "unknown_topic")
 }
 
-// TestTopicMadeElsewhere: a node that forwards the creation of a topic, and does not apply it in time, does not
-// answer that there is no such topic.
-func TestTopicMadeElsewhere(t *testing.T) { virtual(t, testTopicMadeElsewhere) }
-func testTopicMadeElsewhere(t *testing.T) {
-	g := startLed(t)
+// TestForwardedTopicCreationTimesOut: a node that forwards the creation of a topic, and does not apply it in time, does not report
+// an unknown topic.
+func TestForwardedTopicCreationTimesOut(t *testing.T) { virtual(t, testForwardedTopicCreationTimesOut) }
+func testForwardedTopicCreationTimesOut(t *testing.T) {
+	g := startWithLeader(t)
 	behind := g.nodes[1]
 	// The first creation also records which commands the cluster supports.
 	if _, err := behind.Forwarding().CreateTopic(within(t, testenv.Patience), "first", 1); err != nil {
@@ -125,14 +126,14 @@ func testTopicMadeElsewhere(t *testing.T) {
 	release := behind.hold(t, bus.MetaShard)
 	_, err := behind.Forwarding().CreateTopic(within(t, time.Second), "orders", 1)
 	release()
-	kind(t, err, fault.Timeout, "unknown_outcome")
+	wantFault(t, err, fault.Timeout, "unknown_outcome")
 }
 
-// TestTopicMadeAgain: a topic was deleted and created again, and a node knows only the old one. No change through this
-// node goes to the old topic, where it would be lost.
-func TestTopicMadeAgain(t *testing.T) { virtual(t, testTopicMadeAgain) }
-func testTopicMadeAgain(t *testing.T) {
-	g := startLed(t)
+// TestRecreatedTopicAtLaggingNode: a topic was deleted and created again, and one node knows only the old topic. No change through
+// that node goes to the old topic, where it would be lost.
+func TestRecreatedTopicAtLaggingNode(t *testing.T) { virtual(t, testRecreatedTopicAtLaggingNode) }
+func testRecreatedTopicAtLaggingNode(t *testing.T) {
+	g := startWithLeader(t)
 	behind := g.nodes[1]
 	changes := map[string]func(context.Context) error{
 		"append": func(ctx context.Context) error {
@@ -170,11 +171,11 @@ func testTopicMadeAgain(t *testing.T) {
 	}
 }
 
-// TestDeletedEverywhere: the deletion of a topic removes its partitions also if the node that does it has not applied
-// their opening yet.
-func TestDeletedEverywhere(t *testing.T) { virtual(t, testDeletedEverywhere) }
-func testDeletedEverywhere(t *testing.T) {
-	g := startLed(t)
+// TestDeleteTopicAtLaggingNode: deleting a topic removes its partitions, even if the deleting node has not yet applied their
+// creation.
+func TestDeleteTopicAtLaggingNode(t *testing.T) { virtual(t, testDeleteTopicAtLaggingNode) }
+func testDeleteTopicAtLaggingNode(t *testing.T) {
+	g := startWithLeader(t)
 	behind := g.nodes[1]
 	release := behind.hold(t, firstDataShard)
 	g.createTopic("orders", 1)

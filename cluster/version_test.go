@@ -49,7 +49,7 @@ func (g *group) restartAt(i int, v feature.Version) {
 	g.restart(i)
 }
 
-// wantVersion checks that the running nodes have a version at once, and still after the time for several raises.
+// wantVersion checks that the running nodes have a version now, and still have it after several chances to raise it.
 func (g *group) wantVersion(want feature.Version) {
 	g.t.Helper()
 	for range 2 {
@@ -115,7 +115,7 @@ func testNoVersionBeforeFirstMajority(t *testing.T) {
 
 func TestVersionOfRestoredBackup(t *testing.T) { virtual(t, testVersionOfRestoredBackup) }
 func testVersionOfRestoredBackup(t *testing.T) {
-	file := startAt(t, feature.V06, feature.V06, 0).up().backUp(t)
+	file := startAt(t, feature.V06, feature.V06, 0).anyNode().backUp(t)
 	if got := start(t, Config{Dir: t.TempDir(), Restore: file}).Admin.Version(); got != feature.Latest {
 		t.Errorf("a single node has version %s", got)
 	}
@@ -123,10 +123,11 @@ func testVersionOfRestoredBackup(t *testing.T) {
 	g.startAt(feature.Latest, feature.Latest, 0)
 	g.wantVersion(feature.Latest)
 	_, err := Open(t.Context(), Config{Dir: t.TempDir(), Restore: file, supported: feature.V05})
-	kind(t, err, fault.Unsupported, "unknown_format")
+	wantFault(t, err, fault.Unsupported, "unknown_format")
 }
 
-// TestVersionIsRaised: only what all members run at one time counts, so a node can go back until the last is upgraded.
+// TestVersionIsRaised: the version is raised only when all members support it at the same time. So a node can be rolled
+// back until the last one is upgraded.
 func TestVersionIsRaised(t *testing.T) { virtual(t, testVersionIsRaised) }
 func testVersionIsRaised(t *testing.T) {
 	g := startAt(t, feature.V07, feature.V07, feature.V05)
@@ -134,7 +135,7 @@ func testVersionIsRaised(t *testing.T) {
 	g.wantHeldBack("[{c true 0.5}]")
 	a := g.nodes[0]
 	_, err := a.Locks.Lock(t.Context(), bus.Topic{}, []int32{0})
-	kind(t, err, fault.Unavailable, "not_ready")
+	wantFault(t, err, fault.Unavailable, "not_ready")
 	if a.Moments.HasMoments(t.Context()) {
 		t.Error("version 0.5 has moments")
 	}
@@ -156,7 +157,7 @@ func testVersionIsRaised(t *testing.T) {
 	g.stop(1)
 	g.configs[1].supported = feature.V06
 	_, err = Open(t.Context(), listening(t, g.configs[1]))
-	kind(t, err, fault.Unsupported, "unknown_format")
+	wantFault(t, err, fault.Unsupported, "unknown_format")
 	g.startAt(0, feature.V07, 0)
 }
 
@@ -174,14 +175,15 @@ func TestUpgradeWithoutAMember(t *testing.T) {
 			if held := g.nodes[0].Admin.VersionStatus().HeldBackBy; !slices.Equal(held, []feature.Member{{ID: "c"}}) {
 				t.Errorf("the version is held back by %v", held)
 			}
-			g.change(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "c") })
+			g.changeMembers(func(ctx context.Context, n *running) (bus.Member, error) { return n.RemoveMember(ctx, "c") })
 			testenv.Eventually(t, "the version is raised", func() bool { return g.nodes[0].Admin.Version() == feature.Latest })
 		})
 	}
 }
 
-// TestNewNodesLearnTheVersion: a late founder or a joiner is refused if it is too old. Otherwise it knows the version
-// before it has any metadata, which in a restored cluster comes to a joiner in a snapshot.
+// TestNewNodesLearnTheVersion: a late founder or a joining node is refused if its release is too old. Otherwise it
+// learns the version before it has any metadata. In a restored cluster, a joining node gets the metadata only with a
+// snapshot.
 func TestNewNodesLearnTheVersion(t *testing.T) { virtual(t, testNewNodesLearnTheVersion) }
 func testNewNodesLearnTheVersion(t *testing.T) {
 	file := start(t, Config{Dir: t.TempDir()}).backUp(t)
@@ -191,7 +193,7 @@ func testNewNodesLearnTheVersion(t *testing.T) {
 		old := *c
 		old.supported = feature.V06
 		_, err := Open(t.Context(), listening(t, old))
-		kind(t, err, fault.Conflict, peer.CodeOldRelease)
+		wantFault(t, err, fault.Conflict, peer.CodeOldRelease)
 		if !strings.Contains(err.Error(), "runs release 0.6, and the version of the cluster is 0.7") {
 			t.Errorf("the node says: %v", err)
 		}
@@ -222,15 +224,15 @@ func testVersionIsAwaited(t *testing.T) {
 	}
 	a := g.nodes[0]
 	must(t, a.shards.ConfirmShard(within(t, testenv.Patience), bus.MetaShard))
-	kind(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
-	kind(t, a.Topics.Barrier(within(t, time.Second), bus.MetaShard), fault.Unavailable, "no_quorum")
+	wantFault(t, a.Locks.CheckLocks(within(t, time.Second)), fault.Unavailable, "no_quorum")
+	wantFault(t, a.Topics.Barrier(within(t, time.Second), bus.MetaShard), fault.Unavailable, "no_quorum")
 	for i := range 2 {
 		g.nodes[i].life.stopping.Store(false)
 	}
 	g.wantVersion(feature.Latest)
 }
 
-// TestRaiseDisconnectsOlderNode: a node may have been rolled back while the raise was on its way.
+// TestRaiseDisconnectsOlderNode: a node that was rolled back while the raise was being committed is disconnected.
 func TestRaiseDisconnectsOlderNode(t *testing.T) { virtual(t, testRaiseDisconnectsOlderNode) }
 func testRaiseDisconnectsOlderNode(t *testing.T) {
 	g := startAt(t, feature.V07, feature.V07, feature.V06)

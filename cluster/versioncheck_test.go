@@ -24,7 +24,7 @@ import (
 	"leat/log/bus"
 )
 
-// olderNode stands for a member that runs release 0.6 or earlier. It answers hellos and polls, and counts raft traffic.
+// olderNode simulates a member that runs release 0.6 or earlier. It answers hellos and polls, and counts raft traffic.
 type olderNode struct {
 	hello     peer.Hello
 	highest   feature.Version
@@ -32,7 +32,7 @@ type olderNode struct {
 	stop      func()
 }
 
-// Stand implements the call of that name.
+// Stand answers a status poll.
 func (o *olderNode) Stand(_ int, status *members.Status) error {
 	status.Commands = o.highest
 	return nil
@@ -80,7 +80,7 @@ func (o *olderNode) serve(conn net.Conn, calls *rpc.Server) {
 	}
 }
 
-// refusal connects to a node, and returns the reason for which that refuses, or "".
+// refusal connects to a node, and returns the reason for which the node refuses the connection, or "".
 func (o *olderNode) refusal(t *testing.T, g *group, to int, kind string) string {
 	conn := g.dial(to)
 	defer conn.Close()
@@ -113,14 +113,14 @@ func receiveHello(r io.Reader, into any) error {
 	return json.Unmarshal(body, into)
 }
 
-// refusedStart starts a stopped node, and returns the message with which it refuses to.
+// refusedStart tries to start a stopped node, and returns the error message of the refusal.
 func (g *group) refusedStart(t *testing.T, i int) string {
 	t.Helper()
 	n, err := Open(t.Context(), listening(t, g.configs[i]))
 	if err == nil {
 		run(t, n)
 	}
-	kind(t, err, fault.Conflict, peer.CodeOldRelease)
+	wantFault(t, err, fault.Conflict, peer.CodeOldRelease)
 	return err.Error()
 }
 
@@ -137,7 +137,8 @@ func filesIn(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// TestNoStartBesideRelease04: the node names the member and its release, and leaves its files as they are.
+// TestNoStartBesideRelease04: a node refuses to start beside release 0.4. It names the member and its release, and
+// leaves its own files unchanged.
 func TestNoStartBesideRelease04(t *testing.T) { virtual(t, testNoStartBesideRelease04) }
 func testNoStartBesideRelease04(t *testing.T) {
 	g := startAt(t, feature.Latest, feature.Oldest, feature.Oldest)
@@ -155,7 +156,8 @@ func testNoStartBesideRelease04(t *testing.T) {
 	g.restart(0)
 }
 
-// TestMemberReturnsWithAnOlderRelease: it takes part only if it supports the version of the cluster.
+// TestMemberReturnsWithAnOlderRelease: a member that returns with an older release is accepted only if it supports the
+// version of the cluster.
 func TestMemberReturnsWithAnOlderRelease(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

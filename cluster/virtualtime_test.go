@@ -13,8 +13,8 @@ import (
 
 // realTimeTests are the tests that may run a node in real time, with the reason.
 var realTimeTests = map[string]string{
-	"TestClockAfterSleep":          "virtual time has no monotonic clock that could differ from the wall clock",
-	"TestTransactionsAreSeenWhole": "its reader never waits, which would stop virtual time",
+	"TestClockAfterSuspend":               "virtual time has no monotonic clock that could differ from the wall clock",
+	"TestTransactionsAreAtomicForReaders": "its reader never waits, which would stop virtual time",
 }
 
 // requireVirtualTime fails a test that runs in real time without a reason. Benchmarks need none.
@@ -42,7 +42,7 @@ func runVirtual(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { virtual(t, test) })
 }
 
-// newHost adds a machine to the network of the group. It becomes that of a node as its Config.Dialer.
+// newHost adds a machine to the network of the group. A node runs on it if it is the node's Config.Dialer.
 func (g *group) newHost() *simnet.Host {
 	g.hosts++
 	return g.net.Boot(fmt.Sprint("127.0.0.", g.hosts))

@@ -67,9 +67,10 @@ func wantNoRecords(t *testing.T, node *cluster.Node) {
 	}
 }
 
-// TestLockThatIsNotRenewed: the lock times out. Another statement can then lock, and the first cannot commit.
-func TestLockThatIsNotRenewed(t *testing.T) { virtual(t, testLockThatIsNotRenewed) }
-func testLockThatIsNotRenewed(t *testing.T) {
+// TestLockTimesOut: a lock that is not renewed times out. Another statement can then take it, and the first
+// cannot commit.
+func TestLockTimesOut(t *testing.T) { virtual(t, testLockTimesOut) }
+func testLockTimesOut(t *testing.T) {
 	r, topic := startWithLocks(t)
 	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
 	must(t, err)
@@ -104,7 +105,8 @@ func testLockIsRenewed(t *testing.T) {
 	testenv.Eventually(t, "the timer is set again", func() bool { return timerVersion() > first })
 }
 
-// TestLockWaitsWithoutHigherShards: a statement that is refused the lowest shard does not wait with the other one.
+// TestLockWaitsWithoutHigherShards: a statement that fails to lock the lowest shard does not wait for it while holding
+// a higher one.
 func TestLockWaitsWithoutHigherShards(t *testing.T) { virtual(t, testLockWaitsWithoutHigherShards) }
 func testLockWaitsWithoutHigherShards(t *testing.T) {
 	r, topic := startWithLocks(t)

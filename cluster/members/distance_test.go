@@ -10,7 +10,7 @@ func TestRoundTripEstimate(t *testing.T) {
 	t.Parallel()
 	noise := []time.Duration{30, 70, 45, 200}
 	for name, c := range map[string]struct {
-		polls []time.Duration // after one that took 10
+		polls []time.Duration // durations of the polls that follow one of duration 10
 		want  time.Duration
 	}{
 		"load":          {slices.Repeat(noise, 20), 10},

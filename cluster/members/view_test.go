@@ -12,9 +12,9 @@ import (
 	"leat/log/crashfs"
 )
 
-// TestReplayKeepsTheLeader: a node that joins replays all earlier member lists. None of them makes it forget a member of
-// its invitation, because that may be the leader from which it gets the next list.
-func TestReplayKeepsTheLeader(t *testing.T) {
+// TestReplayedListsKeepTheLeader: a joining node replays all earlier member lists. None of them makes it forget a member that
+// its invitation names, because that member may be the leader from which it gets the next list.
+func TestReplayedListsKeepTheLeader(t *testing.T) {
 	t.Parallel()
 	list := membership.List{NextReplicaID: 1}
 	var history []membership.List
@@ -37,7 +37,7 @@ func TestReplayKeepsTheLeader(t *testing.T) {
 	}
 }
 
-// metadataOnly is a LocalShards that has only MetaStore.
+// metadataOnly is a LocalShards that only implements MetaStore.
 type metadataOnly struct {
 	LocalShards
 	store *fsm.Store
@@ -45,7 +45,7 @@ type metadataOnly struct {
 
 func (m metadataOnly) MetaStore() *fsm.Store { return m.store }
 
-// TestMembersAreSavedAfterAnError: a list of members that could not be saved, because the disk was full for example, is
+// TestMembersAreSavedAfterAnError: a member list that could not be saved, for example because the disk was full, is
 // saved later. With an old list, the next start would refuse nodes that were added since.
 func TestMembersAreSavedAfterAnError(t *testing.T) {
 	t.Parallel()

@@ -19,8 +19,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestRetentionBesideADamagedPartition: a partition that cannot be read does not keep the records of the others. A trim
-// names the topic by its number, so that it never deletes records of a new topic with the same name.
+// TestRetentionBesideADamagedPartition: a partition that cannot be read does not stop retention in the others. A trim
+// names its topic by ID, so that it never deletes records of a new topic with the same name.
 func TestRetentionBesideADamagedPartition(t *testing.T) {
 	t.Parallel()
 	shardsOfTopic := []uint64{membership.FirstDataShard}
@@ -49,8 +49,8 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 	}
 }
 
-// TestRetentionInALull: an idle shard is not searched until a record expires, a policy changes or a record is appended.
-func TestRetentionInALull(t *testing.T) {
+// TestRetentionSkipsIdleShards: an idle shard is not searched until a record expires, a policy changes or a record is appended.
+func TestRetentionSkipsIdleShards(t *testing.T) {
 	t.Parallel()
 	id := state.PartitionID{Topic: 1}
 	policy := func(value string) []byte {
@@ -84,7 +84,7 @@ func TestRetentionInALull(t *testing.T) {
 			t.Errorf("%s: the lull lasts until %d ms", when, until)
 		}
 	}
-	shorten := func() { // a search would restore the time
+	shorten := func() { // a search would overwrite this time
 		l := idle[membership.FirstDataShard]
 		l.untilMs = 999
 		idle[membership.FirstDataShard] = l

@@ -2,9 +2,9 @@ package shards
 
 import "testing"
 
-// TestPinned: a node that an operator has chosen stays the leader although it hears only afterwards of the one before,
-// until another node is elected.
-func TestPinned(t *testing.T) {
+// TestPinnedLeadership: a pin survives a late report of the previous leader. It ends when another node is elected in a later
+// term.
+func TestPinnedLeadership(t *testing.T) {
 	t.Parallel()
 	s := &Shard{Self: 3}
 	s.leader.Store(&Leadership{Changed: make(chan struct{})})
