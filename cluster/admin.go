@@ -93,8 +93,8 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 	return out
 }
 
-// Records returns the number and size of a shard's partitions, without internal topics, and the number of ranges of
-// aborted or undecided records by topic. All are empty if the shard cannot be read.
+// Records returns the number and total size of a shard's partitions, excluding internal topics. txnRanges counts the
+// ranges of aborted or undecided records by topic. All results are zero if the shard cannot be read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int) {
 	if a.shards.Health.DiskHangs() {
 		return 0, 0, nil
@@ -156,8 +156,8 @@ func (a *Admin) Membership(ctx context.Context) (bus.Membership, error) {
 	}, nil
 }
 
-// Transfer makes another node the leader of a shard whose leader is this node, and waits until the other node is the
-// leader. It remains the leader until it stops or fails, regardless of the priorities.
+// Transfer moves the leadership of a shard from this node to the given replica, and waits until that replica leads. It
+// then remains the leader until it stops or fails, regardless of the priorities.
 func (a *Admin) Transfer(ctx context.Context, shard, replica uint64) error {
 	return a.leaders.transfer(ctx, a.router, shard, replica)
 }

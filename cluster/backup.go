@@ -18,7 +18,7 @@ const (
 	// maxDownloadWait is how long a prepared backup waits for its download to begin. The download never begins if the client
 	// has disconnected.
 	maxDownloadWait = 2 * time.Minute
-	// maxBaseAge is how long after a backup, in log time, an incremental backup can be based on it.
+	// maxBaseAge is the maximum age, in log time, of the base of an incremental backup.
 	maxBaseAge = 366 * 24 * time.Hour
 )
 
@@ -31,18 +31,19 @@ type backups struct {
 // inProgress returns the number of backups that this node writes and of cuts that it keeps for others.
 func (b *backups) inProgress() int { return int(b.own.Load()) + b.cuts.Len() }
 
-// backupRun is one backup, from its cut to the end of its file.
+// backupRun is one backup, from taking its snapshots to the end of its file.
 type backupRun struct {
 	*Admin
-	life context.Context // ends when the backup is cancelled, has lost a cut, or is complete
+	life context.Context // ends when the backup is cancelled, has lost a snapshot, or is complete
 	fail context.CancelCauseFunc
 }
 
 // Backup creates a backup of everything that was acknowledged before the call. If since is the ID of an older backup,
-// it has the whole state, but only the newer records. size is the approximate number of bytes that write produces.
+// the new one is incremental: it has the whole state, but only the newer records. size is the approximate number of
+// bytes that write produces.
 //
-// The caller has to call write once, within maxDownloadWait. Until it returns, the files of the partitions are kept, also
-// those of replicas that move away. There is no limit on how long that takes, but write fails once ctx has ended.
+// The caller has to call write once, within maxDownloadWait. Until write returns, the files of the partitions are kept,
+// even those of replicas that move away. write has no time limit, but fails once ctx has ended.
 //
 // Errors: Conflict "unknown_backup"; Unavailable "no_quorum".
 func (a *Admin) Backup(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error) {
@@ -72,7 +73,7 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 	}, nil
 }
 
-// prepare makes the cut and records the backup. The caller has to release the cut, also after an error.
+// prepare takes the snapshots and stores the backupRecord. The caller has to release cut, even after an error.
 func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, err error) {
 	head.Identity = backup.Identity{ID: rand.Text(), CreatedMs: b.shards.Meta().Clock.NowMs()}
 	var old backupRecord
@@ -99,9 +100,9 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 	return head, cut, b.storeBackupRecord(b.life, head.ID, now)
 }
 
-// backupRecord is the document about a backup, which the cluster keeps so that an incremental backup can continue it. The log
-// time of a shard never goes back, so all records that were appended after the backup have the log time of the backup
-// or a later one.
+// backupRecord is the document that the cluster stores about a backup, so that it can be the base of an incremental
+// one. The log time of a shard never decreases, so every record that was appended after the backup has at least the log
+// time recorded here.
 type backupRecord struct {
 	CreatedMs  int64   `json:"created_ms"`
 	LogTimesMs []int64 `json:"log_times_ms"` // of each shard that existed at the time

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// initialHold is the maximum time for which the first attempt at a cut stops the shards from proposing. It also applies
-	// if the node that makes the backup fails. If the disks or the network are too slow for that, each further attempt
-	// gets initialHold more, up to maxHold, which is below the timeout of a client's write.
+	// initialHold is the maximum time for which the first attempt at a cut pauses the proposals of the shards. The
+	// pause also ends after that time if the node that makes the backup fails. If the disks or the network are too
+	// slow, each further attempt gets initialHold more, up to maxHold. That is below the timeout of a client's write.
 	initialHold, maxHold = time.Second, 3 * time.Second
 	// cutPause is the time between two attempts to cut all shards at the same point in time.
 	cutPause = 100 * time.Millisecond
@@ -57,7 +57,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 	for hold := initialHold; ctx.Err() == nil; {
 		var cut []backup.Cut
 		shards, pause := b.shards.All(), cutPause // between two attempts, shards may be added and replicas may move
-		err := b.shards.ConfirmAll(ctx, shards)   // before the leaders hold back proposals, which shortens that time
+		err := b.shards.ConfirmAll(ctx, shards)   // done before the pause, to shorten it
 		if err == nil {
 			began := time.Now()
 			cut, err = b.tryCut(ctx, shards, hold)
@@ -100,8 +100,9 @@ func (b *backupRun) tryCut(ctx context.Context, shards []*shards.Shard, hold tim
 	return cut, nil
 }
 
-// checkComplete returns an error unless the cluster has only these shards. Call it after the metadata shard has been
-// cut: partitions move only to shards that the member list has, so the topic table of the cut names no others.
+// checkComplete returns an error if the cluster has more shards than the given ones. Call it after taking the snapshot
+// of the metadata shard. Partitions only move to shards in the member list, so the topic table of that snapshot then
+// names no other shard.
 func (a *Admin) checkComplete(shards []*shards.Shard) error {
 	if a.peers.IsLone() { // a single node adds no shards
 		return nil

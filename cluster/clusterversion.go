@@ -35,7 +35,7 @@ func (a *Admin) VersionStatus() feature.Status {
 	return s
 }
 
-// versionMetadata implements Metadata with an Admin that does not forward writes.
+// versionMetadata implements version.Metadata with an Admin that does not forward writes.
 type versionMetadata struct{ admin *Admin }
 
 func (m versionMetadata) IsFounded() bool {

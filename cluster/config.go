@@ -1,8 +1,8 @@
-// Package cluster is a node of the replicated log: it takes each write to the leader of its shard, and stores what the
-// raft groups (dragonboat) commit. Package control decides which nodes keep and lead each shard.
+// Package cluster is a node of the replicated log. It wires the packages below it together (wiring.go), starts and
+// stops them, and has the services that clients and queries call: Topics, Consumers, Documents and Admin.
 //
-// A Node serves the metadata shard (the topic table, the query catalogue) and the data shards
-// (records, group offsets, idempotency keys, the queries' own logs and checkpoints).
+// A Node serves the metadata shard (the topic table, the query catalogue) and the data shards (records, group offsets,
+// idempotency keys, the queries' own logs and checkpoints).
 package cluster
 
 import (
@@ -37,8 +37,8 @@ type Config struct {
 	BootID string
 	// NodeID is the name of this node among Members.
 	NodeID string
-	// Members are all nodes of the cluster, this one too. With fewer than two, the node runs alone, and NodeID, URL and
-	// RaftListener are ignored.
+	// Members are all nodes of the cluster, including this one. With fewer than two, the node runs alone, and NodeID,
+	// URL and RaftListener are ignored.
 	Members []membership.Node
 	// Invitation makes a node with a new data directory join a running cluster. A data directory that belongs to a
 	// cluster keeps the list of its members; Members then only provide the addresses of nodes.
@@ -101,7 +101,8 @@ type Config struct {
 	// Clock is the wall clock. Log time follows it on a single node; in a cluster, log time follows the time that the
 	// clocks of the nodes agree on.
 	Clock func() time.Time
-	// After is the timer by whose delay the node notices that it was frozen, time.After by default.
+	// After creates the timer with which the node detects that its process was frozen: the timer then fires late. The
+	// default is time.After.
 	After func(time.Duration) <-chan time.Time
 	// Logger receives the node's messages and dragonboat's errors. dragonboat's other messages are logged at the debug
 	// level.

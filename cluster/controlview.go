@@ -123,7 +123,7 @@ func (g raftGroups) Add(ctx context.Context, shard, replica uint64, node string)
 	return host.RequestError(g.node.host.SyncRequestAddNonVoting(ctx, shard, replica, node, 0))
 }
 
-// snapshotBytes is the size of a shard from which a new replica always begins with a snapshot.
+// snapshotBytes is the shard size from which a new replica is always initialized with a snapshot.
 const snapshotBytes = 4 << 20
 
 // preferSnapshot removes the first entry of a shard's raft log, so that a new replica gets a snapshot, whose rate is

@@ -9,7 +9,7 @@ import (
 	"leat/log/bus"
 )
 
-// participantHost implements Host.
+// participantHost implements participants.Host.
 type participantHost struct{ consumers *Consumers }
 
 func (h participantHost) AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error {

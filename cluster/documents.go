@@ -20,8 +20,8 @@ import (
 	"leat/log/bus"
 )
 
-// Documents reads and writes the documents of the shards. Reads only fail if this node has to ask another one, because
-// its own replica lacks something that a client may have seen.
+// Documents reads and writes the documents of the shards. A read can only fail if it goes to another node. That happens
+// if the local replica is missing, or lacks a write that a client may have seen.
 type Documents struct {
 	router *routing.Router
 	shards *shards.Set
@@ -38,8 +38,8 @@ func (d *Documents) DocContext(ctx context.Context, shard uint64, key string) (b
 	return reads.Do(ctx, d.shards.Get(shard).Reader, reads.Doc{Key: key})
 }
 
-// NamespaceRevision returns a comparable value that changes whenever a document of the namespace with a prefix does.
-// It is nil if this node would have to ask another one.
+// NamespaceRevision returns a comparable value that changes whenever a document changes in the namespace with the given
+// prefix. It returns nil if this node would have to ask another node.
 func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
 	if revision, ok := d.shards.Get(shard).Reader.NamespaceRevision(prefix); ok {
 		return revision
@@ -57,8 +57,8 @@ func (d *Documents) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 	return d.DocsPage(shard, prefix, "", math.MaxInt)
 }
 
-// DocsWithin is like Docs, but transfers little more than maxBytes from another node, as reads.Docs counts them. fits
-// is false if the documents are larger, and some may then be missing.
+// DocsWithin is like Docs, but stops transferring documents from another node shortly after maxBytes, as counted by
+// reads.Docs. fits is false if the documents are larger, and some may then be missing.
 func (d *Documents) DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
 	read := reads.Docs{Prefix: prefix, Limit: math.MaxInt, MaxBytes: maxBytes}
 	docs, err = reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, read)
@@ -71,9 +71,9 @@ func (d *Documents) DocsPage(shard uint64, prefix, after string, limit int) ([]b
 	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, read)
 }
 
-// DocChanges returns the changes after the version since of documents whose key begins with prefix, and the version
-// from which the next call continues. The first call can use the result of DocVersion. The error is OutOfRange
-// "changes_gone" if some of these changes have been dropped.
+// DocChanges returns the changes after version since to the documents whose key begins with prefix. next is the since
+// of the following call, and the first call can use the result of DocVersion. The error is OutOfRange "changes_gone" if
+// some of these changes have been dropped.
 func (d *Documents) DocChanges(shard, since uint64, prefix string) (changes []bus.DocChange, next uint64, err error) {
 	a, err := reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.Changes{Since: since, Prefix: prefix})
 	return a.Changes, a.Next, err
@@ -92,13 +92,14 @@ func (d *Documents) DocsChanged(shard uint64) <-chan struct{} {
 // DataShard returns the data shard for a name. It is the same on every call.
 func (d *Documents) DataShard(hint string) uint64 { return d.shards.ForName(hint) }
 
-// NamespaceShard returns the shard of the documents with the prefix of a namespace. If the namespace moves, reads and
-// transactions fail with bus.CodeMoving until the result is the new shard.
+// NamespaceShard returns the shard of the namespace with the given prefix. While the namespace moves, reads and
+// transactions fail with bus.CodeMoving, until NamespaceShard returns the new shard.
 func (d *Documents) NamespaceShard(prefix string) uint64 {
 	return split.TableOf(d.shards.Meta().Store, d.shards.InitialCount).ShardOf(prefix)
 }
 
-// NewShard returns a data shard for something new, whose shard the caller stores. Later calls may return another one.
+// NewShard chooses a data shard for a new object with the given name. The caller has to store the choice, because a
+// later call may return another shard.
 func (d *Documents) NewShard(name string) uint64 {
 	usable := d.shards.UsableShards()
 	return usable[shards.HashName(name)%uint64(len(usable))].ID
@@ -191,7 +192,7 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	result := bus.TxnResult{Entry: r.Outcome.Index}
 	for i := range c.Appends {
 		base := log.Offset(w.Uint())
-		if i < len(t.Appends) { // see guardSource for the others
+		if i < len(t.Appends) { // skip the append that guardSource has added
 			result.Bases = append(result.Bases, base)
 		}
 	}
@@ -300,7 +301,7 @@ func (d *Documents) resolveReassign(r *bus.Reassign) *proposal.Reassign {
 	return c
 }
 
-// resolveCopy converts the copy of a transaction. This node has to have the records to copy, so that every replica has
+// resolveCopy converts t.Copy. This node must already have the records to copy, which guarantees that every replica has
 // them when it applies the command.
 func (d *Documents) resolveCopy(t *bus.Txn) (*proposal.Copy, error) {
 	source, err := d.inShard(t.Copy.Topic, 0, t.Shard)

@@ -27,8 +27,8 @@ type Consumers struct {
 	config *Config
 }
 
-// CommitGroup moves a group's committed offset, that of the last processed record, forward, never back. It returns the
-// current committed offset.
+// CommitGroup advances a group's committed offset, which is that of the last processed record. It never moves the
+// offset back, and returns the current one.
 func (c *Consumers) CommitGroup(ctx context.Context, g bus.GroupOffset, offset log.Offset) (log.Offset, error) {
 	return c.setGroup(ctx, g, 0, func(dst []byte, id state.GroupID) []byte {
 		return proposal.EncodeCommit(dst, id, offset)
@@ -79,7 +79,7 @@ func (c *Consumers) DeleteGroup(ctx context.Context, topic, group string) (known
 	})
 }
 
-// admitGroup returns an error if the offset of a group would be one too many for its shard.
+// admitGroup returns an error if a new committed offset for id would exceed Config.MaxGroups in its shard.
 func (c *Consumers) admitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error {
 	return c.shards.WithinQuota(ctx, s.ID, func() error {
 		have, err := reads.Do(ctx, s.Reader, reads.Committed{Group: id})
@@ -156,8 +156,8 @@ func (c *Consumers) Groups(topic, after string, limit int) (names []string, err 
 	return names[:min(len(names), limit)], nil
 }
 
-// GroupLags returns at most limit of the wanted groups, those with the largest lag in records; a nil wanted wants all.
-// It reads a copy of the group offsets, so that it does not block writes.
+// GroupLags returns the groups with the largest lag in records, at most limit. It skips groups for which wanted returns
+// false; wanted may be nil. It reads a copy of the group offsets, so that it does not block writes.
 func (c *Consumers) GroupLags(limit int, wanted func(topic, group string) bool) ([]bus.GroupLag, error) {
 	groups, stored, err := c.progress()
 	if err != nil {

@@ -46,7 +46,7 @@ func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replic
 			begun = true
 		case lead.ID != 0 && lead.ID != replica && !r.Forwards():
 			return r.NotLeader(lead.ID)
-		case lead.ID != 0: // also if that is the wanted node: only it knows whether it still leads, and it has to remain
+		case lead.ID != 0: // even if that is the target: only it knows if it still leads, and it has to pin itself
 			if err := l.forwardTransfer(ctx, lead.ID, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err
 			}
@@ -72,7 +72,7 @@ func (l *Leaders) handOver(ctx context.Context) {
 		defer close(asked)
 		var asking sync.WaitGroup
 		for _, other := range l.peers.Members().Others {
-			asking.Go(func() { _ = l.peers.Poll(ctx, other) }) // ask logs the error
+			asking.Go(func() { _ = l.peers.Poll(ctx, other) }) // Poll logs the error
 		}
 		asking.Wait()
 	}()

@@ -13,10 +13,10 @@ import (
 	"leat/internal/tick"
 )
 
-// campaignPause is the time between the campaigns of two nodes after a leader has ended.
+// campaignPause is the time between the campaigns of two nodes after a leader's process has exited.
 const campaignPause = 200 * time.Millisecond
 
-// Leaders tracks the leader of each shard. Its methods in handover.go change the leader on request.
+// Leaders reports the leader of each shard, transfers leaderships (handover.go), and speeds up elections.
 type Leaders struct {
 	config  *Config
 	shards  *shards.Set
@@ -70,9 +70,9 @@ func (l *Leaders) logChanges(ctx context.Context) {
 	}
 }
 
-// replaceExitedLeaders campaigns for the shards of a leader whose process has ended, without waiting for an election timeout, until
-// ctx ends. The nodes campaign in turn: two that campaign at the same time may both lose, and a single one loses if it
-// lacks the last entries.
+// replaceExitedLeaders starts elections in the shards of a leader whose process has exited, without waiting for an
+// election timeout. It runs until ctx ends. The nodes campaign one after another: simultaneous campaigns may both lose,
+// and a single campaign loses if its node lacks the last entries.
 func (l *Leaders) replaceExitedLeaders(ctx context.Context) {
 	var campaigns sync.WaitGroup
 	defer campaigns.Wait()
@@ -91,8 +91,8 @@ func (l *Leaders) replaceExitedLeaders(ctx context.Context) {
 	}
 }
 
-// campaign makes this node campaign for a shard whose leader has ended. The voters take turns in the order of their
-// priority, starting after the old leader. If an earlier one has become the leader, campaign does nothing.
+// campaign makes this node campaign for a shard whose leader has exited. The voters take turns in the order of their
+// priority, starting after the old leader. If an earlier voter has won, campaign does nothing.
 func (l *Leaders) campaign(ctx context.Context, s *shards.Shard, ended uint64) {
 	all := l.peers.Members().VotersByPriority(s.ID)
 	at := func(replica uint64) int {

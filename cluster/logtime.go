@@ -13,12 +13,13 @@ import (
 	"leat/log/bus"
 )
 
-// staleLogTimeMs is how far log time may be behind the clock for a caller of LogTimes whose wanted time it has reached.
+// staleLogTimeMs is how far log time may lag behind the clock before LogTimes advances it, even though it has reached
+// the wanted time.
 const staleLogTimeMs = 100
 
-// LogTimes returns the end of each partition of a topic with the log time of its shard. That is the time of an entry
-// which a majority has stored, so it stands still while the shard has no leader, and is behind on a replica that is.
-// The list includes every partition that had a record before these times. While a transaction withholds records, the
+// LogTimes returns the end offset of each partition of a topic, with the log time of its shard. Log time is the time of
+// the last committed entry. So it stands still while the shard has no leader, and it lags on a replica that lags. The
+// list includes every partition that had a record before these times. While an open transaction withholds records, the
 // end is the stable offset, and the time is the append time of the first withheld record.
 //
 // Log time does not advance while nothing is written. Once the clock of a shard has reached wantMs, LogTimes proposes

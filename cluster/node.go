@@ -39,13 +39,14 @@ import (
 // its Services, which are safe for concurrent use and only work while Run is running.
 type Node struct {
 	Services
-	// Forwarding are the same services, but they forward writes to the leader of the shard.
+	// Forwarding has the same services, but they forward writes to the leader of the shard.
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
 	Locks      *locks.Manager
 	Moments    *moments.Service
-	// Freezes is only watched in a cluster. The clients of a single node cannot repeat a request elsewhere.
+	// Freezes detects pauses of the process. It only runs in a cluster, because the clients of a single node cannot
+	// repeat a request elsewhere.
 	Freezes *arrival.Freezes
 
 	config   *Config
@@ -72,8 +73,8 @@ type Node struct {
 	maintenance  *maintenance.Tasks
 }
 
-// Services are the functions of a node for clients and queries. If another node is the leader of the shard, a write
-// fails with NotLeader "not_leader", whose detail leader has the address of that node. The services in Node.Forwarding
+// Services are the functions of a node for clients and queries. If another node leads the shard, a write fails with
+// NotLeader "not_leader", and the error's detail "leader" has the address of that node. The services in Node.Forwarding
 // forward the write instead.
 type Services struct {
 	Topics    *Topics
@@ -182,7 +183,7 @@ func (n *Node) tasks() []func(context.Context) {
 	)
 }
 
-// runShard proposes the writes and confirms the reads of a replica, until ctx ends or the node gives up the replica.
+// runShard proposes the writes and confirms the reads of a replica, until ctx ends or the replica is removed.
 func (n *Node) runShard(ctx context.Context, s *shards.Shard) {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -244,7 +245,7 @@ func (n *Node) startAlone(ctx context.Context) error {
 // leaderPoll is the interval at which a starting node checks whether a shard has a leader.
 const leaderPoll = 10 * time.Millisecond
 
-// awaitLeader waits until the shard has a leader and this node has caught up with it, or has given up its replica.
+// awaitLeader waits until the shard has a leader and this node has caught up with it, or until the replica is removed.
 func (n *Node) awaitLeader(ctx context.Context, s *shards.Shard) error {
 	ticker := time.NewTicker(leaderPoll)
 	defer ticker.Stop()

@@ -53,9 +53,9 @@ func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metada
 	})
 }
 
-// Commits returns the commit at each place, or nil where there is no commit or no such partition. pending says for each
-// place whether an open transaction has stored an offset there. The result includes everything that any node
-// acknowledged before the call. Only the shards of these partitions need a majority.
+// Commits returns the committed offset for each of places, or nil if there is none or the partition does not exist.
+// pending[i] is true if an open transaction has stored an offset for places[i]. The result includes everything that any
+// node acknowledged before the call. Only the shards of these partitions need a majority.
 func (c *Consumers) Commits(
 	ctx context.Context, places []bus.GroupOffset,
 ) (commits []*bus.Commit, pending []bool, err error) {

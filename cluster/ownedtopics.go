@@ -84,11 +84,12 @@ func (d *Documents) checkOwned(t *bus.Txn) error {
 	return nil
 }
 
-// guardSource makes a transaction that writes documents of a source, or is fenced by one, fail while the source moves,
-// and in a shard that it has left. So the documents and all topics of a source stop changing at the same raft index.
+// guardSource makes a transaction of a source fail while the source is moving, and in a shard that it has left. A
+// transaction belongs to a source if it writes one of its documents, or is fenced by one. So the documents and all
+// topics of a source stop changing at the same raft index.
 //
-// For that it adds an append of no records to the oldest topic of the source. A move fences all topics that exist at
-// its beginning with one command, so if any topic of the source is fenced, the oldest one is.
+// To achieve that, it adds an empty append to the oldest topic of the source. A move fences all existing topics with
+// one command, so if any topic of the source is fenced, the oldest one is.
 func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 	var source string
 	if t.Fence != nil {
@@ -128,7 +129,7 @@ func (t *Topics) dropStraySources(ctx context.Context, s *shards.Shard) (err err
 	}
 }
 
-// hasLeft reports whether a shard has no use for the documents of a source. A source only moves to newer shards, and
+// hasLeft reports whether a shard no longer needs the documents of a source. A source only moves to newer shards, and
 // its old partitions stay fenced until all nodes know of the move. A source of mirrored topics uses all shards.
 func (t *Topics) hasLeft(s *shards.Shard, source string) bool {
 	return !slices.ContainsFunc(t.shards.Meta().Store.SourceTopics(source), func(topic *state.Topic) bool {

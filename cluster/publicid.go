@@ -15,7 +15,7 @@ const sharedID = "leat"
 // restored from a backup has another key than the original, so it gets an ID of its own.
 func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.Identity.Cluster }
 
-// PublicID returns the ID by which clients tell this cluster from others. It is the same on all nodes and never
+// PublicID returns the ID by which clients distinguish this cluster from others. It is the same on all nodes and never
 // changes. ok is false while a starting node does not know it yet.
 func (a *Admin) PublicID() (id string, ok bool) {
 	own, meta := a.peers.Identity, a.shards.Meta()
@@ -32,11 +32,11 @@ func (a *Admin) PublicID() (id string, ok bool) {
 	return sharedID, true
 }
 
-// agreeOnID makes one attempt to store the ID of the cluster unless it has one, and reports whether this node knows the
-// ID then. The first node that stores one decides.
+// agreeOnID makes one attempt to store the ID of the cluster, unless it has one. It reports whether this node knows the
+// ID afterwards. The first ID that is stored wins.
 //
-// A node proposes its own random ID only if a majority of the first nodes have one. Otherwise the cluster may have
-// served clients with sharedID before this node was first started.
+// A node proposes its own random ID only if a majority of the founders have one. Otherwise the cluster may have served
+// clients with sharedID before this node was first started.
 //
 // A cluster that gets a random ID is new, or restored from a backup. It begins with the highest version that all
 // reachable founders support, so a late founder has to support that too.

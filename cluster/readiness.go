@@ -9,8 +9,8 @@ import (
 
 // Ready returns nil if clients should use this node, else an error with the reason. It never blocks.
 //
-// The node has to serve all shards that it keeps. A data shard without a leader is exempt: it would take all its nodes
-// out of service at once, although the other shards work.
+// The node has to serve every shard of which it has a replica. A data shard without a leader is exempt. Otherwise it
+// would take all its nodes out of service at once, although their other shards work.
 func (n *Node) Ready() error {
 	if hang := n.Admin.Serving(bus.MetaShard); hang.Reason == bus.DiskHangs {
 		return hang.Err(bus.MetaShard)
@@ -27,7 +27,7 @@ func (n *Node) Ready() error {
 	for _, s := range n.shards.Locals() {
 		now := n.shards.Health.Serving(s.Shard)
 		if now.OK() && s.ID == bus.MetaShard && s.Leader().ID == 0 {
-			now.Reason = bus.NoLeader // already during an election
+			now.Reason = bus.NoLeader // for the metadata shard, even an election counts
 		}
 		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.Shard) {
 			continue
@@ -42,8 +42,8 @@ func (n *Node) Ready() error {
 	return nil
 }
 
-// isReadyWithout reports whether the node is ready although a shard has no leader. A replica that has not caught up
-// since the start is waited for as long as a leader can be elected.
+// isReadyWithout reports whether the node is ready although the shard s has no leader. If the replica has not caught up
+// since the start, the node stays unready as long as the shard has enough nodes to elect a leader.
 func (n *Node) isReadyWithout(s *shards.Shard) bool {
 	return s.ID != bus.MetaShard && (!s.IsStarting() || n.control.LacksMajority(n.peers.List(), s.ID))
 }
@@ -63,8 +63,8 @@ func (n *Node) entriesBehind() (entries int64, known bool) {
 	return entries, known
 }
 
-// Serving returns whether this node can serve a shard, of which it need not keep a replica. It never blocks, and is
-// cheap enough for each request.
+// Serving returns whether this node can serve a shard, with or without a replica of it. It never blocks, and is cheap
+// enough for each request.
 func (a *Admin) Serving(shard uint64) bus.Serving {
 	return a.shards.Health.Serving(a.shards.Get(shard))
 }

@@ -55,7 +55,7 @@ func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte
 	return frames, nil
 }
 
-// readRemote is read at the leader of the partition's shard.
+// readRemote is like read, but asks the leader of the partition's shard.
 func (t *Topics) readRemote(topic string, p int32, r reads.Records) (log.Frames, error) {
 	stored, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
 		r.ID = id
@@ -151,11 +151,12 @@ func (t *Topics) searchTimestamp(
 	return log.Timestamped{}, err
 }
 
-// Quiet returns the remaining time in ms until a partition has had no append for spanMs of its shard's log time, and
-// the end of the partition. leftMs is at most spanMs, and 0 or less if the partition has already been quiet for that
-// long. On a replica that is behind, a partition becomes quiet later, never earlier, because log time is then behind
-// too. For a partition without records, the time since the creation of its topic counts. A partition with withheld
-// records is not quiet.
+// Quiet measures how long a partition has gone without an append, in the log time of its shard. leftMs is the time that
+// is left until that reaches spanMs: at most spanMs, and 0 or less if the partition is already quiet. end is the end
+// offset of the partition.
+//
+// For a partition without records, the time counts from the creation of its topic. A partition with withheld records is
+// not quiet. On a lagging replica a partition becomes quiet later, never earlier, because log time lags too.
 //
 // Log time does not advance while nothing is written. If the span may be over according to the clock of this node,
 // Quiet proposes an empty entry to advance log time.

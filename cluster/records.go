@@ -97,7 +97,8 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}, w.Err
 }
 
-// withCallback returns encode, which calls queued in addition. A command is encoded when it enters the queue of its shard.
+// withCallback wraps encode so that it also calls queued. This works because a command is encoded when it enters the
+// queue of its shard.
 func withCallback(queued func(), encode func([]byte) []byte) func([]byte) []byte {
 	if queued == nil {
 		return encode
@@ -160,8 +161,9 @@ func (t *Topics) KeepsPacked(topic string, partition int32) bool {
 	return !c.Active()
 }
 
-// finishCreation opens the partitions of a topic after one of them was found not to be open. Either a crash has
-// interrupted the creation of the topic, or it was deleted, and perhaps created again, which this node did not know.
+// finishCreation opens the partitions of a topic, after a command found that one of them was not open. Either a crash
+// has interrupted the creation of the topic, or this node did not know that the topic was deleted and perhaps created
+// again.
 func (t *Topics) finishCreation(ctx context.Context, name string) error {
 	if _, err := t.shards.LatestTopic(ctx, name); err != nil {
 		return err
@@ -220,8 +222,8 @@ func murmur2(key []byte) uint32 {
 	return h ^ h>>15
 }
 
-// preferLed returns the first partition, from the given one on, of which this node is the leader. If there is none, it
-// returns the first one whose shard is not down, or else the given one.
+// preferLed returns the first partition that this node leads, searching cyclically from the given one. If there is
+// none, it returns the first whose shard is not down, or else the given one.
 func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
 	count := int32(len(topic.Shards))
 	for i := range count {
@@ -237,8 +239,8 @@ func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
 	return partition
 }
 
-// roundRobin is the round-robin state of a topic: in the upper half the batch of the last append, in the lower half its
-// partition.
+// roundRobin is the round-robin state of a topic. The upper 32 bits are the batch number of the last append, and the
+// lower 32 bits are its partition.
 type roundRobin struct{ last atomic.Uint64 }
 
 // nextPartition distributes appends round-robin, but all appends of one batch go to the same partition. So many small
@@ -266,7 +268,7 @@ func (t *Topics) nextPartition(topic *state.Topic) int32 {
 	}
 }
 
-// pruneRoundRobins removes the round-robin state of deleted topics. topics has those that exist.
+// pruneRoundRobins removes the round-robin state of every topic that is not in topics.
 func (s *topicState) pruneRoundRobins(topics []*state.Topic) {
 	known := make(map[uint64]bool)
 	for _, topic := range topics {
@@ -301,11 +303,11 @@ func (t *Topics) HasReplica(topic string, partition int32) bool {
 // Distant reports whether the other nodes are so far away that even small appends should overlap.
 func (t *Topics) Distant() bool { return t.shards.IsDistant() }
 
-// Barrier waits until reads on this node include everything that any node acknowledged before the call. The caller
-// names what it requires: a shard, and the topics that it is going to read. Barrier waits for these and for
-// the metadata until ctx ends. It skips any other shard that is down, so that this shard does not stop the caller.
+// Barrier waits until reads on this node include everything that any node acknowledged before the call. It waits until
+// ctx ends for the metadata shard, the given shard, and the shards of the given topics. It skips any other shard that
+// is down, so that an unrelated outage does not block the caller.
 //
-// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, its start counts as that of the call.
+// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, the call counts as made when that scope began.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	ctx = t.shards.WithScope(ctx, readscope.All)
 	if err := t.shards.ConfirmShard(ctx, bus.MetaShard); err != nil {

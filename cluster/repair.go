@@ -19,7 +19,7 @@ func (n *Node) checkRecords(ctx context.Context) {
 	})
 }
 
-// copies returns the other nodes as the source of records that are damaged on this one, nil if there are none.
+// copies returns the other nodes, from which damaged records are repaired. It returns nil if the node has no cluster.
 func (n *Node) copies() otherCopies {
 	if n.peers.IsLone() {
 		return nil
@@ -53,7 +53,7 @@ func (c copies) Records(ctx context.Context, node string, r *repair.Range, a *re
 	return c.peers.Network.CallLarge(ctx, node, "Records", r, a)
 }
 
-// Blocks implements Others.
+// Blocks implements payloads.Others.
 func (c copies) Blocks(ctx context.Context, node string, r *payloads.BlocksRequest, blocks *[]byte) error {
 	return c.peers.Network.CallLarge(ctx, node, "Blocks", r, blocks)
 }

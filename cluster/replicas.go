@@ -41,8 +41,8 @@ func (n *Node) followMembers(ctx context.Context) {
 	n.peers.Follow(ctx, open, polled, n.life.Fail)
 }
 
-// reconcileReplicas opens the replicas that this node is to keep according to the list, and removes the data of those that
-// were removed from their shards. It starts tasks in running, which end with ctx.
+// reconcileReplicas opens the replicas that the member list assigns to this node, and deletes the data of those that
+// were removed from their shards. It starts goroutines in running, which end with ctx.
 func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *sync.WaitGroup) error {
 	for len(n.shards.Data()) < n.shards.InitialCount+len(m.Shards) {
 		n.shards.Add(n.absentShard(bus.MetaShard + uint64(len(n.shards.All()))))
@@ -107,7 +107,7 @@ func (n *Node) removeReplica(ctx context.Context, s *shards.Local) error {
 	return nil
 }
 
-// removeLeftovers removes what is left of replicas that this node has given up. A crash may have interrupted that.
+// removeLeftovers deletes the remaining files of removed replicas, whose deletion a crash may have interrupted.
 func (n *Node) removeLeftovers() error {
 	stored, err := n.raftLog.DB().ListNodeInfo()
 	if err != nil {

@@ -82,7 +82,7 @@ func (s *rpcService) Records(r *repair.Range, a *repair.Run) error {
 }
 
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
-// is starting, because both may be waiting for each other. The shards are opened before the raft log.
+// is starting, because two starting nodes may be waiting for each other. Once the raft log is open, the shards are too.
 func (s *rpcService) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
@@ -93,7 +93,7 @@ func (s *rpcService) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
 	return nil
 }
 
-// Reclaim frees the disk space of trimmed records, for a node that reads the shard at this one.
+// Reclaim frees the disk space of trimmed records, at the request of a node that reads the shard from this one.
 func (s *rpcService) Reclaim(id uint64, _ *int) error {
 	shard := s.node.shards.FindLocal(id)
 	if !s.node.life.serving.Load() || shard == nil {
@@ -176,7 +176,7 @@ func (s *rpcService) Diverged(d *divergence.Notice, _ *int) error {
 	return nil
 }
 
-// Mark is a request to propose a mark in a shard, see shard.mark.
+// Mark is a request to propose a mark in a shard, see shards.Shard.Mark.
 type Mark struct {
 	Shard     uint64
 	HoldMs    int64
@@ -204,8 +204,8 @@ func (s *rpcService) Mark(m *Mark, done *Marked) (err error) {
 	return nil
 }
 
-// AwaitAt calls Await for a node whose own link is down. Nodes of release 0.6 and earlier lack it, but are never
-// chosen as a detour, because they send no links.Report.
+// AwaitAt relays a call of Await for a node whose direct link to the target is down. Nodes of release 0.6 and earlier
+// lack this method, but are never chosen as a relay, because they send no links.Report.
 func (s *rpcService) AwaitAt(p *routing.EntryAt, applied *bool) error {
 	if !s.node.life.serving.Load() {
 		return errNotServing
@@ -217,7 +217,7 @@ func (s *rpcService) AwaitAt(p *routing.EntryAt, applied *bool) error {
 	return nil
 }
 
-// Pin receives a PinCall.
+// Pin sets or releases a pin that another node holds.
 func (s *rpcService) Pin(c *moments.PinCall, _ *bool) error {
 	s.node.Moments.Receive(c)
 	return nil

@@ -37,7 +37,7 @@ func (f *Filler) MoveQueries(queries split.Queries) { f.queries = queries }
 func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Context) error) error {
 	a := f.admin
 	to := a.shards.Get(shard)
-	ctx, stop := f.direct.WhileLeader(ctx, to, to.Self) // after that, another node continues
+	ctx, stop := f.direct.WhileLeader(ctx, to, to.Self) // a new leader continues the work
 	defer stop()
 	for _, id := range []uint64{bus.MetaShard, shard} {
 		if err := a.shards.Confirm(ctx, id); err != nil {
@@ -46,7 +46,7 @@ func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Conte
 	}
 	a.peers.Refresh()
 	if !a.shards.IsFilling(to) {
-		return nil // the last leader has completed it
+		return nil // the previous leader has completed it
 	}
 	if err := f.cluster(shard).Fill(ctx, shard, len(a.shards.Data()), &f.progress); err != nil {
 		if errors.Is(err, split.ErrMoreToMove) {
@@ -70,7 +70,7 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 	})
 }
 
-// cluster returns the cluster as the leader of the shard led uses it.
+// cluster returns the split.Cluster for a node that leads the shard led.
 func (f *Filler) cluster(led uint64) *split.Cluster {
 	return &split.Cluster{
 		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.InitialCount,
@@ -78,8 +78,8 @@ func (f *Filler) cluster(led uint64) *split.Cluster {
 	}
 }
 
-// splitShards implements split.Shards. Commands for the shard led fail once another node leads it, because that one
-// continues.
+// splitShards implements split.Shards. Commands for the shard led fail once another node leads it, because the new
+// leader continues the move.
 type splitShards struct {
 	admin  *Admin
 	direct *routing.Router

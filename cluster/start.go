@@ -135,8 +135,8 @@ func (n *Node) open(ctx context.Context) error {
 	return err
 }
 
-// connect creates the network to the other nodes. With a new data directory, it first asks them whether they know a
-// node of this name with another directory. Then this node has lost its directory, and connect returns an error.
+// connect creates the network to the other nodes. If the data directory is new, it asks them whether they know a node
+// of this name with another directory. If they do, this node has lost its directory, and connect returns an error.
 func (n *Node) connect(ctx context.Context, isNew bool) error {
 	if n.config.clustered() {
 		reads.Register()
@@ -222,8 +222,9 @@ func (n *Node) absentShard(id uint64) *shards.Shard {
 	return n.shards.NewAbsent(id, n.identity.ReplicaID, clock)
 }
 
-// dropDamagedFlags removes damaged files of dragonboat's own. It creates them again, with the same contents except for
-// a random number that Leat does not use. Each begins with the second half of the MD5 sum of the rest.
+// dropDamagedFlags removes dragonboat's flag files if they are damaged. Dragonboat recreates them with the same
+// contents, except for a random number that Leat does not use. Each file begins with the second half of the MD5 sum of
+// its remaining bytes.
 func (n *Node) dropDamagedFlags() error {
 	for _, name := range []string{"NODEHOST.ID", "dragonboat.ds"} {
 		name = filepath.Join(n.config.Dir, "nodehost", name)
@@ -352,8 +353,8 @@ func (n *Node) checkEnds() error {
 	return nil
 }
 
-// checkEndsWithPeers asks the other nodes whether this one had more entries before. Then its directory is an old copy, and
-// askOthers returns an error. Nodes that do not answer are ignored.
+// checkEndsWithPeers asks the other nodes whether this one once had more entries than it has now. If so, its directory
+// is an old copy, and the result is an error. Nodes that do not answer are ignored.
 func (n *Node) checkEndsWithPeers(ctx context.Context) error {
 	if n.peers.IsLone() {
 		return nil

@@ -48,7 +48,7 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 	return out
 }
 
-// Stand returns the status of this node.
+// Stand returns the status of this node. It answers the polls of package members.
 func (s *rpcService) Stand(_ int, status *members.Status) error {
 	if !s.node.life.serving.Load() || s.node.life.stopping.Load() {
 		return errNotServing
@@ -92,7 +92,8 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 	return nil
 }
 
-// unservedBy returns the reasons that another member has reported. The caller must not change the result.
+// unservedBy returns the shards that another member cannot serve, with the reasons. The caller must not change the
+// result.
 func (a *Admin) unservedBy(other *members.Remote) map[uint64]bus.Reason {
 	if status := other.Status(); status != nil {
 		return status.Unserved

@@ -35,7 +35,7 @@ const internalPrefix = "$"
 // Topics creates and deletes topics, and appends and reads records.
 type Topics struct {
 	router     *routing.Router
-	forwarding *routing.Router // always forwards to the leader, as changes also affect shards of other leaders
+	forwarding *routing.Router // for follow-up commands, which may go to the shards of other leaders
 	shards     *shards.Set
 	storage    *retention.Storage
 	version    *version.Tracker
@@ -48,14 +48,14 @@ type Topics struct {
 // topicState is shared by all Topics of a node.
 type topicState struct {
 	changes     changeLock // of the topic table
-	roundRobins sync.Map   // topic ID → *turn
+	roundRobins sync.Map   // topic ID → *roundRobin
 }
 
 // changeLock serializes changes of topics, except that several topics may be created at the same time. Callers stop
 // waiting for it when their context ends, because its holder may wait long for a shard without a leader.
 type changeLock struct{ slots *semaphore.Weighted }
 
-// The slots of a changeLock that changes take.
+// How many slots of a changeLock a creation takes, and how many any other change takes.
 const (
 	oneCreation = 1
 	allChanges  = 64

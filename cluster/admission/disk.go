@@ -14,16 +14,16 @@ import (
 	"leat/log/bus"
 )
 
-// A disk must never fill up completely, because raft ends the process when a write fails. Two checks prevent that:
+// A disk must never fill up completely, because raft exits the process when a write fails. Two checks prevent that:
 //
-//  1. The leader of a shard admits a write only if every reachable replica has space for it. See admitter.CheckDisk.
-//  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but goes on
-//     serving. This protects a node that has to catch up with writes that were admitted while it was down. See intake.
-//     Such a node cannot apply deletions either, so the leader treats it like one that is down.
+//  1. The leader of a shard admits a write only if every reachable replica has space for it. See Admitter.CheckDisk.
+//  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but keeps
+//     serving. This protects a node that has to catch up with writes that were admitted while it was down. Such a node
+//     cannot apply deletions either, so the leader treats it as if it were down. See intake.Gate.
 //
-// Both count the space for what the node has accepted but not yet written as used. See backlog.
+// Both checks count data that a node has accepted but not yet written as used space. See intake.Backlog.
 
-// ShardMemory is what an admitter needs from the shards of this node.
+// ShardMemory is what an Admitter needs from the shards of this node.
 type ShardMemory interface {
 	// LastID returns the ID of the last shard. The IDs are consecutive, and begin with bus.MetaShard.
 	LastID() uint64
@@ -39,13 +39,13 @@ type Admitter struct {
 	memory *memory.Budget
 }
 
-// New returns the admitter of a node that has the given disk and memory budget.
+// New returns the Admitter of a node with the given disk and memory budget.
 func New(peers *members.Peers, shards ShardMemory, space *disk.Space, budget *memory.Budget) *Admitter {
 	return &Admitter{peers: peers, shards: shards, disk: space, memory: budget}
 }
 
-// CheckDisk returns a DiskFull error if a write of size bytes to a shard, whose leader is this node, does not fit on the
-// disk of this node or of another reachable replica.
+// CheckDisk returns a DiskFull error if a write of size bytes does not fit on the disk of this node or of another
+// reachable replica. This node has to be the leader of the shard.
 func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error {
 	if err := a.disk.Admit(size); err != nil {
 		return err
@@ -53,7 +53,7 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 	others, stuck := a.peers.Members().OthersIn(shard), 0
 	for _, other := range others {
 		if status := other.Status(); status != nil && status.Refusing {
-			if stuck++; stuck <= len(others)/2 { // the rest can be a majority
+			if stuck++; stuck <= len(others)/2 { // the other replicas still form a majority
 				continue
 			}
 			return errNodeFull(other.ID, shard, status.Disk.Free)
@@ -68,7 +68,7 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 // checkPeerDisk returns a DiskFull error if another node has no space for cost more bytes in a shard.
 //
 // The free space comes from the node's last status. The leaders of all its shards write to the same disk, so each may
-// use only its share of that space. A leader that has used up its share asks for a new status.
+// use only an equal share of that space. A leader that has used up its share polls the node for a new status.
 func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
 	status := other.Status()
 	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
@@ -95,8 +95,9 @@ func errNodeFull(node string, shard uint64, freeBytes int64) error {
 		"reads go on, and writes will once records are deleted or a node is added", node, shard, freeBytes>>20)
 }
 
-// diskRoom returns how many bytes of a shard the node can store. Every node keeps the metadata, which is small. It may
-// use half of the reserve, so that one full node does not stop the whole cluster from creating topics.
+// diskRoom returns how many more bytes of a shard fit on the node that sent s. The metadata shard may also use half of
+// the reserve: it is small and every node stores it, so one full node would otherwise stop the whole cluster from
+// creating topics.
 func diskRoom(s *members.Status, shard uint64) int64 {
 	switch {
 	case shard == bus.MetaShard:
@@ -119,8 +120,8 @@ func (a *Admitter) DiskOf(m *members.View, member uint64) (state bus.Disk, full,
 	return bus.Disk{}, false, false
 }
 
-// SpareBytes returns how many bytes can move to a shard before one of its reachable replicas gets short of space. The error
-// is DiskFull if one of them is full already.
+// SpareBytes returns how many bytes can be moved into a shard before one of its reachable replicas runs short of disk
+// space. The error is DiskFull if one of them is already full.
 func (a *Admitter) SpareBytes(shard uint64) (int64, error) {
 	m, least := a.peers.Members(), int64(math.MaxInt64)
 	for _, member := range m.Keepers(shard) {

@@ -19,34 +19,36 @@ import (
 )
 
 // A replica has to apply every committed entry, and keeps its state in memory. So the leader of a shard admits a write
-// only if each replica has memory for it:
+// only if every replica has memory for it:
 //
-//  1. Nodes report their limits and the size of their replicas, see MemoryReport. Where the leader's own replica is
-//     newer, it uses that size instead. So the report of a node that lags or is down remains valid.
-//  2. The leaders of a node's shards do not know each other's writes in flight. So each keeps them within its share of
-//     the free memory, but may always have one. A node can therefore exceed its limit by one write for each shard.
-//  3. Replaced values stay in memory while an image, a snapshot or a backup has them. If these are too many, writes to
-//     namespaces wait.
+//  1. Each node reports its limits and the sizes of its replicas, see members.MemoryReport. If the leader's own replica
+//     is further ahead than a reported one, the leader uses its own size. So the report of a node that lags or is down
+//     remains usable.
+//  2. The leaders of different shards do not know each other's writes in flight. So each leader keeps its writes within
+//     an equal share of a node's free memory, except that one write is always allowed. A node can therefore exceed its
+//     limit by one write per shard.
+//  3. Overwritten values stay in memory while an image, a snapshot or a backup refers to them. If they take too much,
+//     writes to namespaces wait.
 
 const (
-	// memoryWait is how long a write waits for memory that will be freed. It is below the default timeout of a request.
+	// memoryWait is how long a write waits for memory to be freed. It is below the default timeout of a request.
 	memoryWait = 4 * time.Second
 	// memoryRetryEvery is the interval at which the first waiting write checks the memory again.
 	memoryRetryEvery = 10 * time.Millisecond
-	// minReportAge is how long a MemoryReport is not requested again, however full the node is.
+	// minReportAge is the minimum age of a memory report before a new one is requested, however full the node is.
 	minReportAge = 20 * time.Millisecond
-	// retainedShare is a node's budget divided by the size of the replaced values that it may keep beyond its limit.
+	// A node may keep 1/retainedShare of its budget in overwritten values, in addition to its limit.
 	retainedShare = 16
 )
 
-// GrowthInFlight is the memory that the admitted commands of a shard will take when they are applied.
+// GrowthInFlight is the memory that a shard's admitted commands will take once they are applied.
 type GrowthInFlight struct {
 	shard uint64
-	mu    sync.Mutex // is held from the check of a command until it is counted
+	mu    sync.Mutex // held from checking a command until its growth is added to bytes
 	bytes state.Usage
 
-	waiting [state.Parts]atomic.Int32        // callers of reserveInTurn
-	turns   [state.Parts]*semaphore.Weighted // held by the first of them
+	waiting [state.Parts]atomic.Int32        // the number of callers in reserveInTurn
+	turns   [state.Parts]*semaphore.Weighted // held by the caller that has waited longest
 }
 
 // NewGrowthInFlight returns an empty GrowthInFlight for a shard.
@@ -58,7 +60,7 @@ func NewGrowthInFlight(shard uint64) *GrowthInFlight {
 	return f
 }
 
-// Release undoes the admission of a command.
+// Release removes the growth of a command that has been applied or has failed.
 func (f *GrowthInFlight) Release(g fsm.Growth) {
 	if g.Added == 0 {
 		return
@@ -68,8 +70,8 @@ func (f *GrowthInFlight) Release(g fsm.Growth) {
 	f.bytes[g.Cause.Part()] -= g.Added
 }
 
-// Reserve counts growth as in flight. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
-// "overloaded" if memory was not freed in time.
+// Reserve adds g to f if all replicas have memory for it, and waits up to memoryWait for that. The error is Exhausted
+// "quota_exceeded" if a replica is full, and Unavailable "overloaded" if memory was not freed in time.
 func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	if g.Added == 0 {
 		return nil
@@ -79,12 +81,12 @@ func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth)
 		err = a.reserveInTurn(ctx, f, g)
 	}
 	if err != nil && !errors.As(err, new(peerShortage)) {
-		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write") // only counts it
+		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write") // counts the refusal
 	}
 	return err
 }
 
-// peerShortage marks a refusal for which another node lacks the memory, so that this one is not reported as short.
+// peerShortage wraps a refusal that is caused by another node's memory, so that it is not counted against this node.
 type peerShortage struct{ error }
 
 func (e peerShortage) Unwrap() error { return e.error }
@@ -94,7 +96,8 @@ var (
 	errQueued      = errors.New("earlier writes wait for memory")
 )
 
-// ReserveUnlessQueued is like tryReserve, but does not pass waiting writes.
+// ReserveUnlessQueued is like Reserve, but does not wait for memory. It fails if earlier writes are waiting, so that it
+// does not overtake them.
 func (a *Admitter) ReserveUnlessQueued(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	if f.waiting[g.Cause.Part()].Load() > 0 {
 		return errQueued
@@ -102,7 +105,7 @@ func (a *Admitter) ReserveUnlessQueued(ctx context.Context, f *GrowthInFlight, g
 	return a.tryReserve(ctx, f, g)
 }
 
-// reserveInTurn waits for memory in order of arrival, for memoryWait at most.
+// reserveInTurn waits up to memoryWait for memory. Waiting writes are served in order of arrival.
 func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	part := g.Cause.Part()
 	f.waiting[part].Add(1)
@@ -112,7 +115,7 @@ func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.G
 	if f.turns[part].Acquire(ctx, 1) == nil {
 		defer f.turns[part].Release(1)
 	}
-	for { // a write that has not got its turn makes one attempt, whose error names the node
+	for { // a write that timed out in the queue still makes one attempt, so that its error names the node
 		err := a.tryReserve(ctx, f, g)
 		if fault.KindOf(err) != fault.Unavailable || tick.Sleep(ctx, memoryRetryEvery) != nil {
 			return err
@@ -120,7 +123,7 @@ func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.G
 	}
 }
 
-// tryReserve is like reserve, but only waits for new reports.
+// tryReserve makes one attempt to reserve memory. It first polls the nodes whose reports are stale.
 func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	err := a.reserveByReports(f, g, true)
 	if !errors.Is(err, errStaleReport) {
@@ -134,8 +137,8 @@ func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Grow
 	return a.reserveByReports(f, g, false)
 }
 
-// reserveByReports checks all replicas, and counts the growth as in flight. With wantsFresh, it may return
-// errStaleReport.
+// reserveByReports checks all replicas, and adds g to f if they have memory for it. If wantsFresh is true, it returns
+// errStaleReport instead of relying on a stale report.
 func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -161,7 +164,7 @@ func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh 
 	return nil
 }
 
-// memoryRoom is the memory of one node for one fsm.Cause. Sizes are in bytes.
+// memoryRoom describes the memory that one node has for one fsm.Cause. Sizes are in bytes.
 type memoryRoom struct {
 	node               string // "" for a node without a cluster
 	total, limit, used int64
@@ -171,8 +174,9 @@ type memoryRoom struct {
 	report             *members.MemoryReport // nil for this node
 }
 
-// headroomFor returns how far growth may exceed the limit of its pool on a node with total bytes. So keys, values and
-// the state of queries, which stop at their limits, leave memory for producers, consumers and administration.
+// headroomFor returns how many bytes a write with the given cause may exceed the limit of its pool, on a node whose
+// budget is total bytes. New values get no headroom. So when values and the state of queries have reached their limits,
+// there is still memory for producers, consumers and administration.
 func headroomFor(cause fsm.Cause, total int64) int64 {
 	switch cause {
 	case fsm.NewValues:
@@ -185,7 +189,7 @@ func headroomFor(cause fsm.Cause, total int64) int64 {
 	return total / 32
 }
 
-// margin returns how many bytes writes like g may add now, including those that replace others.
+// margin returns how many bytes writes of the same kind as g may add now, even if they also free old values.
 func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	free := r.limit - r.used
 	switch {
@@ -197,20 +201,21 @@ func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	return r.retainable()
 }
 
-// retainable returns the memory that is left for new values while the replaced ones are still there.
+// retainable returns the memory that is left for new values while overwritten ones are still retained.
 func (r *memoryRoom) retainable() int64 {
 	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
 }
 
-// share returns the part of the margin that one shard may use without knowing what the others do.
+// share returns the part of the margin that one shard may use without coordinating with the other shards.
 func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.shards) }
 
-// needsNewReport reports whether this node has used up its share since the last report of another one.
+// needsNewReport reports whether g would exceed this leader's share of another node's memory, counting what it has
+// admitted since that node's last report.
 func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
 	return !r.down && r.report.AdmittedBytes()+g.Added > r.share(g) && r.report.Age() > minReportAge
 }
 
-// check returns an error unless the node has memory for g besides the bytes that its shard has in flight.
+// check returns an error unless the node has memory for g in addition to the inFlight bytes of the same shard.
 func (r *memoryRoom) check(g fsm.Growth, inFlight int64) error {
 	switch part := g.Cause.Part(); {
 	case g.Added-g.Freed > max(0, r.limit-r.used):

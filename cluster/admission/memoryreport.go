@@ -7,7 +7,7 @@ import (
 	"leat/log/bus"
 )
 
-// ReportMemory returns the report of this node.
+// ReportMemory returns this node's memory report for the other nodes. The caller sets Refusing.
 func (a *Admitter) ReportMemory() *members.MemoryReport {
 	r := &members.MemoryReport{Total: a.memory.Total(), Shards: make(map[uint64]fsm.Memory)}
 	for part := range state.Parts {
@@ -39,8 +39,8 @@ func (a *Admitter) localRoom(cause fsm.Cause) memoryRoom {
 	return room
 }
 
-// peerRoom returns the memory that another node has once it has applied what this one has. known is false if it has not
-// reported its memory since this node started.
+// peerRoom returns the memory of another node, as it will be once that node has caught up with this one. known is false
+// if it has not reported its memory since this node started.
 func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
 	r, part, m := other.Memory(), cause.Part(), a.peers.Members()
 	if r == nil {
@@ -55,12 +55,12 @@ func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memory
 				theirs.Usage = own.Usage
 			}
 		} else if room.down {
-			continue // it gives up the replica when it returns
+			continue // it will drop this replica when it returns
 		}
 		room.used += theirs.Usage[part]
 		room.retained += theirs.Retained
 	}
-	if room.down { // it returns with nothing but its replicas
+	if room.down { // after a restart, only its replicas use memory
 		room.limit, room.retained = r.Maxima[part], 0
 	}
 	room.limit += headroomFor(cause, r.Total)

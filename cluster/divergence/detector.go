@@ -20,9 +20,9 @@ import (
 )
 
 // Detector detects replicas whose state has diverged. The replicas of a shard are equal by construction, but a bug or
-// faulty memory could change that, and nothing else would detect it. So the leader of a shard periodically proposes a
-// comparison: every replica computes a digest of its state at that raft index and sends it to the others with its
-// status. A replica stops permanently if a majority has a different digest.
+// faulty memory could change that, and nothing else would notice. So the leader of a shard periodically proposes a
+// comparison. Every replica then computes a digest of its state at that raft index, and sends it to the others with its
+// status. A node stops permanently if a majority has a different digest.
 type Detector struct {
 	settings *membership.Settings
 	shards   *shards.Set
@@ -41,7 +41,8 @@ type Lifecycle interface {
 	Fail(reason error)
 }
 
-// NewDetector returns the comparison of a node. settings name the data directory that it marks after a divergence.
+// NewDetector returns the Detector of a node. If the node diverges, the data directory in settings is marked as
+// unusable.
 func NewDetector(
 	settings *membership.Settings, set *shards.Set, peers *members.Peers, life Lifecycle, logger *slog.Logger,
 ) *Detector {
@@ -102,7 +103,8 @@ func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest)
 			continue
 		}
 		if sum != own.Sum {
-			// The polls of several nodes call check at once. The others do not wait, since stop uses the network.
+			// The polls of several nodes call Check concurrently. Only the first caller stops the node. The others must
+			// not wait for it, because stop uses the network.
 			if !c.stopping.Swap(true) {
 				c.stop(ctx, s.ID, own.Index)
 			}

@@ -11,40 +11,41 @@ import (
 	"leat/cluster/shards"
 )
 
-// reservationTimeout is how long space stays claimed for a snapshot that raft has not accepted. Raft ignores the snapshot of a
-// former leader, for example.
+// reservationTimeout is how long space stays reserved for a snapshot that raft has not accepted. For example, raft
+// ignores the snapshot of a former leader.
 const reservationTimeout = 10 * time.Second
 
-// Backlog is what this node has accepted and has yet to write: raft entries that are not applied, and snapshots that
-// are not unpacked. The node can no longer refuse them, so the space that they will take does not count as free.
+// Backlog tracks the data that this node has accepted but not yet written: raft entries that are not applied, and
+// snapshots that are not unpacked. The node can no longer refuse this data, so the space that it will take does not
+// count as free.
 type Backlog struct {
 	shards  *shards.Set
 	raftLog *host.RaftLog
 	disk    *disk.Space
 	now     func() time.Time
 
-	mu           sync.Mutex // guards claims. It is held during a measurement, which would otherwise undo a new claim.
+	mu           sync.Mutex // guards reservations; also held during a measurement, which could undo a new one
 	reservations []reservation
 }
 
-// NewBacklog returns an empty backlog. now is the clock by which claims expire.
+// NewBacklog returns an empty Backlog. now is the clock by which reservations expire.
 func NewBacklog(set *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *Backlog {
 	return &Backlog{shards: set, raftLog: raftLog, disk: space, now: now}
 }
 
-// reservation is the space for unpacking a snapshot whose file is complete.
+// reservation is the disk space for unpacking a snapshot that has been received completely.
 type reservation struct {
 	shard  *shards.Local
 	index  uint64 // see peer.Chunk
 	bytes  int64  // size of the snapshot
-	growth int64  // bytes less those of the old contents, which are deleted first
+	growth int64  // bytes minus the size of the old contents, which are deleted first
 	made   time.Time
 }
 
-// AdmitChunk reports whether there is space for the rest of a snapshot of size bytes, and for unpacking it.
+// AdmitChunk reports whether there is space to receive the rest of a snapshot of size bytes, and to unpack it.
 //
-// Until its last chunk, a snapshot can be refused if something else needs the space. So the space for unpacking it is
-// only claimed with that chunk.
+// The space for unpacking is only reserved with the last chunk. Until then, the snapshot can still be refused if
+// something else needs the space.
 func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool {
 	growth := max(0, size-s.Machine.ReplaceableBytes())
 	b.mu.Lock()
@@ -65,11 +66,11 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	return true
 }
 
-// Measure measures the disk, and calls record with the bytes that are free once the backlog has been written. It reads
-// the backlog first, so that bytes that are written meanwhile are counted twice instead of being missed.
+// Measure measures the disk, and calls record with the bytes that will be free once the backlog has been written. It
+// reads the backlog before the disk, so that bytes written in between are counted twice instead of being missed.
 //
 // While a replica deletes its contents to make way for a snapshot, it is unknown how much of the free space that
-// snapshot needs. Then measure does nothing, and the last measurement remains in force.
+// snapshot needs. Measure then does nothing, and the last measurement remains valid.
 func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total int64)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -95,21 +96,21 @@ func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total
 	return err
 }
 
-// isFinished reports whether the snapshot of a claim has been unpacked, or never will be.
+// isFinished reports whether the snapshot of a reservation has been unpacked, or never will be.
 func (b *Backlog) isFinished(c reservation) bool {
 	s := c.shard
 	applied := s.Store.Applied()
 	switch {
 	case s.Store.Closed():
 		return true
-	case s.Machine.Unpacking().Index == c.index: // the image of the state is written after applied has advanced
+	case s.Machine.Unpacking().Index == c.index: // even if applied has advanced, the image is still being written
 		return false
 	case applied >= c.index:
 		return true
 	case b.now().Sub(c.made) < reservationTimeout:
 		return false
 	}
-	// A snapshot that raft has accepted may wait for long while others are unpacked.
+	// A snapshot that raft has accepted may wait a long time while others are unpacked.
 	accepted, err := b.raftLog.DB().GetSnapshot(s.ID, s.ReplicaID)
 	return err != nil || accepted.OnDiskIndex < c.index
 }

@@ -21,7 +21,8 @@ import (
 	"leat/log/bus"
 )
 
-// Gate decides whether this node has space for what other nodes replicate to it. It implements peer.Intake.
+// Gate decides whether this node has the disk space and the memory for what other nodes replicate to it. It implements
+// peer.Intake.
 type Gate struct {
 	peers         *members.Peers
 	shards        *shards.Set
@@ -31,11 +32,11 @@ type Gate struct {
 	backlog       *Backlog
 	buffers       *shards.Buffers
 	dropping      atomic.Bool               // the last entries were refused
-	diskRefused   atomic.Pointer[time.Time] // when entries or a snapshot were last refused
-	memoryRefused atomic.Pointer[time.Time] // the same for lack of memory
+	diskRefused   atomic.Pointer[time.Time] // time of the last refusal for lack of disk space
+	memoryRefused atomic.Pointer[time.Time] // time of the last refusal for lack of memory
 }
 
-// New returns the intake of a node.
+// New returns the Gate of a node. It reports its refusals to obstacles.
 func New(
 	peers *members.Peers, backlog *Backlog, buffers *shards.Buffers, budget *memory.Budget, obstacles *control.Obstacles,
 ) *Gate {
@@ -46,13 +47,14 @@ func New(
 }
 
 const (
-	// refusalPause is how long a node waits before it refuses a snapshot. The leader sends the next one at once.
+	// refusalPause delays the refusal of a snapshot, because the leader sends the next one immediately.
 	refusalPause = time.Second
-	// refusingPeriod is how long a node counts as refusing. A leader tries again after about a second.
+	// refusingPeriod is how long after a refusal the node reports that it is refusing. A leader retries after about a
+	// second.
 	refusingPeriod = 5 * time.Second
 )
 
-// The tasks for which intake reports obstacles.
+// The names of the tasks under which a Gate reports obstacles.
 const (
 	taskCatchUp = "catch up with the other nodes"
 	taskCopy    = "receive a copy"
@@ -67,7 +69,7 @@ func (i *Gate) LacksMemory() bool { return isRecentRefusal(i.memoryRefused.Load(
 
 func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) < refusingPeriod }
 
-// refuse records a refusal and returns its reason.
+// refuse records a refusal for lack of disk space, and returns its reason.
 func (i *Gate) refuse(task string, shard uint64) error {
 	i.diskRefused.Store(new(time.Now()))
 	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
@@ -77,7 +79,7 @@ func (i *Gate) refuse(task string, shard uint64) error {
 }
 
 // checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
-// metadata is always accepted, because the node needs it to give up replicas.
+// metadata shard is always accepted, because the node needs it to learn that it should drop replicas.
 func (i *Gate) checkMemory(s *shards.Shard) error {
 	if s.ID == bus.MetaShard {
 		return nil
@@ -96,7 +98,7 @@ func (i *Gate) checkMemory(s *shards.Shard) error {
 func (i *Gate) HasMemory(shard, committed uint64, bytes int) bool {
 	s := i.shards.FindLocal(shard)
 	if s == nil {
-		return true // raft drops them
+		return true // raft drops the entries of an unknown shard
 	}
 	ctx := i.shards.Context()
 	if i.checkMemory(s.Shard) != nil || !i.buffers.AcceptsEntries(ctx, s) {
@@ -126,7 +128,7 @@ func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	shard := chunk.Shard
 	s := i.shards.FindLocal(shard)
 	if s == nil {
-		return nil // the network refuses it
+		return nil // the network refuses snapshots of an unknown shard
 	}
 	size := chunk.Offset + chunk.Bytes
 	if status := i.peers.Status(s.Leader().ID); status != nil && chunk.Offset == 0 && !chunk.Last {
@@ -144,12 +146,12 @@ func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	return err
 }
 
-// maxStatePercent is the part of a node's budget beyond which it lets its replicas fall behind. Leaders stop writes
-// much earlier, but the node may be new to a shard, or have less memory than before.
+// maxStatePercent is the percentage of a node's memory budget above which it lets its replicas fall behind. Leaders
+// stop writes much earlier, but the node may be new to a shard, or have less memory than before.
 const maxStatePercent = 80
 
-// checkReplicaFits returns an error if this node cannot hold the state that the leader of a shard has reported. Before
-// the first report, it checks the present state.
+// checkReplicaFits returns an error if this node has too little memory for a shard, at the size that the shard's leader
+// has reported. Until there is a report, it checks the current size of the replica.
 func (i *Gate) checkReplicaFits(s *shards.Shard) error {
 	total, needed := i.memory.Total(), int64(0)
 	if status := i.peers.Status(s.Leader().ID); status != nil {
@@ -158,7 +160,7 @@ func (i *Gate) checkReplicaFits(s *shards.Shard) error {
 		}
 		theirs, own := status.Memory.Shards[s.ID], s.Store.Memory()
 		if needed = theirs.Usage.Sum() - own.Usage.Sum(); theirs.Applied <= own.Applied || needed <= total/100 {
-			return nil // a replica that is about current continues, so that it gets deletions
+			return nil // a nearly current replica keeps receiving entries, which may be deletions
 		}
 	}
 	for part := range state.Parts {

@@ -12,17 +12,18 @@ import (
 	"leat/cluster/state"
 )
 
-// earlyPrepare prepares the transaction of a lock while its records are appended, which saves a serial raft commit.
-// The commit time must then also be after the append times, or a moment could have only some of the records.
+// earlyPrepare runs the prepare phase of a lock's transaction in parallel with its appends, which saves one sequential
+// raft commit. The commit time then also has to be later than all append times. Otherwise a moment could include only
+// some of the records.
 type earlyPrepare struct {
 	participants *participants.Partitions
 	shards       *shards.Set
 	partitions   []state.PartitionID
-	shardIDs     []uint64 // of the partitions, before they were locked
+	shardIDs     []uint64 // the shard of each partition before it was locked
 
-	stop    context.CancelFunc // nil unless it has been started
+	stop    context.CancelFunc // nil until start has launched the prepare phase
 	running errgroup.Group
-	leastMs int64 // the result of participants.Prepare
+	leastMs int64 // the earliest commit time, as returned by Prepare
 }
 
 func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
@@ -38,7 +39,8 @@ func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
 
 func (e *earlyPrepare) isStarted() bool { return e.stop != nil }
 
-// commitMs returns the commit time, or 0 if the transaction still has to be prepared. All appends have returned.
+// commitMs returns the commit time, or 0 if the transaction still has to be prepared. Call it after all appends have
+// returned.
 func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 	if e.running.Wait() != nil || e.leastMs == 0 {
 		return 0

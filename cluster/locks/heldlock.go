@@ -24,9 +24,9 @@ import (
 const (
 	// renewalsPerTimeout is how often a lock is renewed within its timeout.
 	renewalsPerTimeout = 5
-	// abortTimeout is how long Abort tries. The timer of the transaction does the rest.
+	// abortTimeout is how long Abort keeps trying. After that, the transaction is left to time out.
 	abortTimeout = 3 * time.Second
-	// outcomeEvery is the interval at which Committed checks whether the transactions of producers have ended.
+	// outcomeEvery is the interval at which Committed checks whether the transactions of producers have been decided.
 	outcomeEvery = 10 * time.Millisecond
 )
 
@@ -45,10 +45,10 @@ type heldLock struct {
 	ending       iolock.Once
 
 	mu        sync.Mutex
-	sequences map[int32]int32 // the number of records that each partition has got
+	sequences map[int32]int32 // the number of records appended so far, by partition
 }
 
-// newHeldLock begins to renew a transaction.
+// newHeldLock returns the lock for a transaction, and starts a goroutine that renews it within timeout.
 func newHeldLock(
 	topics Topics, set *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
@@ -70,8 +70,9 @@ func newHeldLock(
 
 func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
 
-// PrepareEarly begins the first phase of the commit, and has to precede all calls of Append. The partitions decide no
-// moments from then on, so Committed fails with bus.CodeLockLost instead of waiting for a producer.
+// PrepareEarly starts the prepare phase of the commit. It has to be called before any Append. A prepared transaction
+// blocks all later moments in its partitions, so Committed then fails with bus.CodeLockLost instead of waiting for a
+// producer.
 func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
 func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
@@ -116,7 +117,7 @@ func (l *heldLock) Committed(
 	return committed, nil
 }
 
-// find returns copies of the wanted records in a range, whatever becomes of their transactions.
+// find returns copies of the records in a range for which want returns true, including uncommitted and aborted ones.
 func (l *heldLock) find(
 	ctx context.Context, partition int32, in bus.OffsetRange, want func(*log.Record) bool,
 ) (found []log.Record, err error) {
@@ -148,7 +149,7 @@ func (l *heldLock) find(
 	return found, nil
 }
 
-// awaitOutcomes waits until no other transaction with records up to an offset is open.
+// awaitOutcomes waits until all other transactions with records at or before the offset last have been decided.
 func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.Offset) error {
 	undecided := func(p bus.ProducerState) bool {
 		return p.ID != l.txn.Ref.Producer && p.OpenFrom >= 0 && p.OpenFrom <= last
@@ -187,7 +188,8 @@ func (l *heldLock) Commit(ctx context.Context) error {
 		if err == nil || fault.CodeOf(err) == bus.CodeProducerFenced {
 			return asLockLost(err)
 		}
-		// The abort fails if an earlier attempt has decided the commit, which the next one then completes.
+		// If an earlier attempt has already decided to commit, the abort fails, and the next attempt completes the
+		// commit.
 		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
 			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock, because a client has left")
 		}

@@ -29,13 +29,13 @@ import (
 )
 
 const (
-	// lockTimeout is how long a lock outlasts its last renewal. Its records hold back readers for that long after its node
-	// has failed.
+	// lockTimeout is how long a lock survives after its last renewal. If its node fails, its records block readers for
+	// that long.
 	lockTimeout = 5 * time.Second
-	// lockWait is how long Lock waits for other locks. It also ends the deadlocks that a moving partition can cause.
+	// lockWait is how long Lock waits for other locks. This limit also breaks deadlocks caused by a moving partition.
 	lockWait = 2 * time.Second
-	// unorderedAttempts is how often a statement that has its first shard asks for another while it holds a higher one.
-	// That is enough for a competitor to abort.
+	// unorderedAttempts limits how often a statement asks for a shard while it holds both a lower and a higher one. The
+	// attempts leave a competing statement enough time to abort.
 	unorderedAttempts = 5
 	// maxLockPause limits the random pause between two attempts to lock a shard.
 	maxLockPause = 16 * time.Millisecond
@@ -43,8 +43,8 @@ const (
 	stepTimeout = 10 * time.Second
 )
 
-// Manager gives out the locks under which statements write to several shards. It always forwards its writes, and is safe
-// for concurrent use.
+// Manager grants the locks under which statements write to several shards. It always forwards its writes to the
+// leaders, and is safe for concurrent use.
 type Manager struct {
 	topics       Topics
 	shards       *shards.Set
@@ -61,7 +61,7 @@ type Topics interface {
 	Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error)
 }
 
-// NewManager returns the Locks of a node. forwarding has to forward commands to other leaders.
+// NewManager returns the Manager of a node. forwarding has to forward commands to other leaders.
 func NewManager(
 	topics Topics, set *shards.Set, forwarding *routing.Router, version *version.Tracker,
 	participants *participants.Partitions, coordinator *transactions.Coordinator,
@@ -72,13 +72,13 @@ func NewManager(
 	}
 }
 
-// CheckLocks returns Unavailable "not_ready" while the version of the cluster lacks locks and the expectations of a
-// bus.Txn.
+// CheckLocks returns Unavailable "not_ready" if the cluster version does not yet support locks and bus.Txn.Expects.
 func (l *Manager) CheckLocks(ctx context.Context) error {
 	return l.version.Require(ctx, feature.StatementLocks)
 }
 
-// Lock locks some partitions of a topic. The error is bus.CodePartitionLocked if other locks have not ended in time.
+// Lock locks the given partitions of a topic. The error is bus.CodePartitionLocked if other locks were not released in
+// time.
 func (l *Manager) Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	return l.begin(ctx, bus.LockPrefix, topic, partitions)
 }
@@ -120,13 +120,13 @@ func (l *Manager) begin(ctx context.Context, prefix string, topic bus.Topic, par
 	}
 }
 
-// seemsLocked reports whether this node's replica of a partition has a lock.
+// seemsLocked reports whether a partition is locked according to the local replica, which may be behind.
 func (l *Manager) seemsLocked(id state.PartitionID) bool {
 	s := l.shards.FindLocal(l.shardOf(id))
 	return s != nil && s.Store.IsLocked(id)
 }
 
-// shardOf returns 0 if this node does not know the partition.
+// shardOf returns the shard of a partition, or 0 if this node does not know the partition.
 func (l *Manager) shardOf(id state.PartitionID) uint64 {
 	_, shard := l.shards.LocateID(id)
 	return shard
@@ -134,11 +134,12 @@ func (l *Manager) shardOf(id state.PartitionID) uint64 {
 
 var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 
-// open opens a transaction in its partitions, and returns their ends. It asks the lowest serial shards one after the
-// other, and the rest in parallel.
+// open opens a transaction in the partitions ids, and returns their end offsets. It locks the first serial shards one
+// by one in ascending order, and the rest in parallel.
 //
-// Waiting for a shard is free of deadlocks only while no higher one is held. Otherwise open fails with errLockOrder,
-// and the caller has to abort. Of two statements that have split the same shards, the one without the first yields.
+// To avoid deadlocks, a statement may only wait for a shard while it holds no higher one. Otherwise open fails with
+// errLockOrder, and the caller has to abort. If two statements each hold some of the same shards, the one without the
+// lowest shard aborts.
 func (l *Manager) open(
 	ctx context.Context, txn state.TxnRef, ids []state.PartitionID, serial int,
 ) (map[int32]log.Offset, error) {
@@ -150,12 +151,12 @@ func (l *Manager) open(
 			return ends, nil
 		}
 		if down := slices.IndexFunc(parts, l.lacksLeader); down >= 0 {
-			parts = parts[down : down+1] // the others stay free for statements that do not need this one
+			parts = parts[down : down+1] // wait for this shard alone, so that the others stay unlocked
 		} else if len(held) < serial {
 			parts = parts[:1]
 		}
 		l.openAll(ctx, txn, parts)
-		var refused *lockPart // the lowest one
+		var refused *lockPart // the refused part with the lowest shard
 		for _, part := range parts {
 			switch {
 			case part.err == nil:
@@ -199,7 +200,7 @@ func (l *Manager) lacksLeader(part *lockPart) bool {
 	return s == nil || s.Leader().ID == 0
 }
 
-// remainingParts groups the partitions that have no end yet by their shards, in ascending order.
+// remainingParts groups the partitions that are not in ends yet by shard, in ascending order of shards.
 func (l *Manager) remainingParts(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
 	byShard := make(map[uint64][]state.PartitionID)
 	for _, id := range ids {
@@ -214,7 +215,7 @@ func (l *Manager) remainingParts(ids []state.PartitionID, ends map[int32]log.Off
 	return parts
 }
 
-// openAll makes some attempts in parallel.
+// openAll tries to lock all parts in parallel, and sets the result of each.
 func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPart) {
 	var opening sync.WaitGroup
 	for _, part := range parts {
@@ -225,7 +226,7 @@ func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPa
 	opening.Wait()
 }
 
-// openIn proposes a lock in a shard, and adds the ends of its partitions to ends.
+// openIn proposes a lock in one shard, and adds the end offsets of its partitions to ends.
 func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends map[int32]log.Offset) error {
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {
@@ -254,8 +255,8 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 	return r.Err
 }
 
-// asLockLost converts an error before the commit of a lock. A step with an unknown outcome can only have added to a
-// transaction that will be aborted.
+// asLockLost converts a timeout or a fencing error before the commit to bus.CodeLockLost. That is safe even if the
+// outcome of a step is unknown, because the transaction will be aborted.
 func asLockLost(err error) error {
 	code := fault.CodeOf(err)
 	if fault.KindOf(err) == fault.Timeout || code == bus.CodeProducerFenced ||

@@ -8,8 +8,8 @@ import (
 )
 
 // A member that returns gets the raft entries that it has missed, if the leader still has them. Otherwise it needs a
-// snapshot of the whole shard. So every replica keeps the entries that an absent member lacks, because any of them may
-// be the leader by then. It gives them up when one of these holds:
+// snapshot of the whole shard. Any replica may be the leader by then, so every replica retains the entries that an
+// absent member lacks. It drops them when one of these holds:
 //
 //   - They are larger than Config.CatchUpBytes, or so much larger than the shard that a snapshot is cheaper.
 //   - The disk is getting low. This happens before the node would delete results of queries to make room.
@@ -17,12 +17,13 @@ import (
 //
 // A replica also loses them when it restarts, because dragonboat then reads only the entries after the last compaction.
 
-// catchUpFactor is how many times larger than its shard the entries for an absent member may be. A snapshot is written
-// twice, and the size of small entries is overestimated, because it includes those of other shards between them.
+// catchUpFactor limits the entries retained for an absent member to this multiple of the shard's size. It is above 1
+// for two reasons: a snapshot is written twice, and the measured size of small entries includes the entries of other
+// shards between them.
 const catchUpFactor = 4
 
-// neededByAbsent returns the raft index after which entries are kept for the members that take none at present, because
-// they do not answer or have no disk space. first is the first entry in the log.
+// neededByAbsent returns the raft index after which entries are retained for absent members. A member is absent if it
+// does not answer, or refuses entries. first is the first index of the log.
 func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	needed, db := uint64(math.MaxUint64), m.raftLog.DB()
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
@@ -44,8 +45,8 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// removeSurplusEntries removes many entries that were kept for another member and are no longer needed. A compaction would do
-// that too, but only after further writes.
+// removeSurplusEntries removes entries that were retained for another member and are no longer needed, if they exceed
+// Config.RaftLogBytes. A compaction would remove them too, but only after further writes.
 func (m *Tasks) removeSurplusEntries(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.ID, s.ReplicaID, end, m.config.RaftLogBytes)

@@ -1,17 +1,18 @@
 package maintenance
 
-// A checkpoint syncs each partition that has changed, however little. With a thousand queries that would be hundreds of
-// syncs in every Config.CheckpointEvery. So after each syncsPerInterval of them, one such interval passes without a
-// checkpoint, but at most maxSkippedIntervals in a row. Config.RaftLogBytes still limits what a start applies again.
+// A checkpoint syncs every partition that has changed, however little. With a thousand queries, that would be hundreds
+// of syncs in every Config.CheckpointEvery. So one interval is skipped for every syncsPerInterval syncs of the last
+// checkpoint, up to maxSkippedIntervals in a row. Config.RaftLogBytes still limits how much a start has to replay.
 const syncsPerInterval, maxSkippedIntervals = 64, 4
 
 // checkpointPace decides in which intervals a node writes checkpoints. The zero value is ready for use.
 type checkpointPace struct {
-	counted int64 // the syncs before the last checkpoint
-	skipped int64 // intervals since then
+	counted int64 // the total number of syncs before the last checkpoint
+	skipped int64 // the number of intervals skipped since then
 }
 
-// next begins an interval, and reports whether it gets a checkpoint. syncs counts those of all checkpoints so far.
+// next is called once per interval, and reports whether to write a checkpoint. syncs is the total number of syncs of
+// all checkpoints so far.
 func (p *checkpointPace) next(syncs int64) bool {
 	if p.skipped < min((syncs-p.counted)/syncsPerInterval, maxSkippedIntervals) {
 		p.skipped++

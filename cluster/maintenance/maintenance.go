@@ -28,17 +28,16 @@ import (
 )
 
 const (
-	// measureEvery is the interval at which the free disk space is measured, and measureLowEvery the one while it is low.
-	// With the longer interval, fast writers would use up their allowance before the next measurement.
+	// measureEvery is the interval at which the free disk space is measured. measureLowEvery replaces it while space is
+	// low, because fast writers would otherwise use up their allowance before the next measurement.
 	measureEvery    = 100 * time.Millisecond
 	measureLowEvery = 20 * time.Millisecond
-	// compactMeasurements is the number of measurements between two attempts to free space while the disk is short of
-	// it.
+	// compactMeasurements is the number of measurements between two compactions of the raft log while the disk is short
+	// of space.
 	compactMeasurements = 50
 )
 
-// Tasks runs the background tasks that limit a node's disk usage and start time: it writes checkpoints and
-// images, compacts the raft log, expires documents, and monitors the free disk space.
+// Tasks has the background tasks of a node. The node runs each method that loops until ctx ends in its own goroutine.
 type Tasks struct {
 	config  Config
 	shards  *shards.Set
@@ -50,7 +49,7 @@ type Tasks struct {
 	host    *dragonboat.NodeHost // set once raft runs
 }
 
-// Config has the settings of maintenance. See Config for their meaning.
+// Config has the settings of the tasks. The fields of cluster.Config with the same names describe them.
 type Config struct {
 	Dir             string
 	FS              log.FS
@@ -61,7 +60,7 @@ type Config struct {
 	Logger          *slog.Logger
 }
 
-// New returns the maintenance of a node. forwarding has to forward commands to other leaders.
+// New returns the Tasks of a node. forwarding has to forward commands to other leaders.
 func New(
 	config Config, set *shards.Set, peers *members.Peers, forwarding *routing.Router,
 	space *disk.Space, backlog *intake.Backlog, raftLog *host.RaftLog,
@@ -140,7 +139,7 @@ func (m *Tasks) CompactRaftLog(ctx context.Context) {
 	}
 }
 
-// snapshot requests a snapshot of a shard. Raft rejects that if it has applied no entry since the last request.
+// snapshot requests a raft snapshot of a shard. Raft rejects the request if it has applied no entry since the last one.
 func (m *Tasks) snapshot(ctx context.Context, s *shards.Local, option dragonboat.SnapshotOption) (rejected bool) {
 	timeout, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
@@ -152,9 +151,9 @@ func (m *Tasks) snapshot(ctx context.Context, s *shards.Local, option dragonboat
 	return rejected
 }
 
-// MaintainPayloads repairs damaged payload files until ctx ends. It removes the entries whose payloads cannot be repaired,
-// so that a node that lacks them gets a snapshot instead. It also removes entries that keep many obsolete payloads,
-// once no replica needs them.
+// MaintainPayloads repairs damaged payload files until ctx ends. If a payload cannot be repaired, it removes the
+// entries up to it, so that a node that lacks them gets a snapshot instead. It also removes entries that keep mostly
+// obsolete payload files alive, once no replica needs them.
 func (m *Tasks) MaintainPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Locals() {
@@ -170,7 +169,7 @@ func (m *Tasks) MaintainPayloads(ctx context.Context) {
 	}
 }
 
-// RemoveEntries makes one attempt to remove the entries of a shard up to end, which have been applied.
+// RemoveEntries makes one attempt to remove the entries of a shard up to the index end, which must have been applied.
 func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) {
 	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true} // removes all entries that the snapshot covers
 	if end < s.Store.Applied() {
@@ -179,7 +178,7 @@ func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) 
 	if m.snapshot(ctx, s, option) { // the shard is idle, so the next attempt needs a new entry
 		ctx, cancel := context.WithTimeout(ctx, shards.ConfirmTimeout)
 		defer cancel()
-		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // tried again too
+		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // retried later
 	}
 }
 
@@ -189,11 +188,12 @@ func (m *Tasks) allReachable(s *shards.Local) bool {
 	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.ID), isSilent)
 }
 
-// removableIndex returns the raft index up to which a compaction removes the entries of a shard. In a cluster it keeps a
-// quarter of them, so that a follower that was briefly unavailable needs no snapshot. It keeps fewer if they are large,
-// because they would fill the disk. It also keeps what other nodes need, even absent ones.
+// removableIndex returns the raft index up to which a compaction removes the entries of a shard. In a cluster it
+// retains a quarter of the entries, so that a follower that was briefly unavailable needs no snapshot. It retains fewer
+// if they are large, because they would fill the disk. It also retains what other nodes need, even absent ones.
 //
-// If the disk is short of space, it keeps no extra entries for a node that lags, and none that all replicas have.
+// If the disk is short of space, it retains nothing extra for a lagging node, and removes the entries that all replicas
+// have.
 func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
@@ -214,10 +214,11 @@ func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	return max(end, min(applied-1, m.neededByPeers(s, first)))
 }
 
-// neededByPeers returns the raft index after which other nodes still need entries. first is the first entry in the log.
+// neededByPeers returns the raft index after which reachable nodes still need entries. first is the first index of the
+// log.
 //
-// A node that restores a snapshot needs the entries after it. Without them it would need another snapshot, and never
-// catch up with a busy cluster.
+// A node that is restoring a snapshot needs the entries after it. Without them it would need another snapshot, and
+// would never catch up with a busy cluster.
 func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.Machine.Streamed(), false
 	for _, other := range m.peers.Members().Others {
@@ -238,14 +239,15 @@ func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// ExpireDocuments proposes an entry that advances log time when a document is due to expire, in the shards whose leader is this
-// node. Without it, documents would not expire while there are no writes. After the machine has slept, log time has to
-// catch up.
+// ExpireDocuments runs until ctx ends. When a document is due to expire in a shard that this node leads, it proposes an
+// empty entry to advance log time. Otherwise documents would not expire while there are no writes. It also lets the
+// clocks of the shards catch up after the machine was suspended.
 func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
 		for _, s := range m.shards.Locals() {
 			s.Clock.CatchUp()
-			s.Clock.Follow(s.Store.LogTimeMs()) // a follower's clock tells queries when to ask for the log time
+			// Queries on a follower use this clock to decide when to ask for the log time.
+			s.Clock.Follow(s.Store.LogTimeMs())
 			if at := s.Store.NextExpiryMs(); !s.Leads() || at == 0 || at > s.Clock.NowMs() {
 				continue
 			}
@@ -256,9 +258,10 @@ func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	}
 }
 
-// SaveImages writes an image of a shard's state when its state log has grown enough, until ctx ends. A checkpoint does
-// not need a new image, because a start applies the state log to the last one. Images limit how much a start has to
-// read and how much is on disk: about three times the size of the state, for two images and the state log between them.
+// SaveImages writes an image of a shard's state whenever its state log has grown enough, until ctx ends. A checkpoint
+// needs no new image, because a start replays the state log on top of the last one. Images bound how much a start has
+// to read. They also bound the disk usage to about three times the size of the state: two images and the state log
+// between them.
 func (m *Tasks) SaveImages(ctx context.Context) error {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Locals() {

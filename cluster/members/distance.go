@@ -11,15 +11,15 @@ import (
 const (
 	// roundTripSamples is the number of polls over which a round trip is estimated.
 	roundTripSamples = 120
-	// steadySamples polls in a row whose durations differ by at most a quarter replace all earlier ones.
+	// If this many consecutive polls differ by at most a quarter, they replace all earlier samples.
 	steadySamples = 4
-	// After a poll that takes slowPoll, a node is not near, whatever the estimate is.
+	// A node whose last poll took at least slowPoll is not near, whatever the estimate is.
 	slowPoll = 20 * time.Millisecond
 )
 
-// roundTrip estimates the network's round-trip time to a node as the minimum duration of the recent polls. Load makes
-// polls slow by varying amounts and distance by a constant one, so only a steady rise takes effect quickly. It is safe
-// for concurrent use.
+// roundTrip estimates the round-trip time to a node as the shortest of its recent polls. Load delays polls by varying
+// amounts, while distance delays them by a constant amount. So only a steady increase raises the estimate quickly. It
+// is safe for concurrent use.
 type roundTrip struct {
 	mu      sync.Mutex
 	samples []time.Duration // oldest first
@@ -37,7 +37,7 @@ func (r *roundTrip) add(took time.Duration) {
 	r.minimum = slices.Min(r.samples)
 }
 
-// estimate returns 0 before the first poll.
+// estimate returns the round-trip time, or 0 before the first poll.
 func (r *roundTrip) estimate() time.Duration {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -51,8 +51,8 @@ func (r *roundTrip) isNear() bool {
 	return len(r.samples) > 0 && r.minimum < batch.MinRoundTrip && r.samples[len(r.samples)-1] < slowPoll
 }
 
-// MajorityRoundTrip returns the time in which this node hears from enough of the other replicas of a shard to form a
-// majority with them. It is 0 if too few are reachable.
+// MajorityRoundTrip returns the time that this node needs to hear from a majority of a shard's replicas. others are the
+// replicas on other nodes. The result is 0 if too few of them are reachable.
 func MajorityRoundTrip(others []*Remote) time.Duration {
 	times := []time.Duration{0} // this node
 	for _, other := range others {

@@ -32,15 +32,15 @@ const (
 	// hungAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
 	// shorter than an election timeout.
 	hungAfter = PollEvery + 150*time.Millisecond
-	// unreachedWarningPolls is the number of failed polls after startup before an unreachable node is logged. After fewer polls,
-	// it may still be starting.
+	// unreachedWarningPolls is the number of failed polls after which a node that was never reached is logged. Before
+	// that, it may still be starting.
 	unreachedWarningPolls = 5
-	// maxLag is how many entries a node may be behind to become the leader or a voter. A shard accepts no writes until
-	// its new leader has caught up.
+	// maxLag is how many entries a node may be behind and still become the leader or a voter. It is small because a
+	// shard accepts no writes until its new leader has caught up.
 	maxLag = 100
 )
 
-// Config has the settings of peers. See Config for their meaning.
+// Config has the settings of Peers. cluster.Config describes them.
 type Config struct {
 	Settings    *membership.Settings
 	URL         string
@@ -52,7 +52,7 @@ type Config struct {
 	Logger      *slog.Logger
 }
 
-// LocalShards is what peers needs from the shards of this node.
+// LocalShards is what Peers needs from the shards of this node.
 type LocalShards interface {
 	// MetaStore returns this node's replica of the metadata shard.
 	MetaStore() *fsm.Store
@@ -64,7 +64,7 @@ type LocalShards interface {
 	HearOfLeaders(member uint64, status *Status)
 }
 
-// Versions is what peers needs from the cluster version.
+// Versions is what Peers needs from the tracker of the cluster version.
 type Versions interface {
 	// CheckStatus returns an error if the status shows that the member's release is too old.
 	CheckStatus(other *Remote, status *Status) error
@@ -72,10 +72,11 @@ type Versions interface {
 	Refresh()
 }
 
-// Peers has the other nodes of the cluster and their status.
+// Peers has the other nodes of the cluster, their last status, and the network to them. It is safe for concurrent use
+// after Connect.
 type Peers struct {
 	Identity  *membership.Identity  // of this node
-	Admission *membership.Admission // nil for a single node without a cluster, as is network
+	Admission *membership.Admission // nil if the node has no cluster, and so is Network
 	Network   *peer.Network
 	Links     links.Monitor
 
@@ -84,15 +85,15 @@ type Peers struct {
 	versions Versions
 	current  atomic.Pointer[View]
 	useMu    sync.Mutex     // held while current is replaced
-	probes   sync.WaitGroup // those that are left after a refusal end when the network is closed
+	probes   sync.WaitGroup // goroutines of probes; closing the network ends those still running
 }
 
-// New returns peers that are not connected yet. identity has to be loaded before connect is called.
+// New returns Peers that are not connected yet. identity has to be loaded before Connect is called.
 func New(config Config, identity *membership.Identity) *Peers {
 	return &Peers{config: config, Identity: identity}
 }
 
-// IsLone reports whether the node runs without a cluster. It is only valid after connect.
+// IsLone reports whether the node runs without a cluster. It is only valid after Connect.
 func (p *Peers) IsLone() bool { return p.Network == nil }
 
 // NodeName returns the name of this node.
@@ -137,8 +138,9 @@ func (p *Peers) Close() error {
 	return nil
 }
 
-// Probe asks the other nodes whether they would accept this one. It returns the reason if one of them refuses
-// permanently, and an error if ctx has ended, because a refusal may then have been missed.
+// Probe asks the other nodes whether they would accept this one. ends has the last durable raft index by shard, or is
+// nil. If a node refuses permanently, Probe returns its reason. It also fails if ctx has ended, because it may then
+// have missed a refusal.
 func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
 	call, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -156,8 +158,8 @@ func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint6
 	return ctx.Err()
 }
 
-// Follow applies changes of the member list and polls the other nodes, until ctx ends. It calls saved after it has
-// saved a list, polled after each poll, and fail when this node has been removed from the cluster.
+// Follow applies changes of the member list and polls the other nodes, until ctx ends. It calls saved once the current
+// list is in the identity file, polled after each poll, and fail if this node has been removed from the cluster.
 func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fail func(error)) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
@@ -165,7 +167,8 @@ func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fa
 	meta := p.shards.MetaStore()
 	for ctx.Err() == nil {
 		changed := meta.DocsChanged()
-		// Until this node has caught up with the metadata shard, the list there may be older than the saved one.
+		// Until this node has caught up with the metadata shard, the list in that shard may be older than the saved
+		// one.
 		caughtUp := p.shards.MetaCaughtUp()
 		p.Refresh()
 		p.versions.Refresh()
@@ -229,7 +232,7 @@ func (p *Peers) pollLoop(ctx context.Context, other *Remote, polled func()) {
 	}
 }
 
-// Poll asks a node for its status.
+// Poll asks a node for its status, and records the result. After an error the node counts as unreachable.
 func (p *Peers) Poll(ctx context.Context, other *Remote) error {
 	status, err := p.FetchStatus(ctx, other)
 	other.diskHangs.Store(reportsHangingDisk(err))
@@ -262,7 +265,7 @@ func (p *Peers) Poll(ctx context.Context, other *Remote) error {
 	return nil
 }
 
-// PollAll asks all other members for their status. Those that do not answer have none afterwards.
+// PollAll polls all other members in parallel, and waits for the results.
 func (p *Peers) PollAll(ctx context.Context) {
 	var asking sync.WaitGroup
 	for _, other := range p.Members().OtherList {
@@ -271,7 +274,7 @@ func (p *Peers) PollAll(ctx context.Context) {
 	asking.Wait()
 }
 
-// FetchStatus returns the status of a node. It fails if the node's release is too old.
+// FetchStatus requests the status of a node without recording it. It fails if the node's release is too old.
 func (p *Peers) FetchStatus(ctx context.Context, other *Remote) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*PollEvery)
 	defer cancel()
@@ -286,7 +289,7 @@ func (p *Peers) FetchStatus(ctx context.Context, other *Remote) (*Status, error)
 	return status, nil
 }
 
-// NoteExited records that the process of a node has ended.
+// NoteExited records that the process of a node has exited.
 func (p *Peers) NoteExited(node string) {
 	for _, other := range p.Members().Others {
 		if other.ID == node {
@@ -303,8 +306,8 @@ func (p *Peers) Status(member uint64) *Status {
 	return nil
 }
 
-// IsHung reports whether another node seems to hang: it has not answered the last poll, and has sent no raft message
-// meanwhile. The poll alone does not tell, because it is often late on a busy machine.
+// IsHung reports whether another node seems to hang: it has neither answered a poll nor sent a raft message recently. A
+// missing answer alone is not enough, because polls are often late on a busy machine.
 func (p *Peers) IsHung(replica uint64) bool {
 	if status := p.Status(replica); status != nil && p.config.Clock().Sub(status.arrived) <= hungAfter {
 		return false
@@ -312,8 +315,8 @@ func (p *Peers) IsHung(replica uint64) bool {
 	return !p.Network.HeardWithin(p.Name(replica), hungAfter)
 }
 
-// UnreachableSuffix returns a text with the names of the unreachable members, to be appended to a message; "" if there are
-// none.
+// UnreachableSuffix returns a suffix for a message that names the unreachable members, such as "; not reached: b, c".
+// It is "" if all are reachable.
 func (p *Peers) UnreachableSuffix() string {
 	var names []string
 	for _, other := range p.Members().Others {
@@ -353,28 +356,29 @@ func (p *Peers) WallMsAt(member uint64) int64 {
 	return status.WallMs + p.config.Clock().Sub(status.arrived).Milliseconds()
 }
 
-// PollNow asks a node for its status before the next poll. Concurrent callers share one request.
+// PollNow polls a node without waiting for the next interval. Concurrent callers share one request.
 func (p *Peers) PollNow(ctx context.Context, other *Remote) {
 	_, _, _ = other.polling.Do("", func() (any, error) { return nil, p.Poll(context.WithoutCancel(ctx), other) })
 }
 
-// ErrDiskHangs is the answer of a node with a hanging disk to a poll. So nodes of any release treat it as absent: they
-// give it no leadership and do not wait for it. The text is part of the protocol.
+// ErrDiskHangs is how a node whose disk hangs answers a poll. Because the poll fails, nodes of every release treat it
+// as absent: they give it no leadership and do not wait for it. The text is part of the protocol.
 var ErrDiskHangs = errors.New("its disk does not respond")
 
 // reportsHangingDisk reports whether a poll was answered with ErrDiskHangs.
 func reportsHangingDisk(err error) bool { return errors.Is(err, rpc.ServerError(ErrDiskHangs.Error())) }
 
-// suspectsLink reports whether a poll may have failed because of the link to a node.
+// suspectsLink reports whether a poll may have failed because the network link to the node is broken.
 func (p *Peers) suspectsLink(node string, err error) bool {
 	if errors.As(err, new(rpc.ServerError)) || fault.CodeOf(err) == "not_a_member" { // the node has answered
 		return false
 	}
-	// A congested link delays polls, but keeps its connections and delivers raft's messages.
+	// A link that is merely congested delays polls, but keeps its connections and delivers raft's messages.
 	return errors.Is(err, peer.ErrNotSent) || !p.Network.HeardWithin(node, hungAfter)
 }
 
-// CollectHellos returns the hellos of the other members that answer in time, by replica.
+// CollectHellos connects to the other members, and returns the hello messages of those that answer within timeout, by
+// replica ID.
 func (p *Peers) CollectHellos(ctx context.Context, timeout time.Duration) map[uint64]peer.Hello {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -382,7 +386,7 @@ func (p *Peers) CollectHellos(ctx context.Context, timeout time.Duration) map[ui
 	answers := make(chan *peer.Hello, len(others))
 	for _, other := range others {
 		p.probes.Go(func() {
-			hello, _ := p.Network.Identify(ctx, other.ID) // askOthers reports refusals
+			hello, _ := p.Network.Identify(ctx, other.ID) // refusals are reported later, by Probe
 			answers <- hello
 		})
 	}

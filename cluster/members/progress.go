@@ -2,7 +2,8 @@ package members
 
 import "math"
 
-// ClaimedLeader returns the other member that claims to lead a shard in the latest term, or the zero Leader.
+// ClaimedLeader returns the other member that claims to lead a shard, or the zero Leader. If several do, the highest
+// term wins.
 func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
 	for _, other := range p.Members().OtherList {
 		if status := other.Status(); status != nil && status.Leads[shard] > claim.Term {
@@ -12,8 +13,8 @@ func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
 	return claim
 }
 
-// MostCurrent returns the reachable member whose replica of a shard has applied the most entries, and at least the one at
-// index. It returns 0 if there is none.
+// MostCurrent returns the reachable member whose replica of a shard has applied the most entries. It returns 0 if none
+// has applied the entry at index.
 func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	most := max(index, 1) - 1
 	for _, other := range p.Members().OthersIn(shard) {
@@ -24,8 +25,8 @@ func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	return member
 }
 
-// HasSettled reports whether the leader of a shard has said that its replicas match this version of the list, or a
-// later one.
+// HasSettled reports whether the leader of a shard has confirmed that the shard's replicas match the given version of
+// the member list, or a later one.
 func (p *Peers) HasSettled(shard, version uint64) bool {
 	for _, other := range p.Members().Others {
 		if status := other.Status(); status != nil && status.Settled[shard] >= version {
@@ -43,10 +44,11 @@ func (m *View) HasCaughtUp(member, shard uint64, status *Status) bool {
 	return keeps && applied+maxLag >= status.localApplied[shard]
 }
 
-// Lags returns how many entries each reachable replica of a shard lacks, compared with the most advanced one.
+// Lags returns, for each reachable replica of a shard, how many entries it is behind the most advanced one. isLocal
+// says whether this node has a replica.
 //
-// The members reported their raft indexes at different times, so each index is compared with the one that this node had
-// at that time. A node without a replica cannot do that, and uses the figures of the leader where it has them.
+// The members reported their raft indexes at different times, so each index is compared with this node's own index at
+// the same time. A node without a replica cannot do that, and uses the figures of the leader if it has them.
 func (p *Peers) Lags(m *View, shard, leader uint64, isLocal bool) map[uint64]int64 {
 	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
 	if m.Keeps(p.Identity.ReplicaID, shard) {

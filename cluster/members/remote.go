@@ -15,21 +15,22 @@ import (
 type Remote struct {
 	membership.Replica
 	status    atomic.Pointer[Status]       // nil = not reachable
-	memory    atomic.Pointer[MemoryReport] // of its last status, also while it is not reachable
+	memory    atomic.Pointer[MemoryReport] // from its last status; kept while it is unreachable
 	Supported atomic.Uint32                // the feature.Version in its last status
-	replicas  atomic.Int32                 // its Config.Replicas at the last answer
+	replicas  atomic.Int32                 // its Config.Replicas, from its last status
 	Diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
 	diskHangs atomic.Bool                  // it has answered the last poll with ErrDiskHangs
-	// exited is true if the node has closed its connection and then refused a new one, until it answers a poll or its
-	// machine falls silent. A refusal alone may come from a firewall.
+	// exited is set when the node closes its connection and then refuses a new one. A refusal alone could come from a
+	// firewall. It is cleared when the node answers a poll, or when a poll times out.
 	exited atomic.Bool
-	// silentSince is the time since which the node has not answered this one, nil if it answers.
+	// silentSince is the time of the first poll in the current series of failed ones, nil if the node answers.
 	silentSince atomic.Pointer[time.Time]
-	MissedIndex atomic.Uint64      // raft index of the metadata that the node has not applied in time, see AwaitMetadata
+	// The metadata entry that it last failed to apply in time, see routing.Router.AwaitMetadata.
+	MissedIndex atomic.Uint64
 	polling     singleflight.Group // merges the status requests of concurrent writes, see PollNow
 
 	roundTrip roundTrip
-	// services is from its last status, also while it is not reachable.
+	// services is from its last status, and is kept while it is unreachable.
 	services atomic.Pointer[map[string]string]
 }
 

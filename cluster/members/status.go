@@ -11,32 +11,32 @@ import (
 	"leat/log/bus"
 )
 
-// Status is the status that a node reports to the others.
+// Status is a node's answer to a poll. The names of its exported fields are part of the protocol.
 type Status struct {
 	Applied map[uint64]uint64 // raft index by shard
 	Digests map[uint64][]fsm.Digest
 	WallMs  int64 // wall clock, in ms since the Unix epoch
-	Short   bool  // the disk is almost full, so the node refuses writes to the shards whose leader it is
+	Short   bool  // the disk is almost full, so the node refuses writes to the shards that it leads
 	Lack    int64 // bytes that should be freed on the disk, 0 = none
-	// ContinuesSinks is always true. Without it, release 0.5 takes the node for one of release 0.1.
+	// ContinuesSinks is always true. Otherwise release 0.5 would mistake the node for one of release 0.1.
 	ContinuesSinks bool
 	Disk           bus.Disk
-	Commands       feature.Version // the highest that the node supports; the name is part of the protocol
+	Commands       feature.Version // the highest cluster version that the node supports
 	ClusterVersion feature.Version // as far as the node knows it; 0 for nodes of release 0.6 and earlier
 	Damaged        []uint64        // shards with damaged records
 	Services       map[string]string
-	// Leads has the raft term of each shard whose leader the node is, and Settled the version of the member list that the
-	// replicas of the shard match.
+	// Leads has the raft term of each shard that the node leads. Settled has, for the same shards, the version of the
+	// member list that the shard's replicas match.
 	Leads, Settled map[uint64]uint64
 	Replicas       int                 // Config.Replicas
-	Numbers        map[uint64]uint64   // the numbers of the node's replicas in raft, by shard
-	Sizes          map[uint64]int64    // in bytes, of the shards whose leader the node is
-	Arriving       bus.Arriving        // what is moving to the new shard that the node leads
-	Follows        map[uint64]Leader   // the leaders of the shards that the node keeps and does not lead
-	Led            map[uint64]LedShard // the shards whose leader the node is
+	Numbers        map[uint64]uint64   // the raft replica ID of each of the node's replicas, by shard
+	Sizes          map[uint64]int64    // the size in bytes of each shard that the node leads
+	Arriving       bus.Arriving        // what is still moving to a new shard that the node leads
+	Follows        map[uint64]Leader   // the leader of each shard in which the node is a follower
+	Led            map[uint64]LedShard // details of each shard that the node leads
 	Obstacles      []bus.Obstacle
-	Refusing       bool // the node takes no more entries or snapshots for lack of disk space, see intake
-	Backups        int  // see backups.inProgress
+	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package intake
+	Backups        int  // the number of backups in progress that depend on the node
 	// ProposesID is true if the node has a membership.Identity.PublicID. Directories from 0.4 or earlier have none.
 	ProposesID bool
 	Links      links.Report  // empty for nodes of release 0.6 and earlier
@@ -44,9 +44,9 @@ type Status struct {
 	// Unserved has the shards that the node cannot serve. Nodes of release 0.6 and earlier report none.
 	Unserved map[uint64]bus.Reason
 
-	localApplied map[uint64]uint64 // Applied of the polling node at the same time
+	localApplied map[uint64]uint64 // the polling node's own raft indexes when the status arrived
 	arrived      time.Time         // when the status arrived, by the clock of the polling node
-	admitted     atomic.Int64      // bytes that the polling node has admitted for that disk since then
+	admitted     atomic.Int64      // bytes that the polling node has admitted for this node's disk since then
 }
 
 // RefusesEntries reports whether the node refuses entries for lack of disk space or memory.
@@ -59,7 +59,7 @@ func (s *Status) AddAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
 type Leader struct{ Member, Term uint64 }
 
-// LedShard is what the leader of a shard tells the nodes without a replica about it.
+// LedShard has the figures that the leader of a shard reports for nodes without a replica of it.
 type LedShard struct {
 	Checkpointed uint64
 	DocBytes     int64
@@ -69,11 +69,11 @@ type LedShard struct {
 // MemoryReport is what a node tells the others about its memory. Sizes are in bytes.
 type MemoryReport struct {
 	Total          int64
-	Limits, Maxima state.Usage           // of the pools, see memory.Pool
+	Limits, Maxima state.Usage           // the current and the highest limit of each pool, see memory.Pool
 	Shards         map[uint64]fsm.Memory // of its replicas
-	Refusing       bool                  // it lets a replica fall behind, see checkReplicaFits
+	Refusing       bool                  // it refuses entries for lack of memory, see package intake
 
-	arrived  time.Time    // at the polling node
+	arrived  time.Time    // when the polling node received it
 	admitted atomic.Int64 // bytes that the polling node has admitted since then
 }
 

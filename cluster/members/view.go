@@ -7,13 +7,14 @@ import (
 	"leat/cluster/membership"
 )
 
-// View is the member list that a node uses, with the status of the other nodes. Only their status changes; the rest
-// is immutable.
+// View is one version of the member list, with a Remote for each other node. It is immutable, except for the state of
+// the Remotes.
 type View struct {
 	membership.List
 	Version uint64             // version of the document with the list
 	Others  map[uint64]*Remote // by replica ID
-	// OtherList has the values of others. placed has, for each entry of Placements, those of them that keep the shard.
+	// OtherList has the values of Others. placed[i] has those among them that have a replica according to
+	// Placements[i].
 	OtherList []*Remote
 	placed    [][]*Remote
 }
@@ -32,7 +33,7 @@ func (m *View) OthersIn(shard uint64) []*Remote {
 // Members returns the member list that this node currently uses.
 func (p *Peers) Members() *View { return p.current.Load() }
 
-// minReplicas is the minimum number of members that keep a data shard, if the cluster has as many.
+// minReplicas is the minimum number of replicas of a data shard, if the cluster has that many members.
 const minReplicas = 3
 
 // List returns the member list in the form that package control uses.
@@ -41,8 +42,8 @@ func (p *Peers) List() control.List {
 	return control.List{List: &m.List, Version: m.Version, Copies: p.Replicas()}
 }
 
-// Replicas returns how many members should keep a data shard. It is the highest setting of any node, so that shards
-// lose no replicas when a node that lacks the setting becomes the leader of the metadata shard.
+// Replicas returns how many replicas a data shard should have. It is the highest setting of any node, so that shards
+// lose no replicas when a node without the setting becomes the leader of the metadata shard.
 func (p *Peers) Replicas() int {
 	most := max(minReplicas, p.config.Replicas)
 	for _, other := range p.Members().Others {
@@ -53,8 +54,9 @@ func (p *Peers) Replicas() int {
 
 // Use replaces the member list of this node if the given one is newer.
 //
-// The list from the invitation or the identity file has no version. While the node replays the metadata shard, it finds
-// lists that lack some of those members. With one of them it could refuse the leader, and so never get the next list.
+// The initial list, from the invitation or the identity file, has version 0. While the node replays the metadata shard,
+// it sees older lists that lack some of the initial members. Use ignores these lists. Otherwise the node could refuse
+// the current leader, and would never receive the next list.
 func (p *Peers) Use(list membership.List, version uint64) {
 	p.useMu.Lock()
 	defer p.useMu.Unlock()
@@ -113,9 +115,9 @@ func (p *Peers) Refresh() {
 	p.Use(list, version)
 }
 
-// save stores the member list of the metadata shard in the identity file for the next start, unless its version has
-// already been saved. It returns the saved version. After an error, the next call tries again. Only one goroutine may
-// call it, because there is only one temporary file.
+// save writes the member list of the metadata shard to the identity file for the next start, if its version is above
+// saved. It returns the version that the file has afterwards, so after an error the next call tries again. Only one
+// goroutine may call it, because there is only one temporary file.
 func (p *Peers) save(saved uint64) uint64 {
 	list, version, err := p.StoredList()
 	if err != nil || version <= saved {

@@ -25,9 +25,10 @@ import (
 )
 
 const (
-	// undecidedPause is how long Advance waits for a shard in which a transaction is being committed.
+	// undecidedPause is how long Advance waits before it rechecks a shard in which a transaction is being committed.
 	undecidedPause = 2 * time.Millisecond
-	// maxAdvancePause limits how long Advance waits for the clock of a shard, which this node may misjudge.
+	// maxAdvancePause limits how long Advance sleeps for a shard's clock to reach a moment, because this node's
+	// estimate of that clock may be wrong.
 	maxAdvancePause = 2 * bus.MomentMs * time.Millisecond
 )
 
@@ -40,28 +41,28 @@ type Service struct {
 	pins    pinTable
 }
 
-// New returns the Moments of a node. forwarding has to forward commands to other leaders.
+// New returns the Service of a node. forwarding has to forward commands to other leaders.
 func New(set *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Service {
 	return &Service{shards: set, peers: peers, router: forwarding, version: version}
 }
 
-// HasMoments reports whether the version of the cluster has moments. The other methods may be called only then.
+// HasMoments reports whether the cluster version supports moments. The other methods may only be called if it does.
 func (m *Service) HasMoments(context.Context) bool {
 	return m.version.Active().Has(feature.Moments)
 }
 
-// shardEnds is the part of a call of Ends that concerns one shard.
+// shardEnds is the request and the result of Ends for one shard.
 type shardEnds struct {
 	in     *shards.Shard
 	read   reads.Ends
-	into   []*log.Offset // by read.IDs
-	shared bool          // producers may write to one of the partitions, so a transaction may also be in other shards
+	into   []*log.Offset // where to store the end offset of each of read.IDs
+	shared bool          // producers may write to one of the partitions, so a transaction may span other shards
 	found  fsm.Ends
 	err    error
 }
 
-// Ends returns where some topics end at a moment, or at bus.Present. It reads the replicas of this node as far as they
-// are current, and does not wait for a moment to come.
+// Ends returns the end offsets of topics at the moment atMs, which may be bus.Present. It reads local replicas where
+// they are current. It does not wait for a future moment, but lists the shards that have yet to reach it.
 func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{Offsets: make(map[string][]log.Offset, len(topics))}
 	parts, err := m.groupByShard(ctx, topics, &ends)
@@ -87,7 +88,7 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
 		}
 	}
-	// At present, a transaction that one shard has committed has to be decided in all others.
+	// For bus.Present, a transaction that is committed in one shard must also be decided in all others.
 	ends.AwaitedMs = atMs
 	if atMs == bus.Present && sharing > 1 {
 		ends.AwaitedMs = commitMs
@@ -117,7 +118,7 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 
 func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.Reader, s.read) }
 
-// groupByShard groups the partitions of topics by their shards, and makes room for their offsets in ends.
+// groupByShard groups the partitions of topics by shard, and allocates their offsets in ends.
 func (m *Service) groupByShard(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
 	for _, name := range topics {
 		t := m.shards.Topic(name)
@@ -158,7 +159,7 @@ func (m *Service) explainNotOpen(topics []string, part *shardEnds) error {
 	return raftfault.UnknownTopic(topics[0])
 }
 
-// copyTo adds what has been found in the shard to the result.
+// copyTo adds the result of the shard to ends.
 func (s *shardEnds) copyTo(ends *bus.Ends) {
 	for i, offset := range s.found.Offsets {
 		*s.into[i] = offset
@@ -176,8 +177,8 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 	ends.LogMs, ends.Lost = max(ends.LogMs, s.found.LogMs), ends.Lost || s.found.Lost
 }
 
-// AllShards is like Ends for no topics, but concerns all data shards that are not down. It sets only LogMs, and
-// the shards whose log time has not reached the moment.
+// AllShards checks a moment against all data shards that are not down. In the result, LogMs is their highest log time,
+// and Awaited has the shards that have not reached atMs. It has no offsets.
 func (m *Service) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{AwaitedMs: atMs}
 	for _, s := range m.shards.Data() {
@@ -196,8 +197,8 @@ func (m *Service) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	return ends, nil
 }
 
-// ClockMs returns the log time that a write would get in a data shard that this node leads. It is 0 if there is none,
-// because the clock of a follower may be far off.
+// ClockMs returns the log time that a write would get now in a data shard that this node leads. It returns 0 if the
+// node leads none, because the clock of a follower may be far off.
 func (m *Service) ClockMs() int64 {
 	for _, s := range m.shards.Data() {
 		if s.Leads() {
@@ -207,12 +208,13 @@ func (m *Service) ClockMs() int64 {
 	return 0
 }
 
-// advance is the key under which the callers of Advance share its work.
+// advance is the key under which concurrent calls of Advance share one task.
 type advance struct{ toMs int64 }
 
-// Advance returns a channel that is closed when a shard may have decided more of the time before toMs. If nothing else
-// moves its log time there, Advance does. seenMs is the log time of another shard, which this one then gets at least.
-// So a shard whose clock is behind does not delay moments.
+// Advance returns a channel that is closed when a shard may have made progress towards deciding the moment toMs. If no
+// write advances the shard's log time that far, Advance proposes an entry that does. seenMs is the log time of another
+// shard. The entry moves log time to at least min(toMs, seenMs), so a shard whose clock is behind does not delay
+// moments.
 func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 	s := m.shards.Get(shard)
 	return s.Reader.Watch(advance{toMs}, func(ctx context.Context) error {

@@ -16,16 +16,17 @@ import (
 	"leat/log/bus"
 )
 
-// A pin is only in memory. The node of its holder sends it to the nodes that run its queries, and repeats that while it
-// is held. So it follows a query to another node, and ends soon after the holder's node has failed. A job that gets a
-// pin too late passes the moment, which the holder finds out from its checkpoint.
+// A pin asks the jobs of some queries to stop at a moment. Pins exist only in memory. The node that holds a pin sends
+// it to the nodes that run those queries, and keeps resending it. So a pin follows a query to another node, and expires
+// soon after its holder's node has failed. A job that gets a pin too late runs past the moment, which the holder can
+// see from the job's checkpoint.
 
 const (
 	// pinLease is how long another node keeps a pin after it last heard of it.
 	pinLease = 15 * time.Second
 	// pinRenewal is the interval at which a pin is sent again.
 	pinRenewal = 2 * time.Second
-	// pinCallTimeout limits how long a node waits for another one to take a pin.
+	// pinCallTimeout limits how long a node waits for other nodes to acknowledge a pin.
 	pinCallTimeout = time.Second
 )
 
@@ -54,7 +55,8 @@ func (t *pinTable) set(id uint64, pin bus.Pin, lease time.Duration) {
 	t.byID[id] = leasedPin{pin, time.Now().Add(lease)}
 }
 
-// moments returns those of the pins for which wanted returns true, ascending and each once.
+// moments returns the distinct moments of the pins for which wanted returns true, in ascending order. It also removes
+// expired pins.
 func (t *pinTable) moments(wanted func(bus.Pin) bool) (list []int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -72,8 +74,8 @@ func (t *pinTable) moments(wanted func(bus.Pin) bool) (list []int64) {
 	return slices.Compact(list)
 }
 
-// FirstNeeded returns the offset of the first record of a partition that is newer than a pinned moment. It is MaxInt64
-// if nothing is pinned.
+// FirstNeeded returns the offset of the first record of a partition that is newer than the oldest pinned moment. It
+// returns MaxInt64 if nothing is pinned.
 func (m *Service) FirstNeeded(p *log.Partition) (log.Offset, error) {
 	all := m.pins.moments(func(bus.Pin) bool { return true })
 	if len(all) == 0 {
@@ -82,7 +84,7 @@ func (m *Service) FirstNeeded(p *log.Partition) (log.Offset, error) {
 	return p.OffsetAtTime(all[0])
 }
 
-// Pinned returns the moments that are pinned for a version of a query, in ascending order.
+// Pinned returns the moments that are pinned for the query version id, in ascending order.
 func (m *Service) Pinned(id string) []int64 {
 	return m.pins.moments(func(p bus.Pin) bool { return p.Covers(id) })
 }
@@ -93,8 +95,8 @@ func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 	return m.hold(ctx, pin, m.send)
 }
 
-// PinEverywhere is like Pin for all queries. reachedMs is the highest log time that any node had seen when it got the
-// pin. It is not complete if a node is too old or too slow to report that.
+// PinEverywhere is like Pin, but applies to all queries. reachedMs is the highest log time that any node had seen when
+// it got the pin. complete is false if a node was too slow to report that, or its release is too old.
 func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
 	var reached shards.HighWater
 	var unreported atomic.Bool
@@ -116,7 +118,7 @@ func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), 
 	return release, reached.Load(), !unreported.Load()
 }
 
-// hold sets a pin, announces it to the other members, and renews it there until release is called.
+// hold sets a pin locally, sends it to the other members with announce, and renews it there until release is called.
 func (m *Service) hold(
 	ctx context.Context, pin bus.Pin, announce func(context.Context, PinCall, []uint64),
 ) (release func()) {
@@ -155,14 +157,14 @@ func (m *Service) recipients(pin bus.Pin) (members []uint64) {
 	return members
 }
 
-// send sets or ends a pin on some members.
+// send sets or releases a pin on the given members.
 func (m *Service) send(ctx context.Context, call PinCall, members []uint64) {
 	m.callEach(ctx, members, func(ctx context.Context, node string) {
-		_ = m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) // it is repeated
+		_ = m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) // the next renewal retries
 	})
 }
 
-// callEach calls some members in parallel, within pinCallTimeout.
+// callEach runs call for each of the members in parallel, with a timeout of pinCallTimeout.
 func (m *Service) callEach(ctx context.Context, members []uint64, call func(ctx context.Context, node string)) {
 	ctx, cancel := context.WithTimeout(ctx, pinCallTimeout)
 	defer cancel()
@@ -173,14 +175,14 @@ func (m *Service) callEach(ctx context.Context, members []uint64, call func(ctx 
 	calls.Wait()
 }
 
-// PinCall sets or ends a pin on another node. Release 0.5 refuses it.
+// PinCall sets or releases a pin on another node. Release 0.5 does not support the call.
 type PinCall struct {
 	ID      uint64
 	Pin     bus.Pin
-	LeaseMs int64 // 0 ends the pin
+	LeaseMs int64 // 0 releases the pin
 }
 
-// Receive sets or ends the pin of another node.
+// Receive sets or releases a pin that another node holds.
 func (m *Service) Receive(c *PinCall) {
 	m.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
 }

@@ -22,9 +22,9 @@ import (
 	"leat/log/bus"
 )
 
-// Partitions takes the steps of a producer's transaction in its partitions, on behalf of its coordinator. Each call
-// sends one command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may
-// have had an effect in some partitions, and can be repeated.
+// Partitions executes the steps of a transaction in its partitions, on behalf of the coordinator. Each call sends one
+// command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may have taken
+// effect in some partitions, and can be repeated.
 type Partitions struct {
 	shards  *shards.Set
 	router  *routing.Router // forwards to the leader
@@ -32,7 +32,7 @@ type Partitions struct {
 	host    Host
 }
 
-// Host is what participants needs from the topics and consumer groups of its node.
+// Host is what Partitions needs from the topics and consumer groups of its node.
 type Host interface {
 	// AdmitGroup returns an error if a committed offset for id would exceed the quota of the shard.
 	AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error
@@ -42,7 +42,7 @@ type Host interface {
 	FinishCreation(ctx context.Context, topic string) error
 }
 
-// New returns the participants of a node. forwarding has to forward commands to other leaders.
+// New returns the Partitions of a node. forwarding has to forward commands to other leaders.
 func New(set *shards.Set, forwarding *routing.Router, version *version.Tracker, host Host) *Partitions {
 	return &Partitions{shards: set, router: forwarding, version: version, host: host}
 }
@@ -54,8 +54,8 @@ func (p *Partitions) Open(ctx context.Context, txn state.TxnRef, partitions []st
 	return cmp.Or(p.run(ctx, step)...)
 }
 
-// StoreOffsets opens a transaction in partitions, and stores an offset in each until it ends. offsets[i] is for in[i].
-// It returns a result for each: nil, an error of Open, or Conflict "fenced".
+// StoreOffsets opens a transaction in the partitions in, and stores offsets[i] in partition in[i] as a pending commit.
+// It returns a result for each offset: nil, an error of Open, or Conflict "fenced".
 func (p *Partitions) StoreOffsets(
 	ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit,
 ) []error {
@@ -73,7 +73,7 @@ func (p *Partitions) StoreOffsets(
 	return errs
 }
 
-// admitOffset checks the quotas of committed offsets, because the end of the transaction must not fail.
+// admitOffset checks the quotas of committed offsets in advance, because committing the transaction must not fail.
 func (p *Partitions) admitOffset(
 	ctx context.Context, id state.PartitionID, o *bus.PendingCommit,
 ) (t proposal.TxnTarget, err error) {
@@ -94,11 +94,11 @@ func (p *Partitions) admitOffset(
 	return t, p.host.AdmitGroup(ctx, s, t.ID)
 }
 
-// Prepare returns a commit time for a transaction with records in some partitions. It is after the log time of all
-// their shards, which decide no later moment for them until they know the outcome. It is 0 if none is needed, because
-// one command commits the whole transaction, or if the cluster has no moments.
+// Prepare returns a commit time for a transaction with records in the given partitions. The time is later than the log
+// time of all their shards. Until these shards know the outcome, they decide no later moment for the partitions. The
+// result is 0 if one command can commit the whole transaction, or if the cluster version has no moments.
 //
-// With skipsDown it leaves out the shards that are down, so that they do not keep the others from committing.
+// If skipsDown is true, shards that are down are left out, so that they do not keep the others from committing.
 func (p *Partitions) Prepare(
 	ctx context.Context, txn state.TxnRef, partitions []state.PartitionID, skipsDown bool,
 ) (commitMs int64, err error) {
@@ -131,7 +131,8 @@ func (p *Partitions) Prepare(
 // prepareTimeout is how long Prepare waits for shards before it checks again whether they are down.
 const prepareTimeout = time.Second
 
-// MaySpanShards reports whether some partitions are in several shards, or may be after a move.
+// MaySpanShards reports whether the partitions are in more than one shard, or could be after a move that is in
+// progress.
 func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
 	if len(partitions) < 2 {
 		return false
@@ -144,9 +145,9 @@ func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
 		})
 }
 
-// End commits or aborts a transaction in the partitions in which it may have records or offsets. They refuse epochs
-// below txn.Epoch from then on. It also succeeds on a full disk, and for topics that have been deleted. commitMs is the
-// result of Prepare.
+// End commits or aborts a transaction in the partitions in which it may have records or offsets. These partitions
+// refuse epochs below txn.Epoch from then on. End also succeeds on a full disk, and for topics that have been deleted.
+// commitMs is the result of Prepare.
 func (p *Partitions) End(
 	ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID,
 ) error {
@@ -157,7 +158,7 @@ func (p *Partitions) End(
 	return cmp.Or(p.run(ctx, step)...)
 }
 
-// run takes a step in all its targets, and returns the result of each.
+// run executes a step in all its targets, and returns the result of each.
 func (p *Partitions) run(ctx context.Context, step proposal.TxnStep) []error {
 	errs, _ := p.runTimed(ctx, step)
 	return errs
@@ -194,8 +195,8 @@ func (p *Partitions) runTimed(ctx context.Context, step proposal.TxnStep) (errs 
 	return errs, times
 }
 
-// runIn takes a step in those of its targets that locate expects in one shard, and sets their elements of errs. It
-// returns the log time with which the shard has answered a TxnPrepare.
+// runIn executes a step in one shard, for the targets with the given indexes, and sets their elements of errs. For a
+// TxnPrepare, it returns the log time of the shard.
 func (p *Partitions) runIn(
 	ctx context.Context, shard uint64, step proposal.TxnStep, indexes []int, errs []error,
 ) (logMs int64) {
@@ -208,7 +209,8 @@ func (p *Partitions) runIn(
 		codes, logMs = codes[:len(indexes)], (&wire.Reader{Rest: codes[len(indexes):]}).Int()
 	}
 	if slices.Contains(codes, byte(proposal.NotOpen)) {
-		// With an outdated topic table, an end could take a moved partition for deleted and leave it open for ever.
+		// With an outdated topic table, End could mistake a moved partition for a deleted one, and leave its
+		// transaction open forever.
 		err = p.shards.Confirm(ctx, bus.MetaShard)
 	}
 	for n, i := range indexes {
@@ -239,7 +241,8 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 	return r.Body, nil
 }
 
-// ExplainNotOpen returns the result for a partition that was not in a shard. The topic table has been confirmed since.
+// ExplainNotOpen returns the result for a partition that was not found in the shard in: it has moved, has been deleted,
+// or has not been opened yet. The caller must have confirmed the metadata shard since then.
 func (p *Partitions) ExplainNotOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
 	switch topic, shard := p.shards.LocateID(id); {
 	case topic != nil && shard != in:

@@ -22,10 +22,10 @@ import (
 )
 
 const (
-	// maxCopyWait is how long a node waits for a copy of a damaged payload that it has to apply, before it gives up and
-	// ends. The other nodes may be starting too.
+	// maxCopyWait is how long a node waits for an intact copy of a damaged payload that it has to apply. After that, it
+	// shuts down. The wait is long because the other nodes may be starting too.
 	maxCopyWait = 20 * time.Second
-	// copyTimeout bounds one call for such a copy, and copyPause is the time between two rounds of calls.
+	// copyTimeout limits one request for such a copy, and copyPause is the time between two rounds of requests.
 	copyTimeout = 5 * time.Second
 	copyPause   = 200 * time.Millisecond
 )
@@ -63,11 +63,11 @@ func New(
 // UseStore sets the store of the replica's state machine.
 func (p *Files) UseStore(store *fsm.Store) { p.store = store }
 
-// BlocksRequest asks for the blocks that a raft entry appends to a partition, back to back.
+// BlocksRequest asks for the concatenated blocks that a raft entry appends to a partition.
 type BlocksRequest struct {
 	Shard, Index uint64
 	Partition    state.PartitionID
-	Payload      log.Payload // its size and checksum identify the blocks: the entry may differ until it is committed
+	Payload      log.Payload // size and checksum of the blocks; an uncommitted entry may differ between nodes
 }
 
 // Stored implements fsm.Payloads.
@@ -106,8 +106,8 @@ func (p *Files) damaged(first, last uint64) []raftlog.Damage {
 	return p.raftLog.DB().Damaged(p.shard, p.replica, first, last)
 }
 
-// RepairUnapplied repairs the entries that the replica has yet to apply. It is called before raft starts: as the
-// leader, this node could neither send nor commit a damaged entry.
+// RepairUnapplied repairs the entries that the replica has yet to apply. It is called before raft starts, because a
+// leader could neither send nor commit a damaged entry.
 func (p *Files) RepairUnapplied(ctx context.Context) error {
 	lost, err := p.repairForApply(ctx, p.store.Applied()+1, math.MaxUint64)
 	for _, d := range lost {
@@ -116,8 +116,8 @@ func (p *Files) RepairUnapplied(ctx context.Context) error {
 	return err
 }
 
-// repairForApply repairs the entries from first to last, and returns the damage that they are applied with. In a
-// cluster it waits for a copy, and there is no such damage.
+// repairForApply repairs the entries from first to last before they are applied. It returns the damage that cannot be
+// repaired, whose records are lost. In a cluster it waits for an intact copy instead, and fails if none arrives.
 func (p *Files) repairForApply(ctx context.Context, first, last uint64) (lost []raftlog.Damage, err error) {
 	for _, d := range p.damaged(first, last) {
 		err := p.repair(ctx, &d, false)
@@ -137,7 +137,7 @@ func (p *Files) repairForApply(ctx context.Context, first, last uint64) (lost []
 	return lost, nil
 }
 
-// awaitCopy tries to repair a piece until maxCopyWait has passed.
+// awaitCopy keeps trying to repair the damage d until maxCopyWait has passed.
 func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 	p.logger.Warn("a payload file is damaged: waiting for a node that has its records", "shard", p.shard, "error", d.Err)
 	ctx, cancel := context.WithTimeout(ctx, maxCopyWait)
@@ -149,21 +149,22 @@ func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 	return err
 }
 
-// mayLose reports whether an entry may be applied although a piece is damaged, so that only its records are lost. That
-// is the best that a single node can do. But whether a compacted partition took the records depends on their keys, and
-// a wrong guess would change the offsets of all later ones.
+// mayLose reports whether an entry may be applied despite the damage d, losing only the damaged records. That is the
+// best that a node without a cluster can do. It is not possible in a compacted partition: whether that accepted the
+// records depends on their keys, and a wrong guess would shift the offsets of all later records.
 func (p *Files) mayLose(d *raftlog.Damage) bool {
 	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
 	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
 }
 
-// RepairReported tries to repair the damage that reads have found. It returns the last applied entry that may remain
-// damaged, or 0.
+// RepairReported tries to repair the damage that reads have found. It returns the index of the last applied entry that
+// may still be damaged, or 0.
 func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 	if len(p.damaged(0, math.MaxUint64)) == 0 {
 		return 0
 	}
-	// Later entries may be intact in raft's memory, and must not be replaced by what is on the disk.
+	// Verify only applied entries. Raft may still have later ones intact in memory, and these must not be replaced by
+	// the versions on disk.
 	applied := p.store.Applied()
 	p.raftLog.DB().VerifyPayloads(p.shard, p.replica, applied)
 	for _, d := range p.damaged(0, math.MaxUint64) {
@@ -176,15 +177,15 @@ func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 			p.logger.Warn("a payload file could not be repaired, so its entries are removed from the raft log",
 				"shard", p.shard, "damage", d.Err, "error", err)
 		}
-		break // the other pieces would probably wait for the same nodes
+		break // the remaining repairs would probably wait for the same nodes
 	}
 	return unrepaired
 }
 
 var errNoCopy = errors.New("no other copy of the records was found")
 
-// repair makes one attempt to repair a piece. If repairRecords is true, it first has the partition repair or report the
-// same damage. That waits for the state machine, so Update must not ask for it.
+// repair makes one attempt to repair the damage d. If repairRecords is true, the partition first repairs or reports the
+// same damage in its own log. That waits for the state machine, so calls from Update must pass false.
 func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
 	blocks := p.FindLocal(r, repairRecords)
@@ -201,7 +202,7 @@ func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords boo
 	return nil
 }
 
-// FindLocal returns the blocks of a request from the raft log or the partition, nil if neither has them intact.
+// FindLocal returns the requested blocks from the local raft log or partition, or nil if neither has them intact.
 func (p *Files) FindLocal(r *BlocksRequest, repairRecords bool) []byte {
 	var blocks []byte
 	if cmd, _, err := p.raftLog.Proposal(p.shard, p.replica, r.Index); err == nil {
@@ -220,7 +221,8 @@ func (p *Files) FindLocal(r *BlocksRequest, repairRecords bool) []byte {
 	return blocks
 }
 
-// fetch returns the blocks of a request from another node, nil if none sends them. Release 0.5 refuses the call.
+// fetch returns the requested blocks from another node, or nil if no node sends them. Release 0.5 does not support the
+// call.
 func (p *Files) fetch(ctx context.Context, r *BlocksRequest) []byte {
 	for _, node := range p.others.Names() {
 		call, cancel := context.WithTimeout(ctx, copyTimeout)

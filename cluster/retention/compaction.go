@@ -23,7 +23,7 @@ import (
 const (
 	// compactBytesPerSecond limits how fast compaction reads and writes segments.
 	compactBytesPerSecond = 64 << 20
-	// minCompactBytes is the minimum size of new records for which a partition is compacted before a deadline requires it.
+	// minCompactBytes is the minimum size of new records that triggers a compaction before a deadline requires one.
 	minCompactBytes = 4 << 20
 )
 
@@ -31,7 +31,7 @@ const (
 type compactionRules struct {
 	on             bool
 	minLag, maxLag int64 // see bus.MinCompactionLag and bus.MaxCompactionLag
-	deletions      int64 // how long the records that delete a key are kept
+	deletions      int64 // how long tombstones are kept
 	memoryBytes    int64 // not a setting, see compaction.Options
 }
 
@@ -47,8 +47,8 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 	}, err
 }
 
-// RunCompaction compacts the partitions of this node whose topic is compacted, until ctx ends. Each replica does so by
-// itself. The leader of a shard only decides which deletion records are old enough to be removed.
+// RunCompaction compacts this node's partitions of compacted topics at the given interval, until ctx ends. Each replica
+// compacts its own files. The leader of a shard only decides which tombstones are old enough to be removed.
 func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 	compactor := s.NewCompactor()
 	for range tick.Every(ctx, every) {
@@ -59,10 +59,10 @@ func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 // Compactor compacts partitions. It is not safe for concurrent use.
 type Compactor struct {
 	storage   *Storage
-	deletions map[state.PartitionID]log.Offset // state.Compaction.Deletions at the last round
+	deletions map[state.PartitionID]log.Offset // each partition's state.Compaction.Deletions in the last round
 }
 
-// NewCompactor returns a compactor that has not seen any partition yet.
+// NewCompactor returns a Compactor that has not seen any partition yet.
 func (s *Storage) NewCompactor() *Compactor {
 	return &Compactor{storage: s, deletions: make(map[state.PartitionID]log.Offset)}
 }
@@ -94,8 +94,8 @@ func (c *Compactor) CompactAll(ctx context.Context) (first error) {
 	return first
 }
 
-// topicsToCompact returns the topics in which compactPartition may have something to do: those that are to be
-// compacted, and those with a partition on this node whose compaction has yet to end. They are sorted by name.
+// topicsToCompact returns the topics in which compactPartition may have work, sorted by name. These are the topics
+// whose settings ask for compaction, and those with a local partition whose compaction is still switched on.
 func (s *Storage) topicsToCompact() []*state.Topic {
 	active := make(map[uint64]bool)
 	for _, in := range s.shards.Locals() {
@@ -110,8 +110,8 @@ func (s *Storage) topicsToCompact() []*state.Topic {
 	})
 }
 
-// compactPartition does what is due in one partition. It reads the rules itself, because they may have changed while
-// the partition before was compacted.
+// compactPartition does the work that is due in one partition. It reads the rules again, because they may have changed
+// during the compaction of the previous partition.
 func (s *Storage) compactPartition(
 	ctx context.Context, t *state.Topic, shard *shards.Local, id state.PartitionID,
 	deletions map[state.PartitionID]log.Offset, cuts *cutCache,
@@ -133,7 +133,8 @@ func (s *Storage) compactPartition(
 	case !rules.on || !c.Active():
 		return nil
 	}
-	// A query saves its state when it finds the partition compacted, so only the beginning of compaction has to wait.
+	// A query saves its state as soon as it sees that the partition is compacted. So only the first compaction has to
+	// wait for replays.
 	isReplayed := func() bool {
 		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
 	}
@@ -145,34 +146,35 @@ func (s *Storage) compactPartition(
 	if err := compactFiles(ctx, shard, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.Leads() {
 		return err
 	}
-	// The replicas may remove deletions once everybody has had time to read them. That time begins when the records that
-	// they replace are removed, which is minLag after Through was set.
+	// The replicas may remove tombstones once all readers have had time to see them. That period begins when the
+	// records that they delete are removed, which is minLag after Through was set.
 	c, _, settled, m := shard.Store.Compaction(id)
 	visible := shard.Store.Visibility(id, p)
 	age, end := shard.Clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
 	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == end {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout) // the partitions of other shards wait for this one
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout) // so that one shard cannot block the others
 	defer cancel()
-	// A source's cut, an open transaction or a pin may have stopped compaction before Through. The replaced records are
-	// then still there, so their tombstones must stay: restart the period, and keep both offsets.
+	// A source's cut, an open transaction or a pin may have stopped compaction before Through. The deleted records then
+	// still exist, so their tombstones must stay. Restart the period, and keep both offsets.
 	if !cut.Whole || (visible.HeldBy != nil || until < c.Through) && p.Sealed(settled, m).Compact < c.Through {
 		return proposeCompaction(ctx, s.config.Router, shard.Shard, id, c.Through, c.Deletions)
 	}
 	return proposeCompaction(ctx, s.config.Router, shard.Shard, id, end, c.Through)
 }
 
-// cutCache has the cut of the source that was last asked for. The topics of a source are neighbours in the topic table,
-// so a round of compaction decodes each cut once. An older cut is safe, because the offsets of a cut never decrease.
+// cutCache caches the cut of the most recently requested source. The topics of a source are adjacent in the topic
+// table, so a round of compaction decodes each cut only once. An outdated cut is safe, because the offsets of a cut
+// never decrease.
 type cutCache struct {
 	source string
 	shard  *shards.Local
 	cut    bus.Cut
 }
 
-// of returns the cut of a topic in a replica. Only the records before its end may be removed, or replace others. For a
-// topic that no source owns, it is beyond all records.
+// of returns the cut of topic t in the replica in. Only records before the end of the cut may be removed, or replace
+// other records. For a topic that no source owns, the end is beyond all records.
 func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
@@ -191,14 +193,16 @@ func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	return c.cut.Topics[t.ID], nil
 }
 
-// reconcileCompaction begins or ends the compaction of a partition as the settings of its topic say. It completes a change
-// of settings that was interrupted, or that was made while the cluster had nodes of release 0.3 or earlier.
+// reconcileCompaction switches the compaction of a partition on or off, to match the settings of its topic. It
+// completes a change of settings that was interrupted, or that was made while the cluster had nodes of release 0.3 or
+// earlier.
 func (s *Storage) reconcileCompaction(
 	ctx context.Context, t *state.Topic, shard *shards.Shard, id state.PartitionID, cut log.Offset,
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
-	// Settings change before partitions do. So settings that are confirmed after reading the partition are not older.
+	// Settings change before partitions do. So read the partition first: settings that are confirmed afterwards cannot
+	// be older than its state.
 	c, p, _, _ := shard.Store.Compaction(id)
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
@@ -214,7 +218,7 @@ func (s *Storage) reconcileCompaction(
 	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
 }
 
-// CompactNewPartitions begins the compaction of the new partitions of a topic, from the given one on, if the topic is compacted.
+// CompactNewPartitions switches on compaction in the partitions from number first on, if the topic is compacted.
 func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, first int) error {
 	if rules, err := s.compactionRules(t); err != nil || !rules.on {
 		return err
@@ -222,12 +226,12 @@ func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, firs
 	return s.beginCompaction(ctx, t, first)
 }
 
-// beginCompaction begins the compaction of the partitions of a topic from the given one on, so that they refuse records
-// without a key.
+// beginCompaction switches on compaction in the partitions from number first on. They then refuse records without a
+// key.
 func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
 	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
 		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Get(t.Shards[partition])
-		// If the partition was compacted before, queries still have to learn which deletions it may lack.
+		// Keep the offset Deletions of an earlier compaction, because it tells queries which tombstones may be missing.
 		p, err := s.shards.AwaitPartition(ctx, t.Name, partition)
 		if err == nil {
 			err = proposeCompaction(ctx, s.config.Forwarding, shard, id, p.Deletions, p.Deletions)
@@ -239,7 +243,7 @@ func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int
 	return nil
 }
 
-// endCompaction ends the compaction of the partitions of a topic, so that they accept records without a key.
+// endCompaction switches off compaction in all partitions of a topic. They then accept records without a key.
 func (s *Storage) endCompaction(ctx context.Context, t *state.Topic) error {
 	for partition, shard := range t.Shards {
 		id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
@@ -264,8 +268,8 @@ func proposeEndOfCompaction(ctx context.Context, r *routing.Router, shard *shard
 	return err
 }
 
-// lagOffsets returns the offsets at which the records begin that are younger than the minimum lag, and those that are
-// younger than the maximum lag.
+// lagOffsets returns two offsets: young is the first record that is younger than the minimum lag, and overdue is the
+// first that is younger than the maximum lag.
 func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
 	now := s.Clock.NowMs()
 	young = math.MaxInt64
@@ -280,9 +284,9 @@ func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young
 	return young, overdue, err
 }
 
-// compactFiles compacts the files of a partition if that is worth it or due, up to cut and the stable offset at most.
-// deletions has, for each partition, the value that state.Compaction.Deletions had at the last call. It removes nothing
-// while isReplayed is true.
+// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. It
+// compacts no further than cut and the stable offset, and removes nothing while isReplayed returns true. deletions has
+// the value of state.Compaction.Deletions at the last call, by partition.
 func compactFiles(
 	ctx context.Context, s *shards.Local, id state.PartitionID, rules compactionRules, cut log.Offset,
 	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
@@ -299,14 +303,15 @@ func compactFiles(
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(minCompactBytes, sealed.CompactBytes/2)
-	// New records in sealed segments count too, unless they are enough by themselves: then they are compacted without
-	// this segment, or wait for the minimum lag or the cut, and sealing in each round would only make small files.
+	// Decide whether to seal the active segment. New records in sealed segments count towards that, unless they reach
+	// the threshold alone. In that case they are compacted without the active segment, or are waiting for the minimum
+	// lag or the cut. Sealing in every round would then only create small files.
 	newBytes := end.SizeBytes
 	if fresh := sealed.Bytes - sealed.CompactBytes; fresh < worth {
 		newBytes += fresh
 	}
 	if min(end.Next, cut) > end.Segment && (newBytes >= worth || end.Segment < max(c.Through, overdue)) {
-		// The segment can be compacted once a checkpoint does not need it.
+		// A segment can only be compacted after it is sealed and covered by a checkpoint.
 		if err := p.Seal(); err != nil {
 			return err
 		}
@@ -315,7 +320,7 @@ func compactFiles(
 		}
 		_, _, until, m = s.Store.Compaction(id)
 	}
-	until = min(until, young, cut) // a segment with a young record, or one after the cut, stays as it is
+	until = min(until, young, cut) // skip segments with a young record or one after the cut
 	sealed = p.Sealed(until, m)
 	last, known := deletions[id]
 	fresh := sealed.Bytes - sealed.CompactBytes

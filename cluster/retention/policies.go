@@ -11,9 +11,9 @@ import (
 	"leat/log/bus"
 )
 
-// Retention policies are documents of the metadata shard, see docs/internals/formats/proposal.md: "retention/*" for all
-// topics, "retention/7" for topic number 7, "retention/7/0" for its partition 0. For each bound, the most specific
-// policy that sets it applies. A policy is deleted with its topic.
+// Retention policies are documents of the metadata shard, see docs/internals/formats/proposal.md. The key is
+// "retention/*" for all topics, "retention/7" for the topic with ID 7, and "retention/7/0" for its partition 0. Each
+// limit comes from the most specific policy that sets it. A policy is deleted with its topic.
 const retentionPrefix = "retention/"
 
 func retentionKey(t *state.Topic, partition int32) string {
@@ -26,13 +26,13 @@ func retentionKey(t *state.Topic, partition int32) string {
 	return retentionPrefix + strconv.FormatUint(t.ID, 10) + "/" + strconv.Itoa(int(partition))
 }
 
-// storedPolicy is a decoded document. The zero value stands for a missing one.
+// storedPolicy is the decoded document of a policy. The zero value stands for a missing document.
 type storedPolicy struct {
 	bus.Retention
 	err error // why it cannot be decoded
 }
 
-// inherit returns the combination of a policy with a wider one.
+// inherit returns p with its unset fields taken from the wider policy.
 func (p storedPolicy) inherit(wider storedPolicy) storedPolicy {
 	return storedPolicy{err: cmp.Or(wider.err, p.err), Retention: bus.Retention{
 		TTLMs: cmp.Or(p.TTLMs, wider.TTLMs), MaxBytes: cmp.Or(p.MaxBytes, wider.MaxBytes),
@@ -86,14 +86,14 @@ func decodePolicy(d bus.Doc) storedPolicy {
 	return storedPolicy{Retention: decoded}
 }
 
-// of returns the policies of a topic, combined with that for all topics.
+// of returns the policies of a topic. Unset fields are inherited from the policy for all topics.
 func (p policies) of(topic uint64) topicPolicies {
 	own := p.topics[topic]
 	own.topic = own.topic.inherit(p.all)
 	return own
 }
 
-// of returns the policy that applies to a partition. A bound of 0 means no limit.
+// of returns the policy that applies to a partition. A limit of 0 means unlimited.
 func (t *topicPolicies) of(partition int32) (bus.Retention, error) {
 	p := t.partitions[partition].inherit(t.topic)
 	if p.err != nil {

@@ -11,24 +11,26 @@ import (
 	"leat/log/bus"
 )
 
-// A query with a backlog saves its state only every few seconds, and after a crash reads the records since then again.
-// Retention, compaction and DeleteBefore leave these records alone until the next save, however long that takes.
-// They do not protect records that a running query has not read yet.
+// A query with a backlog saves its state only every few seconds. After a crash, it reads the records since the last
+// save again: that range is its replay. Retention, compaction and DeleteBefore keep these records until the next save,
+// however long that takes. They do not protect records that a running query has not read yet.
 
-// Replays returns the records of some topics that queries would have to read again if they crashed now.
+// Replays returns the ranges of the given topics that queries would have to read again if they crashed now.
 type Replays func(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange
 
-// UseReplays sets how the Storage learns of these records; without it, there are none. Call it before any other method.
+// UseReplays sets the function that reports replays. Without it, no records are kept for them. Call it before the node
+// runs.
 func (s *Storage) UseReplays(r Replays) { s.replays = r }
 
 const (
-	// maxReplayWait limits how long DeleteBefore waits for a query to save its state. A running query needs half of it.
+	// maxReplayWait limits how long DeleteBefore waits for a query to save its state. A running query saves within half
+	// that time.
 	maxReplayWait = 10 * time.Second
-	// replayCheckEvery is how often it looks meanwhile.
+	// replayCheckEvery is the interval at which DeleteBefore checks the replays while it waits.
 	replayCheckEvery = 100 * time.Millisecond
 )
 
-// replayed calls s.replays if there is one.
+// replayed returns the replays in the given topics, or nil if UseReplays was not called.
 func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicPartition][]bus.OffsetRange {
 	if s.replays == nil || len(topics) == 0 {
 		return nil
@@ -38,10 +40,11 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 	return s.replays(ctx, topics)
 }
 
-// beforeReplays lowers the offset before which records are to be deleted, so that the replays keep theirs. It ignores a
-// replay if records after it are to be deleted too. That query loses records in any case, and saves its state when it
-// finds out. So a query that is always behind cannot hold back retention. A query that is not running has a replay
-// without an end.
+// beforeReplays returns the offset up to which records can be deleted without harming a replay, at most before.
+//
+// It ignores a replay that ends below before. That query loses unread records anyway, and saves its state when it
+// notices. So a query that is always behind cannot hold back retention. The replay of a query that is not running has
+// no end.
 func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	kept := before
 	for _, r := range replays {
@@ -52,8 +55,8 @@ func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	return kept
 }
 
-// awaitReplays waits until no replay needs the records of a partition from first up to before. The error is Unavailable
-// if that takes too long.
+// awaitReplays waits until no replay needs any record of a partition in the range [first, before). The error is
+// Unavailable if that takes too long.
 func (s *Storage) awaitReplays(ctx context.Context, at bus.TopicPartition, first, before log.Offset) error {
 	limit := maxReplayWait
 	if deadline, ok := ctx.Deadline(); ok { // leave time for the deletion

@@ -15,15 +15,15 @@ import (
 	"leat/log/bus"
 )
 
-// namedSuffix follows the key of a topic's retention policy in the key of the document with its bus.NamedSettings, as
-// in "retention/7/named". Every change writes the policy too, so the version of the policy covers both.
+// namedSuffix is appended to the key of a topic's retention policy to form the key of its bus.NamedSettings, as in
+// "retention/7/named". Every change also writes the policy, so the version of the policy covers both documents.
 const namedSuffix = "/named"
 
-// ChangeSettings changes the settings of a topic. With a partition, or with the topic "*" for all topics, it changes a
-// retention policy, of which only the bounds count.
+// ChangeSettings changes the settings of a topic. For a single partition, or for the topic "*" (all topics), it changes
+// only a retention policy, and only the limits of that policy have an effect.
 //
-// change gets the current settings, with a map that it may modify. If they are changed concurrently, it is called
-// again with the newer ones, so no change is lost. If it returns an error, nothing is changed.
+// change receives the current settings, and may modify them, including their map. After a concurrent change it is
+// called again with the newer settings, so no change is lost. If it returns an error, nothing is changed.
 func (s *Storage) ChangeSettings(
 	ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error,
 ) error {
@@ -52,7 +52,8 @@ func (s *Storage) topicToChange(ctx context.Context, topic string, partition int
 	return t, err
 }
 
-// tryChange changes the settings under a key. The error is Conflict "fenced" if they have changed since it read them.
+// tryChange makes one attempt to change the settings stored under key. The error is Conflict "fenced" after a
+// concurrent change.
 func (s *Storage) tryChange(
 	ctx context.Context, t *state.Topic, key string, change func(*bus.TopicSettings) error,
 ) error {
@@ -71,7 +72,7 @@ func (s *Storage) tryChange(
 	if t != nil && t.Owned && changed.Retention.Cleanup != old.Retention.Cleanup {
 		return bus.OwnedError(t.Name, bus.AlwaysCompacted)
 	}
-	// A full disk admits the change, because a shorter retention is how space is freed.
+	// The change is allowed on a full disk, because shortening the retention is how space is freed.
 	txn := bus.Txn{Shard: bus.MetaShard, Fence: &bus.Fence{Key: key, Version: version}, Frees: true}
 	docs := settingsDocs(changed)
 	for _, d := range docs {
@@ -81,12 +82,12 @@ func (s *Storage) tryChange(
 	if _, err := s.config.Documents.Transact(ctx, txn); err != nil {
 		return fmt.Errorf("change %s: %w", key, err)
 	}
-	if !maps.Equal(changed.Named, old.Named) { // they have the rules for the batches of producers
+	if !maps.Equal(changed.Named, old.Named) { // every node validates appends against these
 		s.config.Router.AwaitMetadata(ctx)
 	}
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
-		// beginCompaction continues from where an earlier compaction has ended.
+		// Confirm the shards, because beginCompaction reads where an earlier compaction has ended.
 		reading := s.shards.WithScope(ctx, readscope.Of(t.Shards...))
 		for _, in := range s.shards.OfTopic(t) {
 			if err := s.shards.ConfirmUnlessDown(reading, in.ID); err != nil {
@@ -114,7 +115,7 @@ func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 	return nil
 }
 
-// Settings returns the settings that a topic has itself, or for "*" the policy for all topics.
+// Settings returns a topic's own settings, without inherited ones. For "*", it returns the policy for all topics.
 func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
 	t := s.shards.Topic(topic)
 	if t == nil && topic != "*" {
@@ -134,7 +135,7 @@ func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
 	return named, err
 }
 
-// readSettings returns the settings under a key as they were at one moment, and their version.
+// readSettings returns a consistent pair of the policy and the named settings stored under key, and their version.
 func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version uint64, err error) {
 	for {
 		if settings.Retention, version, err = readSettingsDoc[bus.Retention](s, key); err != nil {
@@ -155,7 +156,7 @@ func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, er
 	if !ok {
 		return value, 0, nil
 	}
-	var decoded T // on the heap, so it is only declared when it is needed
+	var decoded T // escapes to the heap, so it is declared after the early return
 	if err := json.Unmarshal(d.Value, &decoded); err != nil {
 		return value, 0, fault.New(fault.Corrupt, "corrupt", "document %q: %w", key, err)
 	}

@@ -31,18 +31,18 @@ import (
 // retentionEvery is the interval at which retention policies are enforced.
 const retentionEvery = time.Second
 
-// Storage deletes old records, according to retention policies and on request.
+// Storage has the settings of topics, deletes and compacts their records, and reports the free disk space.
 type Storage struct {
 	config  Config
 	shards  *shards.Set // config.Shards
 	replays Replays     // may be nil
 }
 
-// Config has what a Storage uses.
+// Config has the dependencies of a Storage.
 type Config struct {
 	Shards     *shards.Set
 	Peers      *members.Peers
-	Router     *routing.Router // changes settings and deletes records; may refuse to forward
+	Router     *routing.Router // for the writes of callers; may redirect instead of forwarding
 	Forwarding *routing.Router // always forwards to the leader
 	Documents  Transactor      // writes through Router
 	Pins       Pins
@@ -62,10 +62,11 @@ type Pins interface {
 	FirstNeeded(p *log.Partition) (log.Offset, error)
 }
 
-// New returns a Storage that knows no replays yet.
+// New returns a Storage. It keeps no records for replays until UseReplays is called.
 func New(c Config) *Storage { return &Storage{config: c, shards: c.Shards} }
 
-// Retention returns the policy that a topic itself has, or otherwise that for all topics. A bound of 0 means no limit.
+// Retention returns the policy that applies to a topic: its own limits, or else those for all topics. A limit of 0
+// means unlimited.
 func (s *Storage) Retention(topic string) (bus.Retention, error) {
 	return s.PartitionRetention(topic, bus.AnyPartition)
 }
@@ -79,7 +80,7 @@ func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retenti
 	return s.policy(t, partition)
 }
 
-// policy returns the combination of all policies for a partition. A bound of 0 means no limit.
+// policy returns the effective policy of a partition. A limit of 0 means unlimited.
 func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error) {
 	var docs []bus.Doc
 	for _, key := range []string{retentionKey(nil, 0), retentionKey(t, bus.AnyPartition), retentionKey(t, partition)} {
@@ -137,7 +138,7 @@ type Trimmer struct {
 	idle    map[uint64]idlePeriod // by shard
 }
 
-// NewTrimmer returns a trimmer whose first round searches all shards.
+// NewTrimmer returns a Trimmer whose first round searches all shards.
 func (s *Storage) NewTrimmer() *Trimmer {
 	return &Trimmer{storage: s, idle: make(map[uint64]idlePeriod)}
 }
@@ -160,17 +161,19 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 	return err
 }
 
-// idlePeriod is a time in which the policies require no trim in a shard. It also ends when that shard or the metadata shard
-// applies an entry, which may add records or change a policy. Compaction and repair do not end it: they add no records.
+// idlePeriod is a period in which the policies require no trim in a shard, so the shard need not be searched. It ends
+// at untilMs, or as soon as the shard or the metadata shard applies an entry, which may add records or change a policy.
+// Compaction and repair do not end it, because they add no records.
 type idlePeriod struct {
-	applied, metaApplied uint64 // raft indexes
+	applied, metaApplied uint64 // the raft indexes at which the period began
 	untilMs              int64  // log time at which the first record expires
 }
 
-// dueTrims returns the trims that the policies require in the shards whose leader is this node. If a partition cannot
-// be read, for example because a file is damaged, it returns the first such error and the trims of the others.
+// dueTrims returns the trims that the policies require in the shards that this node leads. If a partition cannot be
+// read, for example because a file is damaged, it returns the first such error together with the trims of the other
+// partitions.
 //
-// It skips the shards that are in a lull, and updates idle for the others.
+// It skips the shards that are in an idle period, and updates idle for the others.
 func (s *Storage) dueTrims(ctx context.Context, idle map[uint64]idlePeriod) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
@@ -230,7 +233,7 @@ func dueTrims(s *shards.Shard, topics []*state.Topic, all policies) (trims []sta
 	return trims, expiryMs, err
 }
 
-// dueTrim is like dueTrims, for one partition. The First of the trim is 0 if there is nothing to delete.
+// dueTrim is like dueTrims, for one partition. trim.First is 0 if there is nothing to delete.
 func dueTrim(s *shards.Shard, id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
 	trim.ID = id
 	policy, err := own.of(id.Partition)
@@ -239,7 +242,7 @@ func dueTrim(s *shards.Shard, id state.PartitionID, own *topicPolicies) (trim st
 	}
 	p, _ := s.Store.Partition(id)
 	if p == nil {
-		return trim, 0, nil // it is being opened or restored, and may have expired records then
+		return trim, 0, nil // it is being opened or restored, so check again in the next round
 	}
 	first := p.First()
 	kept, expiryMs, err := firstKept(s, p, policy)
@@ -249,8 +252,8 @@ func dueTrim(s *shards.Shard, id state.PartitionID, own *topicPolicies) (trim st
 	return trim, expiryMs, err
 }
 
-// firstKept returns the first offset that a policy keeps in a partition of the shard, and the log time until which its
-// TTL removes no further record.
+// firstKept returns the first offset that a policy keeps in a partition. expiryMs is the log time at which the TTL will
+// remove the next record.
 func firstKept(s *shards.Shard, p *log.Partition, policy bus.Retention) (first log.Offset, expiryMs int64, err error) {
 	first, expiryMs = p.First(), math.MaxInt64
 	if policy.TTLMs > 0 {
@@ -301,9 +304,9 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// DeleteBefore deletes the records before an offset. It returns their number and the disk space that was freed in
-// bytes. Only whole segments are removed, see log.Partition.DropTrimmed. The error is Unavailable if a query needs
-// the records for a replay, see KeepForReplays.
+// DeleteBefore deletes the records before an offset. It returns their number and the bytes of disk space that were
+// freed. Only whole segments are removed, see log.Partition.DropTrimmed. The error is Unavailable if a query needs the
+// records for a replay, see Replays.
 func (s *Storage) DeleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
@@ -317,7 +320,7 @@ func (s *Storage) DeleteBefore(
 func (s *Storage) deleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
-	// The transaction deletes no record beyond the end that this node knows.
+	// Get the latest end offset first, because the transaction deletes nothing beyond the end that this node knows.
 	old, err := s.shards.LatestPartition(ctx, topic, partition)
 	if err != nil {
 		return 0, 0, err
@@ -352,8 +355,8 @@ func (s *Storage) Shortage() int64 {
 	return lack
 }
 
-// AdmitCopy returns an error if this node has no space for bytes of a local copy of data that the log has. Otherwise it
-// counts them as written.
+// AdmitCopy reserves disk space for a local copy of data that is also in the log. It returns an error if this node has
+// no space for that many bytes.
 func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(bytes) }
 
 // Spare returns how many bytes can be added to the disk of this node before it begins to free space.

@@ -13,13 +13,13 @@ import (
 	"leat/internal/tick"
 )
 
-// Entry identifies a raft entry that a node has to apply.
+// Entry asks a node to wait until it has applied a raft entry.
 type Entry struct {
 	Shard, Index uint64
 	TimeoutMs    int64
 }
 
-// EntryAt identifies a raft entry that a third node has to apply.
+// EntryAt asks a node to relay an Entry to the node named Node.
 type EntryAt struct {
 	Node  string
 	Place Entry
@@ -28,7 +28,7 @@ type EntryAt struct {
 // awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
 const awaitEvery = 100 * time.Millisecond
 
-// AwaitVoters waits until every voting member has applied a committed entry.
+// AwaitVoters waits until every voting replica of a shard has applied the committed entry at index.
 func (r *Router) AwaitVoters(ctx context.Context, s *shards.Shard, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
@@ -46,8 +46,8 @@ func (r *Router) AwaitVoters(ctx context.Context, s *shards.Shard, index uint64)
 		strings.Join(missing, ", ")).With("committed", true).With("missing", missing)
 }
 
-// AwaitReachable waits until the reachable members that keep a shard have applied what this node has. It returns the
-// names of those that have not when ctx ends.
+// AwaitReachable waits until the reachable replicas of a shard have applied everything that this node has applied. It
+// returns the names of the members that are still behind when ctx ends.
 func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing []string) {
 	now := r.peers.Members()
 	others := slices.DeleteFunc(slices.Clone(now.Members), func(m membership.Member) bool {
@@ -59,11 +59,11 @@ func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing [
 // metadataTimeout is how long AwaitMetadata waits for a node.
 const metadataTimeout = time.Second
 
-// AwaitMetadata waits until the other nodes have applied the metadata that this one has. An append does not confirm the
-// metadata, which would cost a round trip each time. So a change on which appends depend, such as the number of
+// AwaitMetadata waits until the other nodes have applied the same metadata as this one. An append does not confirm the
+// metadata, because that would cost a round trip each time. So a change on which appends depend, such as the number of
 // partitions, calls AwaitMetadata before it is acknowledged.
 //
-// It skips the nodes that are not reachable, and those that have not yet applied a change for which it waited in vain.
+// It skips unreachable nodes, and nodes that still lack a change for which an earlier call has timed out.
 func (r *Router) AwaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
@@ -121,10 +121,10 @@ func (r *Router) awaitOn(ctx context.Context, node string, place Entry) bool {
 	}
 }
 
-// callAwait calls Await of a node, through another one if the link is down. Most other calls need no such detour,
-// because they go to a leader or try each replica.
+// callAwait makes the remote call Await on a node. If the link to the node is down, it relays the call through another
+// node. Most other calls need no relay, because they go to a leader or try each replica.
 func (r *Router) callAwait(ctx context.Context, node string, place Entry) (applied bool) {
-	reply := new(bool) // a late answer may still write it
+	reply := new(bool) // on the heap, because a late answer may still write to it
 	if via := r.peers.Links.Detour(node); via != "" {
 		return r.peers.Network.Call(ctx, via, "AwaitAt", &EntryAt{node, place}, reply) == nil && *reply
 	}

@@ -24,7 +24,7 @@ type Forwarded struct {
 	Ticket    Ticket
 }
 
-// Reply is the result of a Command, or the reason why it was refused.
+// Reply is the result of a Forwarded command, or the reason why it was refused.
 type Reply struct {
 	Code    uint8
 	Body    []byte
@@ -36,7 +36,7 @@ type Reply struct {
 func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) (batch.Result, error) {
 	ticket, release := r.NewTicket(lead.ID, r.stillWanted(ctx, s, lead))
 	defer release()
-	// The order matters: a freeze that begins after this check makes the ticket late.
+	// Check after creating the ticket: if the process freezes after the check, the leader sees that the ticket is late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
@@ -61,13 +61,13 @@ func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Lead
 	if !s.IsBehind() {
 		s.Store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
 	}
-	s.Reader.Promise(a.Outcome.Index) // after the wait, during which it would send all reads to the leader
+	s.Reader.Promise(a.Outcome.Index) // only after the wait, or all reads would go to the leader meanwhile
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
-// WhileLeader returns a context for a call to the leader of a shard. It ends after another leader has been elected: at
-// once if the old one hangs, else after twice OutcomeTimeout. The old leader answers the calls that it has received,
-// but may itself wait OutcomeTimeout for their results.
+// WhileLeader returns a context for a call to the given leader of a shard. The context ends after another leader has
+// been elected: immediately if the old one hangs, otherwise after twice shards.OutcomeTimeout. The delay lets the old
+// leader answer, because it may itself wait that timeout for the result.
 func (r *Router) WhileLeader(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup

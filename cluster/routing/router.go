@@ -31,7 +31,7 @@ type Router struct {
 	admitter *admission.Admitter
 	freezes  *arrival.Freezes
 	clock    func() time.Time
-	tickets  *sync.Map // func() bool by Ticket.Number, of the commands that are being forwarded
+	tickets  *sync.Map // the result of stillWanted for each command being forwarded, by Ticket.Number
 	forwards bool      // forward commands to the leader; otherwise return NotLeader with its address
 }
 
@@ -51,31 +51,32 @@ func (r *Router) Forwards() bool { return r.forwards }
 
 // Command is a command that the leader of a shard has to propose.
 type Command struct {
-	Size   int // upper bound for the bytes that encode appends
+	Size   int // upper bound for the bytes that Encode appends
 	Encode func([]byte) []byte
-	Copies int    // bytes that a node writes in addition when it applies the command
+	Copies int    // further bytes that each replica writes when it applies the command
 	Grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
-	Keyed  *Keyed // the command has an idempotency key and can be repeated; nil = it has none
+	Keyed  *Keyed // the idempotency key, which makes retries safe; nil if there is none
 	ticket Ticket // zero unless another node has forwarded the command
 
-	// At most one of these is set. It has what encode appends, so that growth need not copy a large command.
+	// At most one of the following fields is set. It is the command that Encode writes, so that its memory can be
+	// estimated without encoding a large command twice.
 	Append *proposal.Append
 	Txn    *proposal.Txn
 	body   []byte
 }
 
-// Call executes a command that needs no disk space; see do.
+// Call executes a command that is allowed even if a disk is full. See Do.
 func (r *Router) Call(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
 	return r.Do(ctx, s, Command{Size: size, Encode: encode})
 }
 
-// CallGrowing executes a command that needs disk space; see do.
+// CallGrowing executes a command that needs disk space and memory on every replica. See Do.
 func (r *Router) CallGrowing(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
 	return r.Do(ctx, s, Command{Size: size, Encode: encode, Grows: true})
 }
 
-// Do sends a command to the leader of a shard and waits for the result. If the command certainly had no effect, for
-// example because the shard has no leader, or if it has an idempotency key, do retries until ctx ends.
+// Do sends a command to the leader of a shard and waits for the result. It retries until ctx ends if that is safe: if
+// the command certainly had no effect, for example because the shard has no leader, or if it has an idempotency key.
 func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result batch.Result, err error) {
 	var unknown error // the result of an attempt that may have had an effect
 	err = r.shards.Retry(ctx, s.ID, func(s *shards.Shard, _ uint64) (err error) {
@@ -85,7 +86,7 @@ func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result bat
 		}
 		return err
 	})
-	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader { // a client repeats the call at the leader
+	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader { // the client retries at the leader
 		return result, unknown
 	}
 	return result, err
@@ -98,7 +99,7 @@ func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		return batch.Result{}, r.NotLeader(lead.ID) // also for a stale request: only a client that still waits follows
+		return batch.Result{}, r.NotLeader(lead.ID) // even if stale: a client that has left ignores it
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
@@ -109,9 +110,8 @@ func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch
 	return r.doLocal(ctx, s, lead.Term, c)
 }
 
-// doLocal executes a command in a term in which this node leads the shard. Only the leader can refuse a write for lack
-// of disk space or memory, because followers have to store every committed entry. And only it is sure to know all
-// idempotency keys.
+// doLocal executes a command in the given term, in which this node leads the shard. The admission checks happen here,
+// because followers have to store every committed entry, and only the leader is sure to know all idempotency keys.
 func (r *Router) doLocal(ctx context.Context, s *shards.Shard, term uint64, c Command) (batch.Result, error) {
 	if c.Grows {
 		if err := r.admitter.CheckDisk(ctx, s.ID, c.Size+c.Copies); err != nil {
@@ -131,7 +131,8 @@ func (r *Router) doLocal(ctx context.Context, s *shards.Shard, term uint64, c Co
 	return done, err
 }
 
-// Submit is like doLocal for a command that needs disk space, but does not wait for the result.
+// Submit queues a command in a shard that this node leads, and does not wait for the result. It makes the same
+// admission checks as CallGrowing.
 func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) error {
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return err
@@ -146,17 +147,16 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 	if err != nil {
 		return err
 	}
-	defer s.Growth.Release(growth) // early, but the queue holds few idempotency keys
+	defer s.Growth.Release(growth) // before it is applied, but the queue holds few idempotency keys
 	if err := checkClient(ctx); err != nil {
 		return err
 	}
 	return s.Coalescer.Submit(ctx, lead.Term, c.Size, c.Encode)
 }
 
-// reserveMemory reserves memory for a command. Unless it fails, the caller has to pass the result to
-// shard.growing.release.
+// reserveMemory reserves memory for a command. If it succeeds, the caller has to pass the result to s.Growth.Release.
 func (r *Router) reserveMemory(ctx context.Context, s *shards.Shard, c *Command) (fsm.Growth, error) {
-	if c.Txn != nil { // with enough memory, there is no need to look up the values that it replaces
+	if c.Txn != nil { // try an upper bound first, which avoids looking up the values that it replaces
 		if g := fsm.MaxGrowth(c.Txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growth, g) == nil {
 			return g, nil
 		}
@@ -180,7 +180,7 @@ func (c *Command) growth(store *fsm.Store) fsm.Growth {
 	}
 }
 
-// admitKey returns an error if the shard would forget a recent idempotency key for a new one.
+// admitKey returns an error if storing the new idempotency key k would evict a recent one. k may be nil.
 func admitKey(s *shards.Shard, k *Keyed) error {
 	if k == nil {
 		return nil
@@ -199,7 +199,7 @@ func (r *Router) NotLeader(leader uint64) error {
 		With("leader", url).With("leader_id", name)
 }
 
-// Keyed is an append with an idempotency key.
+// Keyed is the idempotency key of an append, with its partition.
 type Keyed struct {
 	Topic     uint64
 	Partition int32

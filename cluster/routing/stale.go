@@ -12,18 +12,18 @@ import (
 	"leat/internal/fault"
 )
 
-// A client that gets no answer repeats its write at another node, and continues there. If the first node carried out
-// the write later, it would overwrite newer data. These invariants prevent that:
+// A client that gets no answer repeats its write at another node, and continues there. If the first node executed the
+// write later, it would overwrite newer data. These invariants prevent that:
 //
 //  1. A command is appended to the raft log only by the leader that queued it, and only in the same term. See
-//     shard.Propose.
+//     shards.Shard.Propose.
 //  2. If a request depends on a term, its commands are neither queued nor forwarded once that term has ended.
-//  3. After a freeze, the commands of a request that arrived earlier are not forwarded. They are queued only if this
-//     node has led their shard all the time, because then the client cannot have written there in between.
+//  3. After the process was frozen, the commands of a request that arrived earlier are not forwarded. They are queued
+//     only if this node has led their shard all the time, because then the client cannot have written there in between.
 //  4. A forwarded command that reaches the leader late is queued only if its sender still waits for it, and would still
 //     send it.
-//  5. The commands of a delayed request are neither queued nor forwarded once its client has left. Those that are
-//     queued already precede whatever the client writes next.
+//  5. The commands of a delayed request are neither queued nor forwarded once its client has disconnected. Commands
+//     that are already queued precede whatever the client writes next.
 
 // errTermEnded is the error for a command whose request depends on a term that has ended. It was not executed.
 var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
@@ -36,7 +36,8 @@ func checkClient(ctx context.Context) error {
 	return nil
 }
 
-// checkFresh returns an error if a command for a shard with this leader belongs to a stale request.
+// checkFresh returns an error if the request of ctx is stale, so that its command must not be sent to lead, the leader
+// of s.
 func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.Leadership) error {
 	stamp := arrival.FromContext(ctx)
 	if stamp == nil {
@@ -63,28 +64,30 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 	return checkClient(ctx)
 }
 
-// stillWanted returns the function that answers the leader about a command that is being forwarded now.
+// stillWanted returns a function that reports whether a command that is being forwarded now is still wanted. The leader
+// calls it through IsWanted if the command arrives late.
 func (r *Router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
 	sent := time.Now()
 	return func() bool {
-		if time.Since(sent) >= lateAfter { // the leader also asks if its clock is wrong
+		if time.Since(sent) >= lateAfter { // if not, the leader only asked because of clock skew
 			arrival.NoteDelay(ctx)
 		}
 		return r.checkFresh(ctx, s, lead) == nil
 	}
 }
 
-// lateAfter is how long a forwarded command may take to reach the leader before that asks whether it is still wanted.
+// lateAfter is the transit time from which a forwarded command is late. The leader then asks the sender whether it is
+// still wanted.
 const lateAfter = 500 * time.Millisecond
 
 // Ticket identifies a forwarded command at its sender. Nodes of release 0.5 and earlier send the zero Ticket.
 type Ticket struct {
 	Sender, Number uint64
-	SentMs         int64 // the sender's estimate of the leader's wall clock, which is not ahead of it; 0 = unknown
+	SentMs         int64 // when it was sent, by the leader's clock; a lower bound, or 0 if unknown
 }
 
-// NewTicket returns the ticket of a command for a leader. Until the caller calls release, IsWanted answers the leader
-// with the result of wanted.
+// NewTicket returns the ticket for a command that is forwarded to leader. Until the caller calls release, IsWanted
+// returns the result of wanted for that ticket.
 func (r *Router) NewTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
 	t = Ticket{Sender: r.peers.Identity.ReplicaID, Number: rand.Uint64()}
 	t.SentMs = r.peers.WallMsAt(leader)
@@ -98,13 +101,14 @@ func (r *Router) IsWanted(number uint64) bool {
 	return waiting && wanted.(func() bool)()
 }
 
-// checkTicket returns an error if a forwarded command is late, unless its sender confirms that it is still wanted. A
-// wrong clock or a slow network only costs that call.
+// checkTicket returns an error if a forwarded command is late, unless its sender confirms that it is still wanted. So a
+// wrong clock or a slow network only costs an extra call.
 func (r *Router) checkTicket(ctx context.Context, t Ticket) error {
 	if t.Sender == 0 || r.clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
 	}
-	// A late confirmation is outdated too. But if several in a row are late, the network is merely slow.
+	// A confirmation that arrives late may be outdated too, so ask again. If several in a row are late, the network is
+	// merely slow.
 	const maxCalls = 3
 	for range maxCalls {
 		asked := time.Now()

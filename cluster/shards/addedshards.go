@@ -6,8 +6,8 @@ import (
 	"leat/cluster/membership"
 )
 
-// UsableShards returns the open data shards that accept new topics and queries. An added shard does so once its
-// share of the existing ones has moved to it. Shards that are down are left out, unless all of them are.
+// UsableShards returns the open data shards that accept new topics and queries. An added shard accepts them once it has
+// received its share of the existing ones. Shards that are down are left out, unless all of them are down.
 func (set *Set) UsableShards() []*Shard {
 	unusable := func(s *Shard) bool { return !set.IsOpen(s) || set.IsFilling(s) }
 	usable := slices.DeleteFunc(slices.Clone(set.Data()), unusable)
@@ -17,14 +17,14 @@ func (set *Set) UsableShards() []*Shard {
 	return usable
 }
 
-// IsFilling reports whether an added shard still has to get its share of what exists.
+// IsFilling reports whether an added shard is still receiving its share of the existing data.
 func (set *Set) IsFilling(s *Shard) bool {
 	i, added := set.AddedIndex(s), set.peers.Members().Shards
 	return i >= 0 && i < len(added) && added[i].Filling
 }
 
-// IsOpen reports whether clients can use a shard. An added shard needs a leader for that, and every reachable member
-// that keeps it must have opened it.
+// IsOpen reports whether clients can use a shard. An added shard is open once it has a leader, and every reachable
+// member with a replica has opened it.
 func (set *Set) IsOpen(s *Shard) bool {
 	if set.AddedIndex(s) < 0 {
 		return true

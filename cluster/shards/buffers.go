@@ -12,12 +12,12 @@ import (
 )
 
 const (
-	// minBufferBytes is the lowest limit for a buffer of a shard. It is enough for two full proposals.
+	// minBufferBytes is the lower bound of Buffers.Limit. It is enough for two full proposals.
 	minBufferBytes = 2 << 20
-	// minUnappliedBytes is the lowest limit for the committed entries of a shard that wait to be applied. It is twice what
-	// a leader has in flight to a follower.
+	// minUnappliedBytes is how many bytes of committed entries may always wait to be applied in a shard. It is twice
+	// what a leader has in flight to a follower.
 	minUnappliedBytes = 8 << 20
-	// applyWait is how long raft is held up for a replica that applies its entries slowly. It is far below an election
+	// applyWait is how long raft is blocked for a replica that applies its entries slowly. It is far below an election
 	// timeout.
 	applyWait = 100 * time.Millisecond
 	applyPoll = time.Millisecond
@@ -30,6 +30,7 @@ type Buffers struct {
 	raftLog *host.RaftLog
 }
 
+// NewBuffers returns the Buffers of a node, and registers them with the memory budget and the raft log.
 func NewBuffers(budget *memory.Budget, shards *Set, raftLog *host.RaftLog) *Buffers {
 	b := &Buffers{pool: budget.Pool(memory.Replication), shards: shards, raftLog: raftLog}
 	b.pool.Track(b.used)
@@ -37,8 +38,8 @@ func NewBuffers(budget *memory.Budget, shards *Set, raftLog *host.RaftLog) *Buff
 	return b
 }
 
-// Limit returns the present limit in bytes for each buffer of a shard: its queue of proposals, its unapplied entries,
-// and the replaced values that it keeps for watchers. They are rarely all full at once.
+// Limit returns the current limit in bytes for each buffer of a shard. A shard has three: its queue of proposals, its
+// unapplied entries, and the overwritten values that it keeps for watchers. They are rarely all full at once.
 func (b *Buffers) Limit() int64 {
 	dataShards := int64(-1)
 	for _, s := range b.shards.All() {
@@ -54,7 +55,7 @@ func (b *Buffers) used() (bytes int64) {
 	db := b.raftLog.DB()
 	for _, s := range b.shards.Locals() {
 		if applied := s.Store.Memory().Applied; db != nil && applied > 0 {
-			// After a start, further entries wait on the disk.
+			// Cap the size, because after a start most unapplied entries are only on disk.
 			bytes += min(db.BytesAfter(s.ID, s.ReplicaID, applied), max(minUnappliedBytes, b.Limit()))
 		}
 		bytes += s.Coalescer.MemoryBytes()
@@ -62,8 +63,8 @@ func (b *Buffers) used() (bytes int64) {
 	return bytes
 }
 
-// hasRoom reports whether a replica has few unapplied entries up to a raft index, which raft keeps in memory. Only
-// committed entries count, because others may need further entries to be committed.
+// hasRoom reports whether the unapplied entries of a replica up to index are within the limit. Raft keeps such entries
+// in memory. Only committed entries count, because committing the others may require receiving further entries.
 func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	db := b.raftLog.DB()
 	if db == nil {
@@ -91,8 +92,9 @@ func (b *Buffers) paceRead(shard, first uint64) {
 	}
 }
 
-// AcceptsEntries reports whether a replica has room for more entries from its leader. A wait delays all shards on the
-// connection, so after one has timed out there is no other until the replica has had room.
+// AcceptsEntries reports whether a replica has room for more entries from its leader, and waits briefly if not. A wait
+// delays all shards on the connection. So after one wait has timed out, it does not wait again until the replica has
+// had room.
 func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	hasRoom := func() bool { return b.hasRoom(s, math.MaxUint64) }
 	accepts := hasRoom() || !s.stalled.Load() && s.awaitApply(ctx, hasRoom)
@@ -100,9 +102,9 @@ func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	return accepts
 }
 
-// Drain counts the bytes of entries that a follower receives. From time to time it waits until the committed entries
-// before them are applied, because only then does dragonboat free the applied ones. Package batch does the same for a
-// leader.
+// Drain counts the bytes of entries that a follower receives. When enough have accumulated, it waits until the entries
+// up to the index committed are applied, because dragonboat frees applied entries only then. Package batch does the
+// same for a leader.
 func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes int) {
 	received := s.received.Add(int64(bytes))
 	if received <= batch.MinDrainBytes || received <= b.Limit()/2 {
@@ -110,9 +112,9 @@ func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes i
 	}
 	if s.awaitApply(ctx, func() bool { return s.Store.Memory().Applied >= committed }) {
 		s.received.Store(0)
-		_ = tick.Sleep(ctx, applyPoll) // for raft's next step
+		_ = tick.Sleep(ctx, applyPoll) // let raft take its next step
 		return
 	}
-	// The replica may not have these entries yet. The next attempt is after another MinDrainBytes.
+	// The replica may not have received these entries yet. Try again after another batch.MinDrainBytes.
 	s.received.Store(max(0, b.Limit()/2-batch.MinDrainBytes))
 }

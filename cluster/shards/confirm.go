@@ -16,11 +16,11 @@ import (
 	"leat/log/bus"
 )
 
-// Retry calls try with a shard and its leader until try returns nil or an error other than NoQuorum, or ctx ends.
-// NoQuorum means that the request was certainly not executed. Between two attempts, retry waits for RetryEvery or until
-// the leader changes. It does not retry a request that has waited in a freeze, or whose client has left.
+// Retry calls try with a shard and its leader, until try returns nil or an error other than NoQuorum, or ctx ends.
+// NoQuorum means that the request was certainly not executed. Between two attempts, Retry waits for RetryEvery or until
+// the leader changes. It does not retry a stale request, see raftfault.IsStale.
 //
-// The shard is looked up for each attempt, because it is replaced when this node gets a replica or gives one up.
+// The Shard is looked up for each attempt, because it is replaced when this node gains or loses its replica.
 func (set *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader uint64) error) error {
 	for {
 		in := set.Get(id)
@@ -48,12 +48,13 @@ func (set *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader
 // ConfirmShard waits until reads on this node include everything that was acknowledged in a shard before the call. It
 // retries until ctx ends, unless the error is permanent.
 //
-// Here and in the functions below, the start of the readscope.Scope of ctx, if it has one, counts as that of the call.
+// If ctx has a readscope.Scope, the call counts as made when that scope began. This also holds for the other methods
+// that confirm a shard.
 func (set *Set) ConfirmShard(ctx context.Context, id uint64) error {
 	return set.Retry(ctx, id, func(in *Shard, _ uint64) error { return set.confirmInScope(ctx, in) })
 }
 
-// ConfirmUnlessDown is like ConfirmShard, but gives up without an error if the shard is down.
+// ConfirmUnlessDown is like ConfirmShard, but returns nil without waiting if the shard is down.
 func (set *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
 	return set.Retry(ctx, id, func(in *Shard, _ uint64) error {
 		if in.IsDown() {
@@ -88,8 +89,8 @@ func (set *Set) Confirm(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// withMoveTargets returns a context in which a shard with fenced partitions is confirmed together with the metadata and the
-// targets of its moves.
+// withMoveTargets returns a context in which the metadata shard and the move targets of a shard are confirmed in
+// parallel with it. It returns ctx itself unless the shard has partitions that are fenced for a move.
 func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context {
 	if set.IsLone() || !set.Get(id).Reader.HasFenced() {
 		return ctx
@@ -106,8 +107,8 @@ func (set *Set) moveTargets(id uint64) []*Shard {
 	return slices.DeleteFunc(slices.Clone(set.Data()[set.InitialCount:]), func(other *Shard) bool { return other.ID <= id })
 }
 
-// mayHaveMoved reports whether one shard still has a copy of a partition that the topic table places in another one. It
-// returns true if the first shard cannot be read.
+// mayHaveMoved reports whether the shard from still has a copy of a partition that the topic table places in the shard
+// to. It returns true if from cannot be read.
 func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	var placed []state.PartitionID
 	for _, t := range set.Meta().Store.Topics() {
@@ -121,7 +122,8 @@ func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	return err != nil || len(copies) > 0
 }
 
-// TryConfirm is like confirm, for reads that are allowed without a quorum: it does not wait for a shard without a leader.
+// TryConfirm is like Confirm, for reads that may be stale: it ignores errors, and does not wait for a shard without a
+// leader.
 func (set *Set) TryConfirm(ctx context.Context, id uint64) {
 	ctx = set.withMoveTargets(ctx, id)
 	try := func(id uint64) {
@@ -141,8 +143,8 @@ func (set *Set) TryConfirm(ctx context.Context, id uint64) {
 	}
 }
 
-// WithinQuota returns the result of check, which compares the state of a shard with a limit. Before it refuses a write,
-// it waits for what was acknowledged before and calls check again, because another node may have just made room.
+// WithinQuota returns the result of check, which compares the state of a shard with a quota. If the quota is exhausted,
+// it confirms the shard and calls check again, because another node may have just freed some of it.
 func (set *Set) WithinQuota(ctx context.Context, id uint64, check func() error) error {
 	if err := check(); fault.KindOf(err) != fault.Exhausted {
 		return err

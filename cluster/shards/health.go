@@ -8,22 +8,22 @@ import (
 	"leat/log/bus"
 )
 
-// Health answers whether this node can serve a shard. It only loads atomic values, because a goroutine that waits for
-// the disk may hold any lock of a store. What takes time to find out comes from the healthMonitor.
+// Health reports whether this node can serve a shard. Its methods only load atomic values, because a goroutine that
+// waits for the disk may hold any lock of a store. Checks that take time are done in the background by Monitor.
 type Health struct {
 	shards   *Set
 	Watchdog disk.Watchdog
 	started  time.Time
-	changed  atomic.Pointer[chan struct{}] // closed when the monitor sees another reason for a shard
+	changed  atomic.Pointer[chan struct{}] // closed when the monitor sees the state of a shard change
 }
 
-// shardHealth is what the healthMonitor has found out about a shard.
+// shardHealth has the findings of the healthMonitor about one shard.
 type shardHealth struct {
-	isolated atomic.Bool                 // if no leader answers, the fault is on this node's side
-	outage   atomic.Pointer[bus.Serving] // lasts until the leader confirms a read; nil = none
+	isolated atomic.Bool                 // if no leader answers, it is this node that is cut off
+	outage   atomic.Pointer[bus.Serving] // the current outage, or nil; cleared when the leader confirms a read
 }
 
-// unreachableReason returns the reason for a shard of which no leader answers.
+// unreachableReason returns the reason to report when no leader of the shard answers.
 func (h *shardHealth) unreachableReason() bus.Reason {
 	if h.isolated.Load() {
 		return bus.CutOff
@@ -37,9 +37,11 @@ func newHealth(set *Set) *Health {
 	return h
 }
 
+// DiskHangs reports whether an operation on the data directory is stuck.
 func (h *Health) DiskHangs() bool { return h.Watchdog.Hang() != nil }
 
-// Serving returns whether this node can serve a shard. An election is too short to count: requests wait for it.
+// Serving returns whether this node can serve a shard. An election does not count as an outage, because it is short and
+// requests wait for it.
 func (h *Health) Serving(s *Shard) bus.Serving {
 	var now bus.Serving
 	hang, outage, lead := h.Watchdog.Hang(), s.health.outage.Load(), s.Leader()
@@ -68,7 +70,7 @@ func (h *Health) Serving(s *Shard) bus.Serving {
 // IsStarting reports whether the node has started with a replica of the shard, and has not caught up with it since.
 func (s *Shard) IsStarting() bool { return s.IsLocal() && !s.AddedLive && !s.CaughtUp.Load() }
 
-// IsLeaderUnreachable reports whether it is known that no leader of a shard answers this node, although raft may name one.
+// IsLeaderUnreachable reports whether this node is known to reach no leader of a shard, even if raft still names one.
 func (h *Health) IsLeaderUnreachable(s *Shard) bool {
 	reason := h.Serving(s).Reason
 	return reason == bus.CutOff || reason == bus.NoLeader
@@ -87,7 +89,7 @@ func (h *Health) Outages() (outages map[uint64]bus.Serving) {
 	return outages
 }
 
-// Unserved returns the reasons of the outages.
+// Unserved returns the reason for each shard that this node cannot serve.
 func (h *Health) Unserved() map[uint64]bus.Reason {
 	reasons := make(map[uint64]bus.Reason)
 	for id, outage := range h.Outages() {
@@ -96,5 +98,5 @@ func (h *Health) Unserved() map[uint64]bus.Reason {
 	return reasons
 }
 
-// Changed returns a channel that is closed soon after the reason that serving returns has changed for any shard.
+// Changed returns a channel that is closed soon after the Reason that Serving returns has changed for any shard.
 func (h *Health) Changed() <-chan struct{} { return *h.changed.Load() }

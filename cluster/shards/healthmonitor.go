@@ -13,20 +13,20 @@ import (
 )
 
 const (
-	// observeEvery is the interval of the healthMonitor. It measures time by counting its rounds, so a node that was
-	// frozen or starved does not blame the others.
+	// observeEvery is the interval between the rounds of the healthMonitor. The monitor measures time by counting
+	// rounds, so a node that was frozen or starved of CPU does not blame the other nodes.
 	observeEvery = 250 * time.Millisecond
-	// BehindAfter is how long a replica may lack an entry that its leader has applied.
+	// BehindAfter is how long a replica may lack an entry that its leader has applied, before it counts as catching up.
 	BehindAfter = 15 * time.Second
-	// pollAge is how old the last status of a node is, at most, when a poll of it fails.
+	// pollAge is the maximum age of a node's last status at the time when a poll of that node fails.
 	pollAge = 3 * members.PollEvery
 )
 
-// healthMonitor maintains the shardHealth of all shards, and announces and logs the changes of health.serving.
+// healthMonitor updates the shardHealth of all shards. It announces and logs each change of Health.Serving.
 //
-// A failed poll only raises a doubt, because polls are late on a busy machine. The monitor then has the leader confirm
-// a read, which succeeds only if messages pass in both directions and the replica applies entries. It sends nothing
-// while there is no doubt.
+// A failed poll is not proof of an outage, because polls are late on a busy machine. So after a failed poll, the
+// monitor asks the leader to confirm a read. That succeeds only if messages pass in both directions and the replica
+// applies entries. While polls succeed and there is no outage, it sends nothing.
 type healthMonitor struct {
 	health *Health
 	peers  *members.Peers
@@ -34,7 +34,7 @@ type healthMonitor struct {
 	probes sync.WaitGroup
 }
 
-// observation is the monitor's memory of a shard. The durations say how long a condition has held.
+// observation is the monitor's state for one shard. Each duration says how long its condition has held.
 type observation struct {
 	shard     *Shard
 	announced bus.Serving
@@ -48,7 +48,7 @@ type observation struct {
 	probing, confirmed atomic.Bool
 }
 
-// heldFor returns how long a condition has held after another round.
+// heldFor returns the updated duration of a condition after one more round.
 func heldFor(before time.Duration, holds bool) time.Duration {
 	if !holds {
 		return 0
@@ -87,7 +87,7 @@ func (m *healthMonitor) run(ctx context.Context) {
 	}
 }
 
-// observeOthers determines whose fault it is if no leader of the shard answers.
+// observeOthers decides whether this node is the isolated one, in case no leader of the shard answers.
 func (m *healthMonitor) observeOthers(o *observation) {
 	s, members := o.shard, m.peers.Members()
 	served := false
@@ -97,7 +97,7 @@ func (m *healthMonitor) observeOthers(o *observation) {
 		}
 	}
 	o.ledElsewhere = heldFor(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
-	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that may be running out of reach
+	voters, unknown := members.Voters(bus.MetaShard), 0 // voters that may be up but unreachable
 	for _, member := range voters {
 		if other := members.Others[member]; other != nil && other.Status() == nil && !other.HasExited() {
 			unknown++
@@ -110,7 +110,7 @@ func (m *healthMonitor) observeOthers(o *observation) {
 // observeReplica begins and ends the outages of this node's replica.
 func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	s := o.shard
-	if s.Reader.IsLacking() { // reads go to the leader, which the polls keep track of
+	if s.Reader.IsLacking() { // reads go to the leader, whose health the polls track
 		s.health.outage.Store(nil)
 		return
 	}
@@ -131,7 +131,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 	switch {
 	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.IsDown():
-		begin(bus.CatchingUp, 0) // shows once the fault has ended, because the others may have gone on meanwhile
+		begin(bus.CatchingUp, 0) // reported once the fault is over, since the others may have moved ahead
 		return
 	case o.unanswered > DownAfter:
 		begin(s.health.unreachableReason(), o.unanswered+pollAge)
@@ -150,8 +150,8 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 }
 
-// announce signals ServingChanged and logs when the shard's reason changes. It does not log an ordinary start,
-// nor a hanging disk, which the watchdog logs once for all shards.
+// announce closes the channel of Health.Changed and writes a log message if the shard's reason has changed. It logs
+// neither a normal start nor a hanging disk, which the watchdog logs once for all shards.
 func (m *healthMonitor) announce(o *observation) {
 	id, was, now := o.shard.ID, o.announced, m.health.Serving(o.shard)
 	o.announced = now

@@ -7,9 +7,9 @@ import (
 	"leat/cluster/peer"
 )
 
-// correctLeaders corrects the leaders that raft has reported, because raft reports nothing while it waits for the disk. This
-// node stops leading a shard once another member claims a later term. While abstains is true it leads none, and takes
-// the leaders from the polls.
+// correctLeaders corrects the leaders that raft has reported, because raft reports no changes while it waits for the
+// disk. This node stops acting as a leader once another member claims a later term. If abstains is true, this node
+// leads no shard, and takes the leaders from the polls.
 func (set *Set) correctLeaders(abstains bool) {
 	set.peers.Network.Abstain(abstains)
 	for _, s := range set.Locals() {
@@ -19,7 +19,7 @@ func (set *Set) correctLeaders(abstains bool) {
 	}
 }
 
-// correctLeader is shards.overrule for one shard. It reports whether the leader has changed.
+// correctLeader is Set.correctLeaders for one shard. It reports whether the leader has changed.
 func (s *Shard) correctLeader(abstains bool, claim members.Leader) bool {
 	if !s.leaderMu.TryLock() { // its holder may be waiting for the store; the next round tries again
 		return false
@@ -36,14 +36,14 @@ func (s *Shard) correctLeader(abstains bool, claim members.Leader) bool {
 	return false
 }
 
-// LeaderUpdated records the leader of a shard.
+// LeaderUpdated records the leader that raft reports for a shard. It implements raftio.IRaftEventListener.
 func (set *Set) LeaderUpdated(info raftio.LeaderInfo) {
 	s := set.Find(info.ShardID)
 	if s == nil || s.ReplicaID != info.ReplicaID {
 		return
 	}
 	if info.LeaderID == 0 && s.Reader.IsLacking() && !s.Leads() {
-		return // a replica outside the group is not told who leads it, see hearOfLeader
+		return // raft does not tell a replica outside the group who leads, see hearOfLeader
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
 		set.announceLeaderChange()
@@ -56,7 +56,7 @@ func (set *Set) announceLeaderChange() { close(*set.leaderChange.Swap(new(make(c
 // LeadersChanged returns a channel that is closed at the next change of a shard's leader.
 func (set *Set) LeadersChanged() <-chan struct{} { return *set.leaderChange.Load() }
 
-// HearOfLeaders implements LocalShards.
+// HearOfLeaders implements members.LocalShards.
 func (set *Set) HearOfLeaders(member uint64, status *members.Status) {
 	for _, s := range set.All() {
 		var leader members.Leader

@@ -12,18 +12,17 @@ import (
 	"leat/internal/fault"
 )
 
-// Local is a shard of which this node keeps a replica. It has the parts that only exist in that case, so code that
-// needs them does not compile with a shard that may be absent. Get one from shards.here, shards.FindLocal or
-// shard.local.
+// Local is a shard of which this node has a replica. It has the parts that only exist in that case, so code that needs
+// them cannot be called with a shard that may have no replica. Get one from Set.Locals, Set.FindLocal or Shard.Local.
 //
-// Code that serves clients has to work for any shard: it reads through shard.contents and writes through the router.
+// Code that serves clients has to work for any shard: it reads through Shard.Reader and writes through package routing.
 type Local struct {
 	*Shard
 	Machine  *fsm.Machine
 	Repairs  *repair.Shard
 	Payloads *payloads.Files
-	received atomic.Int64 // bytes of entries, see buffers.drain
-	stalled  atomic.Bool  // see buffers.AcceptsEntries
+	received atomic.Int64 // bytes of entries received since the last drain, see Buffers.Drain
+	stalled  atomic.Bool  // the last wait for room has timed out, see Buffers.AcceptsEntries
 }
 
 // Local returns the shard with its replica, nil if this node keeps none.
@@ -37,7 +36,7 @@ func (s *Local) Reclaim() error {
 	return nil
 }
 
-// Cut makes a snapshot of the replica of this node once it has applied an entry.
+// Cut waits until the replica has applied the entry at index, and then takes a snapshot for a backup.
 func (s *Local) Cut(ctx context.Context, index uint64) (backup.Cut, error) {
 	if !s.Store.AwaitApplied(ctx, index) {
 		return nil, raftfault.NoQuorum(raftfault.ErrUnsteady)

@@ -16,7 +16,7 @@ import (
 // Topic returns a topic by name, nil if this node does not know it.
 func (set *Set) Topic(name string) *state.Topic { return set.Meta().Store.Topic(name) }
 
-// LatestTopic returns a topic as it was when LatestTopic was called, or later. Without that, a change could go to a
+// LatestTopic returns a topic after confirming the metadata shard. With an outdated topic table, a change could go to a
 // deleted topic of the same name.
 func (set *Set) LatestTopic(ctx context.Context, name string) (*state.Topic, error) {
 	if err := set.Confirm(ctx, bus.MetaShard); err != nil {
@@ -70,7 +70,7 @@ func (set *Set) LocateID(id state.PartitionID) (*state.Topic, uint64) {
 	return t, t.Shards[id.Partition]
 }
 
-// IsFenced reports whether a partition is fenced in the shard where this node expects it.
+// IsFenced reports whether a partition is fenced for a move, in the shard where this node's topic table places it.
 func (set *Set) IsFenced(topic string, partition int32) bool {
 	t, in, err := set.Locate(topic, partition)
 	return err == nil && in.Store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
@@ -98,7 +98,7 @@ func (set *Set) Partition(topic string, partition int32) (*log.Partition, *Shard
 	return p, in, err
 }
 
-// Partition returns the log of a partition, which is in this shard according to the topic table.
+// Partition returns the log of a partition that the topic table places in this shard.
 func (s *Shard) Partition(t *state.Topic, partition int32) (*log.Partition, error) {
 	p, err := s.Store.Partition(state.PartitionID{Topic: t.ID, Partition: partition})
 	if err == nil && p == nil {
@@ -138,8 +138,8 @@ func (set *Set) PartitionStatus(topic string, partition int32) (bus.Partition, e
 	return status, nil
 }
 
-// AwaitPartition is like status. But before it reports an unknown topic or partition, it waits until this node has
-// everything that was acknowledged before the call, because another node may just have created it.
+// AwaitPartition is like PartitionStatus, but confirms the shards before it reports an unknown topic or partition,
+// because another node may have just created it.
 func (set *Set) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	status, err := set.PartitionStatus(topic, partition)
 	if f := fault.As(err); f == nil || f.Code != raftfault.CodeUnknownTopic && f.Code != raftfault.CodeUnknownPartition {
@@ -158,8 +158,8 @@ func (set *Set) AwaitPartition(ctx context.Context, topic string, partition int3
 	return set.PartitionStatus(topic, partition)
 }
 
-// LatestPartition is like status, but includes everything that was acknowledged before the call. Only the shard of the
-// partition needs a majority.
+// LatestPartition is like PartitionStatus, but includes everything that was acknowledged before the call. Only the
+// shard of the partition needs a majority.
 func (set *Set) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	if _, in, err := set.Locate(topic, partition); err == nil {
 		ctx = set.WithScope(ctx, readscope.Of(in.ID))

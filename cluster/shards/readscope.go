@@ -9,10 +9,10 @@ import (
 	"leat/log/bus"
 )
 
-// IsLone reports whether the node has no cluster, so that confirmations cost nothing.
+// IsLone reports whether the node has no cluster. Confirmations then cost nothing.
 func (set *Set) IsLone() bool { return set.peers == nil || set.peers.IsLone() }
 
-// WithScope returns a context in which some shards are confirmed in parallel, and only once.
+// WithScope returns a context in which the expected shards are confirmed in parallel, and each shard only once.
 func (set *Set) WithScope(ctx context.Context, expected readscope.Shards) context.Context {
 	if set.IsLone() {
 		return ctx
@@ -20,7 +20,7 @@ func (set *Set) WithScope(ctx context.Context, expected readscope.Shards) contex
 	return readscope.With(ctx, expected)
 }
 
-// confirmInScope is like shard.confirmOnce, but shares the confirmation within the readscope.Scope of ctx.
+// confirmInScope is like Shard.confirmOnce, but shares the confirmation within the readscope.Scope of ctx.
 func (set *Set) confirmInScope(ctx context.Context, in *Shard) error {
 	if set.IsLone() {
 		return in.confirmOnce(ctx)
@@ -61,7 +61,8 @@ func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
 	return n.shards.Get(shard).confirmOnce(ctx)
 }
 
-// Start reports every failure as NoQuorum, so that a caller that needs the shard makes an attempt of its own.
+// Start confirms a shard in the background. It reports every failure as NoQuorum, so that a caller that needs the shard
+// retries on its own.
 func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
 	started := n.shards.scope.Start(func(life context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)

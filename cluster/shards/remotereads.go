@@ -11,10 +11,10 @@ import (
 	"leat/internal/memory"
 )
 
-// readRemote answers a read of a shard whose replica on this node is missing or behind. It asks the leader. If the shard is
-// down, it asks a remaining replica instead, so that the reads that need no quorum work on every node.
+// readRemote executes a read of a shard whose local replica is missing or behind. It asks the leader. If the shard is
+// down, it asks a surviving replica instead, so that reads that need no quorum work on every node.
 //
-// It fails with NoQuorum if nobody has answered. The cause is reads.ErrDown if another attempt would fail too.
+// It fails with NoQuorum if no node has answered. The cause is reads.ErrDown if a retry would fail too.
 func (set *Set) readRemote(ctx context.Context, id uint64, r *reads.Request) (reads.Result, error) {
 	s := set.Find(id)
 	if s == nil {
@@ -68,7 +68,7 @@ type ReadReply struct {
 	Refusal raftfault.Refusal
 
 	pool *memory.Pool
-	held int64 // bytes in pool
+	held int64 // the bytes reserved in pool
 }
 
 // Release implements peer.Releaser.
@@ -92,9 +92,10 @@ func (set *Set) SeenLogMs() int64 {
 	return ms
 }
 
-// HighWater is a number that only rises. It is safe for concurrent use.
+// HighWater is a high-water mark: a number that only increases. It is safe for concurrent use.
 type HighWater struct{ atomic.Int64 }
 
+// Raise sets the mark to the given value if that is higher.
 func (w *HighWater) Raise(to int64) {
 	for old := w.Load(); old < to && !w.CompareAndSwap(old, to); old = w.Load() {
 	}

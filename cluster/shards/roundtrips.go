@@ -12,7 +12,8 @@ func (set *Set) UpdateRoundTrips() {
 	for _, local := range set.Locals() {
 		commit := members.MajorityRoundTrip(m.OthersIn(local.ID))
 		confirm := commit
-		// A follower asks the leader, which asks a majority. This node's own majority stands in for the leader's.
+		// A follower's read goes to the leader, which asks a majority. Use this node's round trip to a majority as an
+		// estimate of the leader's.
 		if leader := m.Others[local.Leader().ID]; leader != nil && leader.RoundTrip() >= batch.MinRoundTrip {
 			confirm += leader.RoundTrip()
 		}

@@ -7,16 +7,16 @@ import (
 	"github.com/lni/dragonboat/v4/client"
 )
 
-// sessions gives each proposal of a shard a raft session with its own client ID. The network reports by this ID which
-// proposals it has dropped. It is safe for concurrent use.
+// sessions gives each proposal of a shard a raft session with a unique client ID. The network uses that ID to report
+// the proposals that it has dropped. It is safe for concurrent use.
 type sessions struct {
-	last atomic.Uint64 // client ID
-	// dropped has the latest client IDs that were dropped, each at its value modulo the length. Far fewer proposals are
-	// in flight. If an ID is overwritten nevertheless, the outcome of its proposal is unknown.
+	last atomic.Uint64 // the last client ID assigned
+	// dropped is a ring of the most recently dropped client IDs, indexed by the ID modulo its length. It is much longer
+	// than the number of proposals in flight. If an ID is overwritten anyway, its proposal has an unknown outcome.
 	dropped [64]atomic.Uint64
 }
 
-// seed chooses the first client ID at random, so that an entry from before a restart is not taken for a new proposal.
+// seed chooses a random first client ID, so that an entry from before a restart is not mistaken for a new proposal.
 func (s *sessions) seed() { s.last.Store(rand.Uint64() >> 1) }
 
 // next returns a session for one proposal. Raft does not keep it, and does not use it to find duplicates.

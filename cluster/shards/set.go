@@ -24,21 +24,21 @@ import (
 // Set has the raft groups of this node: the metadata shard and the data shards. Its methods also look up topics and
 // partitions. It is safe for concurrent use; shards are added while the node runs.
 type Set struct {
-	list atomic.Pointer[[]*Shard] // shard n is the n-th one; a list is never changed
-	// InitialCount is the number of data shards over which names are distributed. It never changes, so that a name stays in
-	// its shard when shards are added.
+	list atomic.Pointer[[]*Shard] // shard n is at index n-1; copied on write
+	// InitialCount is the number of data shards that the cluster began with. Names are hashed over these shards only,
+	// so that a name stays in its shard when shards are added.
 	InitialCount int
 	Health       *Health
 	// Version returns the version of the cluster. It is set before the network is connected.
 	Version func() feature.Version
 
-	peers *members.Peers // reads the shards of which this node has no replica
+	peers *members.Peers // used to read shards that have no local replica
 	scope *reads.Scope   // closed when the node stops
 	// remoteLogMs is the highest log time in the answers of other nodes to reads.
 	remoteLogMs  HighWater
 	leaderChange atomic.Pointer[chan struct{}] // closed at the next change of a leader
 	distant      atomic.Bool                   // see IsDistant
-	near         atomic.Bool                   // all other nodes are near, see members.AllNear
+	near         atomic.Bool                   // all other nodes are near, see members.View.AllNear
 }
 
 // NewSet returns an empty set of shards.
@@ -50,17 +50,17 @@ func NewSet(peers *members.Peers) *Set {
 	return set
 }
 
-// Close ends the context of life, and waits for the goroutines of start.
+// Close cancels Context, and waits for the goroutines that Start has launched.
 func (set *Set) Close() { set.scope.Close() }
 
-// Start runs task in a goroutine that close waits for. It does nothing after close.
+// Start runs task in a goroutine that Close waits for. It does nothing after Close.
 func (set *Set) Start(task func(life context.Context)) { set.scope.Start(task) }
 
 // Context returns a context that ends when the node stops. It is for reads whose caller has no context.
 func (set *Set) Context() context.Context { return set.scope.Context() }
 
-// Put replaces a shard, and wakes the callers that wait for the old one. Only one goroutine at a time may call put and
-// add.
+// Put replaces a shard, and wakes the callers that wait for the old one. Only one goroutine at a time may call Put and
+// Add.
 func (set *Set) Put(changed *Shard) {
 	all := slices.Clone(set.All())
 	old := all[changed.ID-1]
@@ -68,11 +68,11 @@ func (set *Set) Put(changed *Shard) {
 	changed.hearOfLeader(lead.ID, lead.ID, lead.Term)
 	all[changed.ID-1] = changed
 	set.list.Store(&all)
-	old.setLeader(0, math.MaxUint64) // the term makes it a change
+	old.setLeader(0, math.MaxUint64) // the new term guarantees that waiters are woken
 	close(old.Replaced)
 }
 
-// Add adds the next shard.
+// Add appends the shard with the next ID.
 func (set *Set) Add(next *Shard) {
 	all := append(slices.Clip(set.All()), next)
 	set.list.Store(&all)
@@ -102,6 +102,7 @@ func (set *Set) FindLocal(id uint64) *Local {
 // Data returns the data shards.
 func (set *Set) Data() []*Shard { return set.All()[1:] }
 
+// Meta returns the metadata shard.
 func (set *Set) Meta() *Shard { return set.All()[0] }
 
 // Find returns a shard, nil if this node does not know it yet.
@@ -112,13 +113,13 @@ func (set *Set) Find(id uint64) *Shard {
 	return nil
 }
 
-// Get returns the shard of a partition or document. It may just have been added, and not be known to this node yet: then
-// of returns one without contents and without a leader.
+// Get returns the shard with the given ID, and never nil. If the shard was just added and this node does not know it
+// yet, Get returns a placeholder without a replica and without a leader.
 func (set *Set) Get(id uint64) *Shard {
 	if found := set.Find(id); found != nil {
 		return found
 	}
-	const nobody = math.MaxUint64 // no member has this number, so that nobody takes this node for the leader
+	const nobody = math.MaxUint64 // no member has this ID, so this node never counts as the leader
 	unknown := func(time.Time) (int64, bool) { return 0, false }
 	return set.newShard(id, nobody, 0, fsm.EmptyStore(), batch.NewClock(time.Now, unknown, 0), nil)
 }
@@ -128,6 +129,7 @@ func (set *Set) MetaDocs(prefix string) []bus.Doc {
 	return set.Meta().Store.Docs(prefix, "", math.MaxInt)
 }
 
+// Leads reports whether this node is the leader of a shard.
 func (set *Set) Leads(id uint64) bool {
 	found := set.Find(id)
 	return found != nil && found.Leads()
@@ -158,18 +160,19 @@ func (set *Set) ForName(name string) uint64 {
 	return membership.FirstDataShard + HashName(name)%uint64(set.InitialCount)
 }
 
+// HashName is the hash function that assigns names to shards and partitions. Stored data depends on it.
 func HashName(name string) uint64 { return xxhash.Sum64String(name) }
 
-// MetaStore implements LocalShards.
+// MetaStore implements members.LocalShards.
 func (set *Set) MetaStore() *fsm.Store { return set.Meta().Store }
 
-// MetaCaughtUp implements LocalShards.
+// MetaCaughtUp implements members.LocalShards.
 func (set *Set) MetaCaughtUp() bool { return set.Meta().CaughtUp.Load() }
 
-// LastID implements ShardMemory.
+// LastID implements admission.ShardMemory.
 func (set *Set) LastID() uint64 { return uint64(len(set.All())) }
 
-// Memory implements ShardMemory.
+// Memory implements admission.ShardMemory.
 func (set *Set) Memory(id uint64) (m fsm.Memory, isLocal bool) {
 	if local := set.FindLocal(id); local != nil {
 		return local.Store.Memory(), true

@@ -22,24 +22,24 @@ import (
 	"leat/log/bus"
 )
 
-// Shard is this node's part of a raft group. It is replaced when the node gets a replica or gives one up, so a caller
-// that waits has to look it up again by its id. See shards.retry.
+// Shard is this node's view of one raft group. The value is replaced when the node gains or loses its replica, so a
+// caller that waits has to look it up again by ID. See Set.Retry.
 type Shard struct {
 	ID   uint64
-	Self uint64 // number of this node among the members
-	// ReplicaID is the number of this node's replica in raft. If the node keeps none, replica is 0, and only id, self,
-	// leader, clock, health and contents are used.
+	Self uint64 // the member ID of this node
+	// ReplicaID is the raft ID of this node's replica. It is 0 if the node has none, and then only ID, Self, Clock,
+	// Reader, leader and health are used.
 	ReplicaID     uint64
 	leader        atomic.Pointer[Leadership]
 	leaderMu      sync.Mutex     // held while leader is replaced
-	reported      members.Leader // by raft; guarded by leading
-	abstains      bool           // see Leaders.overrule; guarded by leading
-	pinned        atomic.Uint64  // raft term in which pin was called, 0 = another node has been elected since then
-	ComparedIndex atomic.Uint64  // latest raft index at which the state was equal to that of a majority
+	reported      members.Leader // the leader that raft has reported; guarded by leaderMu
+	abstains      bool           // see Set.correctLeaders; guarded by leaderMu
+	pinned        atomic.Uint64  // raft term of the last Pin; 0 once another node has been elected
+	ComparedIndex atomic.Uint64  // the last raft index at which the state matched that of a majority
 	host          *dragonboat.NodeHost
 	sessions      sessions
-	local         *Local     // see local
-	Store         *fsm.Store // of the replica; closed and empty if this node keeps none
+	local         *Local     // nil if this node has no replica
+	Store         *fsm.Store // of the replica; closed and empty if this node has none
 	Coalescer     *batch.Coalescer
 	ReadGate      *batch.ReadGate
 	Clock         *batch.Clock
@@ -48,17 +48,18 @@ type Shard struct {
 
 	Reader   *reads.Reader
 	CaughtUp atomic.Bool   // this node has caught up with the shard since its start
-	Replaced chan struct{} // closed when another value stands for the shard, see shards.put
+	Replaced chan struct{} // closed when Set.Put replaces this value
 	health   shardHealth
-	// AddedLive is true for a replica that was added to the running node. The leader answers until it has caught up.
+	// AddedLive is true for a replica that was added while the node was running. Reads go to the leader until it has
+	// caught up.
 	AddedLive bool
 }
 
 // Leadership is the last known leader of a shard.
 type Leadership struct {
-	ID, Term uint64        // the number of a member, 0 = no leader is known
-	since    time.Time     // when id was last changed
-	Began    time.Time     // when id or term was last changed
+	ID, Term uint64        // the leader's member ID, 0 if none is known, and the raft term
+	since    time.Time     // when ID last changed
+	Began    time.Time     // when ID or Term last changed
 	Changed  chan struct{} // closed when the leader changes
 }
 
@@ -66,7 +67,7 @@ type Leadership struct {
 // node without a replica learns of the result at its next poll.
 const DownAfter = 3 * time.Second
 
-// newShard returns a shard without a leader. earlier is the reader of the shard that it replaces, or nil.
+// newShard returns a shard without a leader. earlier is the Reader of the shard that it replaces, or nil.
 func (set *Set) newShard(
 	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, earlier *reads.Reader,
 ) *Shard {
@@ -84,12 +85,12 @@ func (set *Set) newShard(
 	return s
 }
 
-// NewAbsent returns a shard of which this node keeps no replica. Pass it to add or put.
+// NewAbsent returns a shard of which this node has no replica. Pass it to Add or Put.
 func (set *Set) NewAbsent(id, self uint64, clock *batch.Clock) *Shard {
 	return set.newShard(id, self, 0, fsm.EmptyStore(), clock, set.readerOf(id))
 }
 
-// NewLocal returns a shard with the open state machine of a replica. Pass it to add or put.
+// NewLocal returns a shard with a local replica, whose state machine m is open. Pass it to Add or Put.
 func (set *Set) NewLocal(
 	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloads.Files,
 ) *Shard {
@@ -115,14 +116,15 @@ func (s *Shard) UseHost(host *dragonboat.NodeHost) {
 // Leader returns the last known leader. The caller must not change the result.
 func (s *Shard) Leader() *Leadership { return s.leader.Load() }
 
-// IsPinned reports whether an operator has chosen this node as the leader, see Local.pin.
+// IsPinned reports whether an operator has chosen this node as the leader, see Local.Pin.
 func (s *Shard) IsPinned() bool { return s.pinned.Load() != 0 }
 
 // Leads reports whether this node is the leader of the shard.
 func (s *Shard) Leads() bool { return s.Leader().ID == s.Self }
 
-// Pin lets this node remain the leader regardless of the priorities, because an operator has chosen it. It is
-// also called shortly before the node becomes the leader. It asks raft for the term, because s.leader may be outdated.
+// Pin records that an operator has chosen this node as the leader, so that it keeps the leadership regardless of the
+// priorities. It may be called shortly before the node becomes the leader. It asks raft for the term, because s.leader
+// may be outdated.
 func (s *Local) Pin() {
 	_, term, _, _ := s.host.GetLeaderID(s.ID) // an error means that the node is stopping
 	s.pinned.Store(max(term, 1))
@@ -149,11 +151,11 @@ func (s *Shard) setLeader(id, term uint64) bool {
 	return s.changeLeader(id, term)
 }
 
-// hearOfLeader records what another node says about the leader, which is 0 if it knows none. It only has an effect
-// while raft does not tell this node: it has no replica, or one that is not a member of the raft group.
+// hearOfLeader records that the member from has named leader as the leader, or 0 if it knows none. It only has an
+// effect while raft does not inform this node, because the node has no replica or its replica is not in the raft group.
 //
-// Two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft can
-// make this node the leader.
+// Only two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft
+// can make this node itself the leader.
 func (s *Shard) hearOfLeader(from, leader, term uint64) {
 	if !s.Reader.IsLacking() || leader == s.Self {
 		return
@@ -167,7 +169,7 @@ func (s *Shard) hearOfLeader(from, leader, term uint64) {
 	}
 }
 
-// changeLeader replaces the leader and returns whether it differs from the old one. The caller holds s.leading.
+// changeLeader replaces the leader and reports whether it differs from the old one. The caller holds s.leaderMu.
 func (s *Shard) changeLeader(id, term uint64) bool {
 	old := s.Leader()
 	if old.ID == id && old.Term == term {
@@ -231,7 +233,7 @@ func (s *Shard) Call(ctx context.Context, size int, encode func([]byte) []byte) 
 	return s.CallInTerm(ctx, s.Leader().Term, size, encode)
 }
 
-// CallInTerm is like call, for a command that must not be proposed in any other term.
+// CallInTerm is like Call, for a command that must not be proposed in any other term.
 func (s *Shard) CallInTerm(ctx context.Context, term uint64, size int, encode func([]byte) []byte) (batch.Result, error) {
 	r, err := s.Coalescer.Call(ctx, term, size, encode)
 	switch {
@@ -256,7 +258,7 @@ func (s *Shard) confirmOnce(ctx context.Context) error {
 	}
 	err := s.ReadGate.Wait(ctx)
 	if err == nil {
-		s.Reader.Promise(s.Store.Applied()) // also if this node gives up its replica before the read
+		s.Reader.Promise(s.Store.Applied()) // holds even if the replica is removed before the read
 	}
 	return err
 }
@@ -290,8 +292,9 @@ func (s *Shard) ReadIndex(ctx context.Context) error {
 	}
 }
 
-// expireOverdue expires the documents for which maintenance is late, as it is right after a start: a read must not
-// return what expired while the node was stopped. Reads go on if this fails, because a full disk stops only writes.
+// expireOverdue expires overdue documents if the background task is late, as it is right after a start. A read must not
+// return a document that expired while the node was stopped. If this fails, reads still proceed, because a full disk
+// must only stop writes.
 func (s *Shard) expireOverdue(ctx context.Context) {
 	if at := s.Store.NextExpiryMs(); at == 0 || !s.Leads() || at+maxExpiryDelay.Milliseconds() > s.Clock.NowMs() {
 		return
@@ -301,9 +304,8 @@ func (s *Shard) expireOverdue(ctx context.Context) {
 	_, _ = s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick)
 }
 
-// Mark proposes a mark, an empty entry, in a shard whose leader is this node, and returns its raft index. If hold is
-// positive, the shard stops proposing other entries before the mark, until the next mark without hold or until that
-// time is over.
+// Mark proposes an empty entry in a shard that this node leads, and returns its raft index. If hold is positive, it
+// first pauses all other proposals of the shard. They resume after hold, or after the next Mark whose hold is 0.
 func (s *Shard) Mark(ctx context.Context, hold time.Duration) (uint64, error) {
 	if hold > 0 {
 		if err := s.Coalescer.Hold(ctx, hold); err != nil {
@@ -318,7 +320,7 @@ func (s *Shard) Mark(ctx context.Context, hold time.Duration) (uint64, error) {
 	return index, err
 }
 
-// HasTermSince reports whether the leader and the term of the shard have not changed since a time. The leader also asks
+// HasTermSince reports whether the leader and the term of the shard are unchanged since t. On the leader it also asks
 // raft, because s.leader is updated with a delay.
 func (s *Shard) HasTermSince(t time.Time) bool {
 	lead := s.Leader()

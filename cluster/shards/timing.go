@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// The raft timing. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5 s
-// in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node
-// campaigns as soon as it starts. Every tick wakes all shards, also of an idle node.
+// The timing of raft. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5
+// s in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node
+// campaigns as soon as it starts. Every tick wakes all shards, even on an idle node.
 const (
 	TickMs         = 50
 	heartbeatTicks = 2
@@ -29,8 +29,8 @@ func RaftTicks(isLone bool) (heartbeat, election uint64) {
 const electionTimeout = 2 * electionTicks * TickMs * time.Millisecond
 
 const (
-	// ExpireEvery is the interval at which maintenance expires documents. maxExpiryDelay is how long after its expiry,
-	// by the leader's clock, a document may still be read at the leader.
+	// ExpireEvery is the interval at which package maintenance expires documents. maxExpiryDelay is how long an expired
+	// document may still be read at the leader, by the leader's clock.
 	ExpireEvery    = 50 * time.Millisecond
 	maxExpiryDelay = 4 * ExpireEvery
 	// ProposeTimeout is the time after which a proposal without a result no longer counts as in flight. Callers usually
@@ -38,13 +38,14 @@ const (
 	ProposeTimeout = 30 * time.Second
 	// ConfirmTimeout is the time after which a confirmation for reads is requested again.
 	ConfirmTimeout = 2 * time.Second
-	// OutcomeTimeout is how long to wait for the result of a proposal after this node has lost the leadership.
+	// OutcomeTimeout is how long this node still waits for the result of a proposal after it has lost the leadership.
 	OutcomeTimeout = 500 * time.Millisecond
-	// RetryEvery is the interval between retries of a request while nothing changes.
+	// RetryEvery is the interval between retries of a request, unless the leader changes earlier.
 	RetryEvery = 10 * time.Millisecond
 )
 
-// TimeoutMs returns the timeout for a call to another node: the time until the deadline of ctx.
+// TimeoutMs returns the timeout for a call to another node: the time until the deadline of ctx, or ProposeTimeout if it
+// has none.
 func TimeoutMs(ctx context.Context) int64 {
 	if deadline, ok := ctx.Deadline(); ok {
 		return time.Until(deadline).Milliseconds()

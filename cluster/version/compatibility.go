@@ -11,13 +11,14 @@ import (
 	"leat/internal/feature"
 )
 
-// A node skips the commands that it does not know, so its replicas would diverge in a cluster of a later version. The
+// A node skips the commands that it does not know, so its replicas would diverge in a cluster with a newer version. The
 // other nodes therefore refuse all its connections, including the probe that it sends before it starts raft.
 
 // Note implements peer.Versions.
 func (v *Tracker) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
 
-// Vet implements peer.Versions. Releases up to 0.5 have the same hello, so only their status tells them apart.
+// Vet implements peer.Versions. Releases up to 0.5 all send the same hello, so Vet needs their status to distinguish
+// them.
 func (v *Tracker) Vet(ctx context.Context, hello peer.Hello, mayCall bool) error {
 	supported, exact := hello.Supported()
 	release := supported.String()
@@ -41,7 +42,7 @@ func (v *Tracker) Vet(ctx context.Context, hello peer.Hello, mayCall bool) error
 	return err
 }
 
-// CheckStatus notes the versions in the status of a member. It returns an error if that member is too old.
+// CheckStatus records the versions in the status of a member. It returns an error if the member's release is too old.
 func (v *Tracker) CheckStatus(other *members.Remote, status *members.Status) error {
 	v.learn(status.ClusterVersion)
 	before := feature.Version(other.Supported.Swap(uint32(status.Commands)))
@@ -49,7 +50,7 @@ func (v *Tracker) CheckStatus(other *members.Remote, status *members.Status) err
 		v.obstacles.Report(taskWorkWith(other.ID), 0, nil)
 		return nil
 	}
-	if before == feature.V05 { // Vet has relied on that
+	if before == feature.V05 { // Vet accepted its connections based on the earlier status
 		v.peers.Network.Drop(other.ID, other.ReplicaID)
 	}
 	return v.refuse(other.ID, status.Commands.String())
@@ -73,8 +74,8 @@ func (v *Tracker) refuse(node, release string) error {
 }
 
 // CheckOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
-// node calls it before it changes its data, so that it can return to that release. If another member tells of a later
-// version, the old node is a stray one, and is no reason not to start.
+// node calls it before it changes its data, so that it can still be rolled back to that release. If another member
+// reports a newer cluster version, the old node is already excluded, and does not prevent the start.
 func (v *Tracker) CheckOthers(ctx context.Context, timeout time.Duration) error {
 	if v.peers.IsLone() {
 		return nil

@@ -21,12 +21,13 @@ import (
 )
 
 const (
-	// versionKey is the key of the document in the metadata shard whose one byte is the version of the cluster. Releases
+	// versionKey is the key of the document in the metadata shard that stores the cluster version as one byte. Releases
 	// up to 0.6 read and raise the same document.
 	versionKey = "commands"
-	// raiseTimeout is how long a starting node waits for a raise that is due. The leader may not reach all members.
+	// raiseTimeout is how long a starting node waits for the leader to raise the version. It is limited because the
+	// leader may not reach all members.
 	raiseTimeout = 3 * time.Second
-	// raisePoll is the interval at which it checks for that raise.
+	// raisePoll is the interval at which the starting node checks whether the version was raised.
 	raisePoll = 10 * time.Millisecond
 )
 
@@ -34,20 +35,21 @@ const (
 //
 // Invariants:
 //
-//  1. A new cluster stores its first version together with its ID, see Admin.agreeOnID. No node is ready before that.
-//  2. After that, only the leader of the metadata shard raises it, to one that every member has just reported. The
-//     exception is a node of release 0.5 or 0.6, which raises it when it first needs a feature, leader or not.
-//  3. A node knows the highest version that it has applied or been told by a member. Both are committed, so it may
-//     use the features. It has no connection with a node that supports less, see versioncheck.go.
+//  1. A new cluster stores its first version together with its ID, see FirstDoc. No node is ready before that.
+//  2. After that, only the leader of the metadata shard raises the version, to one that every member has just reported
+//     as supported. The exception is a node of release 0.5 or 0.6, which raises it when it first needs a feature,
+//     whether or not it is the leader.
+//  3. A node uses the highest version that it has applied, or that a member has reported. Both are committed, so their
+//     features are safe to use. It keeps no connection to a node that supports less, see compatibility.go.
 //
 // A node without a cluster has the version of its program, and stores none.
 type Tracker struct {
 	peers     *members.Peers
 	shards    *shards.Set
 	obstacles *control.Obstacles
-	Supported feature.Version // by this node
+	Supported feature.Version // the highest version that this node supports
 	known     atomic.Uint32
-	started   chan struct{} // closed once known is at least the version that the cluster had when the node started
+	started   chan struct{} // closed once known is at least the cluster's version at the node's start
 }
 
 // NewTracker returns the tracker of a node whose program supports the versions up to supported.
@@ -63,8 +65,8 @@ func NewTracker(
 	return v
 }
 
-// Metadata is the metadata shard, as far as raising the version needs it. It must not forward writes to another
-// leader: the delayed write of a former leader could lower the version.
+// Metadata is the access to the metadata shard that raising the version needs. It must not forward writes to another
+// leader, because the delayed write of a former leader could lower the version.
 type Metadata interface {
 	// IsFounded reports whether the cluster has stored its ID and its first version.
 	IsFounded() bool
@@ -74,7 +76,7 @@ type Metadata interface {
 	Transact(ctx context.Context, t bus.Txn) error
 }
 
-// Refresh implements Versions.
+// Refresh implements members.Versions.
 func (v *Tracker) Refresh() { v.learn(v.Stored()) }
 
 // FirstDoc returns the document with the first version of a new cluster: the highest that all reachable founders
@@ -102,9 +104,10 @@ func (v *Tracker) Stored() feature.Version {
 	return 0
 }
 
+// Doc returns the document of the metadata shard that stores the version v.
 func Doc(v feature.Version) bus.Doc { return bus.Doc{Key: versionKey, Value: []byte{byte(v)}} }
 
-// learn notes a committed version, and disconnects the nodes that do not support it.
+// learn records a committed version, and disconnects the nodes that do not support it.
 func (v *Tracker) learn(committed feature.Version) {
 	for known := v.known.Load(); known < uint32(committed); known = v.known.Load() {
 		if v.known.CompareAndSwap(known, uint32(committed)) {
@@ -113,7 +116,8 @@ func (v *Tracker) learn(committed feature.Version) {
 	}
 }
 
-// Await waits until Active is not too low merely because the node or the cluster has just started.
+// Await waits until this node has learned the version of the cluster. Right after the start of the node or the cluster,
+// Active may be too low.
 func (v *Tracker) Await(ctx context.Context) error {
 	if v.Active() >= v.Supported {
 		return nil
@@ -127,7 +131,8 @@ func (v *Tracker) Await(ctx context.Context) error {
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
 
-// Confirmed returns a version that lacks f only if the cluster lacked it at the time of the call.
+// Confirmed returns the version of the cluster. If the known version lacks f, it first confirms the metadata shard. So
+// the result lacks f only if the cluster really did at the time of the call.
 func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
 	if active := v.Active(); active.Has(f) {
 		return active, nil
@@ -139,7 +144,8 @@ func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Ver
 	return v.Active(), err
 }
 
-// Require returns Unavailable "not_ready" if the cluster lacks f, and another error if that cannot be found out.
+// Require returns Unavailable "not_ready" if the cluster version lacks f, or another error if the version cannot be
+// confirmed.
 func (v *Tracker) Require(ctx context.Context, f feature.Feature) error {
 	active, err := v.Confirmed(ctx, f)
 	if err != nil {
@@ -148,7 +154,8 @@ func (v *Tracker) Require(ctx context.Context, f feature.Feature) error {
 	return active.Require(f)
 }
 
-// supportedByAll returns the highest version that this node and all reachable members support, and whether all are reachable.
+// supportedByAll returns the highest version that this node and all reachable members support. complete is true if all
+// members are reachable.
 func (v *Tracker) supportedByAll() (lowest feature.Version, complete bool) {
 	lowest, complete = v.Supported, true
 	for _, other := range v.peers.Members().OtherList {
@@ -161,8 +168,9 @@ func (v *Tracker) supportedByAll() (lowest feature.Version, complete bool) {
 	return lowest, complete
 }
 
-// FinishStartup ends the waits in await. The node has to have caught up with the metadata, and to know the ID of the cluster.
-// If it is the last member to be upgraded, it first waits for the raise, so the upgrade is complete when it is ready.
+// FinishStartup releases the callers of Await. Call it once the node has caught up with the metadata shard and knows
+// the ID of the cluster. If this node is the last member to be upgraded, it first waits until the version is raised, so
+// that the upgrade is complete when the node is ready.
 func (v *Tracker) FinishStartup(ctx context.Context) {
 	defer close(v.started)
 	if v.Active() >= v.Supported {
@@ -178,7 +186,8 @@ func (v *Tracker) FinishStartup(ctx context.Context) {
 	}
 }
 
-// Run raises the version whenever this node leads the metadata shard and all members support more, until ctx ends.
+// Run runs until ctx ends. While this node leads the metadata shard, it raises the version whenever all members support
+// a higher one.
 func (v *Tracker) Run(ctx context.Context, meta Metadata, logger *slog.Logger) {
 	for range tick.Every(ctx, members.PollEvery) {
 		var err error

@@ -14,10 +14,11 @@ var (
 	ErrNoConfirmation = errors.New("the leader did not confirm the read")
 )
 
-// ErrFrozen is wrapped in the error for a command whose request has waited in a freeze. Retrying it is of no use.
+// ErrFrozen is the cause of the error for a command whose request was delayed by a freeze of the process. The command
+// must not be retried.
 var ErrFrozen = errors.New("the node was frozen after the request had arrived, so it was not carried out: send it again")
 
-// IsStale reports whether a command was refused for a reason that holds for all later attempts of its request.
+// IsStale reports whether a command was refused because its request is stale, so that no retry can succeed.
 func IsStale(err error) bool {
 	return errors.Is(err, ErrFrozen) || errors.Is(err, arrival.ErrAbandoned)
 }

@@ -2,13 +2,14 @@ package raftfault
 
 import "leat/internal/fault"
 
-// Refusal is a fault in the form in which it is sent to another node. If Code is "", there is no error.
+// Refusal is the form in which a fault is sent to another node. If Code is "", there is no error.
 type Refusal struct {
 	Kind    uint8
 	Code    string
 	Message string
 }
 
+// Err returns the fault, or nil if there is none.
 func (r *Refusal) Err() error {
 	if r.Code == "" {
 		return nil
@@ -16,6 +17,7 @@ func (r *Refusal) Err() error {
 	return fault.New(fault.Kind(r.Kind), r.Code, "%s", r.Message)
 }
 
+// RefusalOf converts an error for sending. An error that is not a fault becomes an internal one.
 func RefusalOf(err error) Refusal {
 	f := fault.As(err)
 	if f == nil {
