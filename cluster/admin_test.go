@@ -107,8 +107,8 @@ func (g *group) voters(shard uint64) []string {
 	return all
 }
 
-// TestAddAndRemoveMembers: an added node votes in the metadata shard, gets its share of the data shards, can restart and lead,
-// and serves all data. A removed node hands over its replicas, shuts down, and is refused from then on.
+// TestAddAndRemoveMembers: an added node votes in the metadata shard, gets its share of the data shards, can restart
+// and lead, and serves all data. A removed node hands over its replicas, shuts down, and is refused from then on.
 func TestAddAndRemoveMembers(t *testing.T) { virtual(t, testAddAndRemoveMembers) }
 func testAddAndRemoveMembers(t *testing.T) {
 	testenv.Slow(t)
@@ -208,8 +208,8 @@ func (g *group) awaitShutdown(i int) error {
 	}
 }
 
-// TestReplaceMember: a node that has lost its directory is refused until it rejoins with a new replica ID. It then gets all
-// data again. The old directory is still refused.
+// TestReplaceMember: a node that has lost its directory is refused until it rejoins with a new replica ID. It then gets
+// all data again. The old directory is still refused.
 func TestReplaceMember(t *testing.T) { virtual(t, testReplaceMember) }
 func testReplaceMember(t *testing.T) {
 	g := startGroup(t, 3)
@@ -274,7 +274,8 @@ func testReplaceMember(t *testing.T) {
 	wantFault(t, err, fault.Conflict, "identity_lost")
 }
 
-// TestInvalidMembershipChanges: impossible membership changes are refused, and so are changes that would leave too few members.
+// TestInvalidMembershipChanges: impossible membership changes are refused, and so are changes that would leave too few
+// members.
 func TestInvalidMembershipChanges(t *testing.T) { virtual(t, testInvalidMembershipChanges) }
 func testInvalidMembershipChanges(t *testing.T) {
 	lone := start(t, Config{Dir: t.TempDir()})
@@ -326,8 +327,8 @@ func testInvalidMembershipChanges(t *testing.T) {
 	refused("quorum_at_risk", remove(up))
 }
 
-// TestMembershipChangesWithTLS: with TLS, a new member can connect with its own certificate from the time it is added until it is
-// removed.
+// TestMembershipChangesWithTLS: with TLS, a new member can connect with its own certificate from the time it is added
+// until it is removed.
 func TestMembershipChangesWithTLS(t *testing.T) { virtual(t, testMembershipChangesWithTLS) }
 func testMembershipChangesWithTLS(t *testing.T) {
 	testenv.Slow(t)

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// maxDownloadWait is how long a prepared backup waits for its download to begin. The download never begins if the client
-	// has disconnected.
+	// maxDownloadWait is how long a prepared backup waits for its download to begin. The download never begins if the
+	// client has disconnected.
 	maxDownloadWait = 2 * time.Minute
 	// maxBaseAge is the maximum age, in log time, of the base of an incremental backup.
 	maxBaseAge = 366 * 24 * time.Hour
@@ -69,7 +69,8 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 			return fault.New(fault.Unavailable, "not_ready", "The download of the backup did not begin in time")
 		}
 		defer end()
-		return backup.Write(&yieldingWriter{ctx: b.life, to: to, applied: a.shards.TotalApplied, resumed: time.Now()}, head, cut)
+		w := &yieldingWriter{ctx: b.life, to: to, applied: a.shards.TotalApplied, resumed: time.Now()}
+		return backup.Write(w, head, cut)
 	}, nil
 }
 
@@ -146,8 +147,8 @@ const (
 	maxYield = time.Second
 )
 
-// yieldingWriter is a writer that runs at full speed while the node applies no entries, and otherwise pauses most of the
-// time, so that a backup hardly slows down clients. Writes should be large, because clients notice many short
+// yieldingWriter is a writer that runs at full speed while the node applies no entries, and otherwise pauses most of
+// the time, so that a backup hardly slows down clients. Writes should be large, because clients notice many short
 // interruptions more than a few long ones. It fails once ctx has ended.
 type yieldingWriter struct {
 	ctx     context.Context

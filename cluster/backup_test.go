@@ -265,8 +265,8 @@ func (r slowWriter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// TestBackupYieldsToClients: while clients write, a backup pauses much longer than it works. A slow receiver does not lengthen
-// the pauses.
+// TestBackupYieldsToClients: while clients write, a backup pauses much longer than it works. A slow receiver does not
+// lengthen the pauses.
 func TestBackupYieldsToClients(t *testing.T) {
 	t.Parallel()
 	const writes, work = 10, time.Millisecond

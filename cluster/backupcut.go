@@ -75,7 +75,9 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 
 // tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
 // entries between the marks, or if the cluster has more shards than the given ones.
-func (b *backupRun) tryCut(ctx context.Context, shards []*shards.Shard, hold time.Duration) (cut []backup.Cut, err error) {
+func (b *backupRun) tryCut(
+	ctx context.Context, shards []*shards.Shard, hold time.Duration,
+) (cut []backup.Cut, err error) {
 	ctx, cancel := context.WithTimeout(ctx, hold)
 	defer cancel()
 	first, err := b.markAll(ctx, shards, hold)

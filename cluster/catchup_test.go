@@ -143,8 +143,8 @@ func (h held) Update(entries []sm.Entry) ([]sm.Entry, error) {
 	return h.IOnDiskStateMachine.Update(entries)
 }
 
-// TestLaggingNodeServesReads: while a node catches up with a shard, it serves reads from the leader's replica. They include
-// everything that was acknowledged, and the node's own writes.
+// TestLaggingNodeServesReads: while a node catches up with a shard, it serves reads from the leader's replica. They
+// include everything that was acknowledged, and the node's own writes.
 func TestLaggingNodeServesReads(t *testing.T) { virtual(t, testLaggingNodeServesReads) }
 func testLaggingNodeServesReads(t *testing.T) {
 	g := startGroup(t, 3, func(c *Config) { c.DataShards = 1 })

@@ -176,8 +176,8 @@ func (g *group) wantValues(i int, topic string, partition int32, want []string) 
 	}
 }
 
-// TestReplicationInClustersOfEachSize: in clusters of three, five and seven nodes, a follower that was down catches up, and all nodes have the
-// same records.
+// TestReplicationInClustersOfEachSize: in clusters of three, five and seven nodes, a follower that was down catches up,
+// and all nodes have the same records.
 func TestReplicationInClustersOfEachSize(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{3, 5, 7} {
@@ -247,8 +247,8 @@ func testWritesAtFollower(t *testing.T) {
 	}
 }
 
-// TestNodeWithoutQuorum: a node without a majority refuses writes and linearizable reads in time, and is ready again once the
-// others are back.
+// TestNodeWithoutQuorum: a node without a majority refuses writes and linearizable reads in time, and is ready again
+// once the others are back.
 func TestNodeWithoutQuorum(t *testing.T) { virtual(t, testNodeWithoutQuorum) }
 func testNodeWithoutQuorum(t *testing.T) {
 	g := startGroup(t, 3)
@@ -275,8 +275,8 @@ func testNodeWithoutQuorum(t *testing.T) {
 	g.wantValues(1, "orders", 0, []string{"x", "z"})
 }
 
-// TestLeaderPriorities: the nodes with the highest priority share the leadership of the shards. When one stops, another leads
-// its shards.
+// TestLeaderPriorities: the nodes with the highest priority share the leadership of the shards. When one stops, another
+// leads its shards.
 func TestLeaderPriorities(t *testing.T) { virtual(t, testLeaderPriorities) }
 func testLeaderPriorities(t *testing.T) {
 	g := startGroup(t, 3)
@@ -309,8 +309,8 @@ func testLostIdentity(t *testing.T) {
 	wantFault(t, err, fault.Conflict, "identity_lost")
 }
 
-// TestAppendWaitsForAllReplicas: an append with Everywhere waits for all nodes, also for one that is starting. If one stays down,
-// the error says that the append is committed, and which node lacks it.
+// TestAppendWaitsForAllReplicas: an append with Everywhere waits for all nodes, also for one that is starting. If one
+// stays down, the error says that the append is committed, and which node lacks it.
 func TestAppendWaitsForAllReplicas(t *testing.T) { virtual(t, testAppendWaitsForAllReplicas) }
 func testAppendWaitsForAllReplicas(t *testing.T) {
 	g := startGroup(t, 3)

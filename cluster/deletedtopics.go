@@ -55,7 +55,8 @@ func (t *Topics) dropDeletedIn(ctx context.Context, s *shards.Shard) error {
 		return err
 	}
 	for _, id := range unknown(ids) {
-		if _, err := t.forwarding.Call(ctx, s, 16, func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }); err != nil {
+		encode := func(dst []byte) []byte { return proposal.EncodeDrop(dst, id) }
+		if _, err := t.forwarding.Call(ctx, s, 16, encode); err != nil {
 			return err
 		}
 	}

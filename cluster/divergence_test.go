@@ -70,8 +70,8 @@ func TestReplicaDiverges(t *testing.T) {
 	}
 }
 
-// divergenceTrigger makes one shard of a node diverge: after its next entries, it applies a change that the other nodes do not
-// have.
+// divergenceTrigger makes one shard of a node diverge: after its next entries, it applies a change that the other nodes
+// do not have.
 type divergenceTrigger struct{ due atomic.Uint64 } // the shard, 0 = none
 
 type divergingMachine struct {

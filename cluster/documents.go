@@ -185,7 +185,8 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	case proposal.Keyless:
 		return bus.TxnResult{}, raftfault.Keyless()
 	case proposal.NotOpen:
-		return bus.TxnResult{}, fault.New(fault.NotFound, raftfault.CodeUnknownTopic, "a topic of the transaction was deleted")
+		return bus.TxnResult{}, fault.New(fault.NotFound, raftfault.CodeUnknownTopic,
+			"a topic of the transaction was deleted")
 	case proposal.Changed, proposal.Locked:
 		return bus.TxnResult{}, raftfault.RefusedExpectation(r.Code)
 	}

@@ -28,8 +28,8 @@ func testHandOver(t *testing.T) {
 	g.append("orders", 0, "y")
 }
 
-// TestMissedEntriesAreSentOnce: the entries that a node has missed are sent to it about once, although writes continue and
-// raft resends entries that are still in flight on the slow link. Meanwhile the node reports how far it is behind.
+// TestMissedEntriesAreSentOnce: the entries that a node has missed are sent to it about once, although writes continue
+// and raft resends entries that are still in flight on the slow link. Meanwhile the node reports how far it is behind.
 func TestMissedEntriesAreSentOnce(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -12,8 +12,8 @@ import (
 	"leat/log/bus"
 )
 
-// writerCountingFS is a file system that counts how often two goroutines write identity.json at once. They would share one
-// temporary file.
+// writerCountingFS is a file system that counts how often two goroutines write identity.json at once. They would share
+// one temporary file.
 type writerCountingFS struct {
 	log.FS
 	writing, clashes atomic.Int64

@@ -76,8 +76,8 @@ func (k *keySender) takes(partition int32, key string) {
 // keysWithRoom is one more than the number of recent keys that a partition accepts.
 const keysWithRoom = state.KeyWindow - state.KeyWindow/8 + 1
 
-// TestRecentIdempotencyKeysAreKept: an idempotency key is remembered for at least fsm.KeyAge. A new key that would evict a
-// more recent one is refused until that one is old enough. Known keys are still accepted.
+// TestRecentIdempotencyKeysAreKept: an idempotency key is remembered for at least fsm.KeyAge. A new key that would
+// evict a more recent one is refused until that one is old enough. Known keys are still accepted.
 func TestRecentIdempotencyKeysAreKept(t *testing.T) { virtual(t, testRecentIdempotencyKeysAreKept) }
 func testRecentIdempotencyKeysAreKept(t *testing.T) {
 	k := newKeySender(t)
@@ -105,8 +105,8 @@ func testRecentIdempotencyKeysAreKept(t *testing.T) {
 	k.takes(0, "newer")
 }
 
-// TestRecentKeysOfOtherPartitionsAreKept: the first key in a further partition may halve the key windows of all other partitions. It is
-// refused until that would evict no recent key.
+// TestRecentKeysOfOtherPartitionsAreKept: the first key in a further partition may halve the key windows of all other
+// partitions. It is refused until that would evict no recent key.
 func TestRecentKeysOfOtherPartitionsAreKept(t *testing.T) {
 	virtual(t, testRecentKeysOfOtherPartitionsAreKept)
 }

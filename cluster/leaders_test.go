@@ -43,8 +43,8 @@ func (p *logBuffer) of(node string) func(*Config) {
 	}
 }
 
-// TestLeaderChangesAreLogged: a node that has lost the majority logs which shards have no leader and which nodes are missing,
-// and its readiness says so too. Once the nodes are back it logs the new leaders.
+// TestLeaderChangesAreLogged: a node that has lost the majority logs which shards have no leader and which nodes are
+// missing, and its readiness says so too. Once the nodes are back it logs the new leaders.
 func TestLeaderChangesAreLogged(t *testing.T) { virtual(t, testLeaderChangesAreLogged) }
 func testLeaderChangesAreLogged(t *testing.T) {
 	var log logBuffer
@@ -82,8 +82,8 @@ func testFailoverAfterLeaderExits(t *testing.T) {
 	}
 }
 
-// TestUnreachablePeersAreReported: a node that has never reached the other nodes logs their addresses, and names them in its readiness
-// error.
+// TestUnreachablePeersAreReported: a node that has never reached the other nodes logs their addresses, and names them
+// in its readiness error.
 func TestUnreachablePeersAreReported(t *testing.T) { virtual(t, testUnreachablePeersAreReported) }
 func testUnreachablePeersAreReported(t *testing.T) {
 	var log logBuffer

@@ -9,8 +9,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestQuietPartition: a partition is quiet once the given span of log time has passed since its last append, or since the
-// creation of its topic if it has no records. Log time advances even without other writes.
+// TestQuietPartition: a partition is quiet once the given span of log time has passed since its last append, or since
+// the creation of its topic if it has no records. Log time advances even without other writes.
 func TestQuietPartition(t *testing.T) { virtual(t, testQuietPartition) }
 func testQuietPartition(t *testing.T) {
 	clock := newWallClock()

@@ -12,8 +12,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestSingleNodeDetectsLostFiles: a single node refuses to start after it has lost files. Each kind of loss is detected by a different
-// check.
+// TestSingleNodeDetectsLostFiles: a single node refuses to start after it has lost files. Each kind of loss is detected
+// by a different check.
 func TestSingleNodeDetectsLostFiles(t *testing.T) {
 	t.Parallel()
 	c := Config{Dir: t.TempDir(), CheckpointEvery: 10 * time.Millisecond}

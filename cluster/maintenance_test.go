@@ -44,8 +44,8 @@ func (f *fullForImages) Create(name string) (log.File, error) {
 	return f.metered.Create(name)
 }
 
-// TestNodeWritesImages: a node whose state log grows writes an image, even after one has failed for lack of space, and a
-// checkpoint refers to it. After a kill, the next start has every document, and reads only what follows the image.
+// TestNodeWritesImages: a node whose state log grows writes an image, even after one has failed for lack of space, and
+// a checkpoint refers to it. After a kill, the next start has every document, and reads only what follows the image.
 func TestNodeWritesImages(t *testing.T) { virtual(t, testNodeWritesImages) }
 func testNodeWritesImages(t *testing.T) {
 	disk := &fullForImages{metered: &metered{FS: log.OS()}, full: make(chan struct{}), hits: make(chan struct{}, 1)}
@@ -160,8 +160,8 @@ func testMaintenanceBeforeReady(t *testing.T) {
 	n.awaitReady(t)
 }
 
-// TestCompactionKeepsNeededEntries: the raft log keeps the entries that a slow node has not applied yet, and those after
-// a snapshot that is being sent. Otherwise the nodes would need another snapshot.
+// TestCompactionKeepsNeededEntries: the raft log keeps the entries that a slow node has not applied yet, and those
+// after a snapshot that is being sent. Otherwise the nodes would need another snapshot.
 func TestCompactionKeepsNeededEntries(t *testing.T) { virtual(t, testCompactionKeepsNeededEntries) }
 func testCompactionKeepsNeededEntries(t *testing.T) {
 	testenv.Slow(t)

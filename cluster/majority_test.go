@@ -60,8 +60,8 @@ func (g *group) awaitObstacle(text string) {
 	testenv.Eventually(g.t, fmt.Sprintf("all nodes say %q", text), func() bool { return g.showsObstacle(text) })
 }
 
-// TestCallsSurviveReplicaChanges: a call that looked up a shard before this node gained or lost its replica continues with
-// the current shard.
+// TestCallsSurviveReplicaChanges: a call that looked up a shard before this node gained or lost its replica continues
+// with the current shard.
 func TestCallsSurviveReplicaChanges(t *testing.T) { virtual(t, testCallsSurviveReplicaChanges) }
 func testCallsSurviveReplicaChanges(t *testing.T) {
 	testenv.Slow(t)

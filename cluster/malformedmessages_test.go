@@ -70,9 +70,9 @@ func chunkTo(index, id uint64) pb.Chunk {
 	return c
 }
 
-// TestMalformedMessagesFromMember: a member with a valid certificate sends malformed messages and snapshots. The receiving node and
-// the cluster keep running. The member also breaks off more snapshot streams than dragonboat can track, and the next
-// snapshot is still received.
+// TestMalformedMessagesFromMember: a member with a valid certificate sends malformed messages and snapshots. The
+// receiving node and the cluster keep running. The member also breaks off more snapshot streams than dragonboat can
+// track, and the next snapshot is still received.
 func TestMalformedMessagesFromMember(t *testing.T) { virtual(t, testMalformedMessagesFromMember) }
 func testMalformedMessagesFromMember(t *testing.T) {
 	testenv.Slow(t)

@@ -10,8 +10,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestOffsetCommits changes the committed offset of one partition with every method. Each commit reads back as written, also
-// after a restart, and the offset of the other partition is unaffected.
+// TestOffsetCommits changes the committed offset of one partition with every method. Each commit reads back as written,
+// also after a restart, and the offset of the other partition is unaffected.
 func TestOffsetCommits(t *testing.T) { virtual(t, testOffsetCommits) }
 func testOffsetCommits(t *testing.T) {
 	c := Config{Dir: t.TempDir()}

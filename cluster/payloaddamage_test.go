@@ -276,8 +276,8 @@ func testStartWaitsForACopy(t *testing.T) {
 	g.awaitEqual()
 }
 
-// TestDamagedPayloadOnSingleNode: a single node with a damaged payload starts, reports the damaged records, and serves the
-// others at their offsets. It does so whether or not it has to apply the damaged entry again.
+// TestDamagedPayloadOnSingleNode: a single node with a damaged payload starts, reports the damaged records, and serves
+// the others at their offsets. It does so whether or not it has to apply the damaged entry again.
 func TestDamagedPayloadOnSingleNode(t *testing.T) {
 	t.Parallel()
 	for name, harm := range payloadDamages() {
@@ -311,8 +311,8 @@ func TestDamagedPayloadOnSingleNode(t *testing.T) {
 	}
 }
 
-// TestDamagedPayloadOfLastAppend: damage in the last append before a kill is not mistaken for a torn write. Otherwise its
-// offsets would be reused for other records.
+// TestDamagedPayloadOfLastAppend: damage in the last append before a kill is not mistaken for a torn write. Otherwise
+// its offsets would be reused for other records.
 func TestDamagedPayloadOfLastAppend(t *testing.T) {
 	t.Parallel()
 	for name, harm := range payloadDamages() {

@@ -171,8 +171,8 @@ func testNineMembers(t *testing.T) {
 	}
 }
 
-// TestReplicasLeaveFullMember: others take over the shards of a member whose disk is full. Once it has space, it gets its
-// share again.
+// TestReplicasLeaveFullMember: others take over the shards of a member whose disk is full. Once it has space, it gets
+// its share again.
 func TestReplicasLeaveFullMember(t *testing.T) { virtual(t, testReplicasLeaveFullMember) }
 func testReplicasLeaveFullMember(t *testing.T) {
 	testenv.Slow(t)

@@ -188,8 +188,8 @@ func testQueueWindow(t *testing.T) {
 	}
 }
 
-// TestQueueDuringLeaderChanges: workers lease, acknowledge and abandon records while the leaders change. No record is redelivered
-// after a confirmed acknowledgement, none has two workers at a time, and in the end all are acknowledged.
+// TestQueueDuringLeaderChanges: workers lease, acknowledge and abandon records while the leaders change. No record is
+// redelivered after a confirmed acknowledgement, none has two workers at a time, and in the end all are acknowledged.
 func TestQueueDuringLeaderChanges(t *testing.T) { virtual(t, testQueueDuringLeaderChanges) }
 func testQueueDuringLeaderChanges(t *testing.T) {
 	testenv.Slow(t)

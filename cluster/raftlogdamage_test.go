@@ -25,8 +25,8 @@ import (
 	"leat/log/bus"
 )
 
-// logDamage is a way to damage a raft log. code is the error code with which the node must then refuse to start, or "" if it
-// must start with all entries.
+// logDamage is a way to damage a raft log. code is the error code with which the node must then refuse to start, or ""
+// if it must start with all entries.
 type logDamage struct {
 	name, code string
 	do         func(t *testing.T, d *damaged)

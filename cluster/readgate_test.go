@@ -11,8 +11,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestReadConfirmationOnSingleNode: a single node confirms reads through raft only until it has applied its raft log. It refuses
-// reads after it has stopped.
+// TestReadConfirmationOnSingleNode: a single node confirms reads through raft only until it has applied its raft log.
+// It refuses reads after it has stopped.
 func TestReadConfirmationOnSingleNode(t *testing.T) { virtual(t, testReadConfirmationOnSingleNode) }
 func testReadConfirmationOnSingleNode(t *testing.T) {
 	dir := t.TempDir()

@@ -13,8 +13,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestLaggingReplicaIsNotReady: a node is not ready while one of its replicas lags behind the leader, even after its startup
-// is complete.
+// TestLaggingReplicaIsNotReady: a node is not ready while one of its replicas lags behind the leader, even after its
+// startup is complete.
 func TestLaggingReplicaIsNotReady(t *testing.T) {
 	for name, sinceStart := range map[string]bool{"since the start": true, "later": false} {
 		t.Run(name, func(t *testing.T) { virtual(t, func(t *testing.T) { testLaggingReplicaIsNotReady(t, sinceStart) }) })

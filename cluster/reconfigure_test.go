@@ -10,8 +10,8 @@ import (
 	"leat/log/bus"
 )
 
-// TestBlockedReconfigurationIsLoggedOnce: a membership change that has to wait is logged once per shard, not ten times a second. Here it
-// waits for a node that is needed for a majority.
+// TestBlockedReconfigurationIsLoggedOnce: a membership change that has to wait is logged once per shard, not ten times
+// a second. Here it waits for a node that is needed for a majority.
 func TestBlockedReconfigurationIsLoggedOnce(t *testing.T) {
 	virtual(t, testBlockedReconfigurationIsLoggedOnce)
 }

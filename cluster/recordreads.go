@@ -57,10 +57,11 @@ func (t *Topics) read(topic string, partition int32, r reads.Records, buf []byte
 
 // readRemote is like read, but asks the leader of the partition's shard.
 func (t *Topics) readRemote(topic string, p int32, r reads.Records) (log.Frames, error) {
-	stored, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, func(id state.PartitionID) reads.Records {
+	read := func(id state.PartitionID) reads.Records {
 		r.ID = id
 		return r
-	})
+	}
+	stored, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, read)
 	if err != nil {
 		return log.Frames{}, fmt.Errorf("read %s/%d at %d from another node: %w", topic, p, r.From, err)
 	}
@@ -112,9 +113,8 @@ func (t *Topics) Lag(topic string, p bus.Partition, from log.Offset) (int64, err
 
 // OffsetAtTime returns the offset of the first record whose append time is ms or later, see reads.OffsetAtTime.
 func (t *Topics) OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error) {
-	offset, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, func(id state.PartitionID) reads.OffsetAtTime {
-		return reads.OffsetAtTime{ID: id, Ms: ms}
-	})
+	read := func(id state.PartitionID) reads.OffsetAtTime { return reads.OffsetAtTime{ID: id, Ms: ms} }
+	offset, _, err := shards.ReadPartition(t.shards.Context(), t.shards, topic, p, read)
 	return offset, err
 }
 

@@ -68,7 +68,9 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 		return bus.Appended{Partition: partition, Count: c.Count()}, err
 	}
 	encode := withCallback(a.Queued, c.Encode)
-	r, err := t.router.Do(ctx, s, routing.Command{Size: c.SizeBytes(), Encode: encode, Grows: true, Keyed: keyed, Append: &c})
+	r, err := t.router.Do(ctx, s, routing.Command{
+		Size: c.SizeBytes(), Encode: encode, Grows: true, Keyed: keyed, Append: &c,
+	})
 	if err == nil && r.Code == proposal.NotOpen {
 		if err = t.finishCreation(ctx, a.Topic); err == nil {
 			return t.Append(ctx, a) // perhaps to another topic of that name

@@ -39,7 +39,8 @@ func testUnknownLeader(t *testing.T) {
 	}
 }
 
-// TestWriteDuringLeaderShutdown: a write that the leader refuses because it is shutting down is executed by the next leader.
+// TestWriteDuringLeaderShutdown: a write that the leader refuses because it is shutting down is executed by the next
+// leader.
 func TestWriteDuringLeaderShutdown(t *testing.T) { virtual(t, testWriteDuringLeaderShutdown) }
 func testWriteDuringLeaderShutdown(t *testing.T) {
 	g := startWithLeader(t)
@@ -93,8 +94,8 @@ func testHungLeader(t *testing.T) {
 	g.wantValues(2, "orders", 0, []string{"with key"})
 }
 
-// TestHeartbeatsOutweighFailedPolls: a leader that sends heartbeats does not count as hung, even if its polls fail. Otherwise a
-// write that was forwarded to it would be abandoned when it transfers the leadership.
+// TestHeartbeatsOutweighFailedPolls: a leader that sends heartbeats does not count as hung, even if its polls fail.
+// Otherwise a write that was forwarded to it would be abandoned when it transfers the leadership.
 func TestHeartbeatsOutweighFailedPolls(t *testing.T) { virtual(t, testHeartbeatsOutweighFailedPolls) }
 func testHeartbeatsOutweighFailedPolls(t *testing.T) {
 	g := startWithLeader(t)
@@ -109,8 +110,8 @@ func testHeartbeatsOutweighFailedPolls(t *testing.T) {
 	testenv.Eventually(t, "the stopped node counts as hung", func() bool { return peers.IsHung(leader) })
 }
 
-// TestStoppingNodeGetsNoLeadership: a node that is shutting down is not given the leadership of any shard, even if it is the
-// preferred leader.
+// TestStoppingNodeGetsNoLeadership: a node that is shutting down is not given the leadership of any shard, even if it
+// is the preferred leader.
 func TestStoppingNodeGetsNoLeadership(t *testing.T) { virtual(t, testStoppingNodeGetsNoLeadership) }
 func testStoppingNodeGetsNoLeadership(t *testing.T) {
 	g := startWithLeader(t)

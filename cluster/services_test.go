@@ -107,8 +107,8 @@ func testTopics(t *testing.T) {
 	}
 }
 
-// TestRoundRobinPartitioning: appends without a key are distributed round-robin. Sequential appends change the partition each time, and
-// concurrent ones with each batch.
+// TestRoundRobinPartitioning: appends without a key are distributed round-robin. Sequential appends change the
+// partition each time, and concurrent ones with each batch.
 func TestRoundRobinPartitioning(t *testing.T) { virtual(t, testRoundRobinPartitioning) }
 func testRoundRobinPartitioning(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), DataShards: 2})
@@ -209,8 +209,8 @@ func testTopicChangesAreFinished(t *testing.T) {
 	}
 }
 
-// TestInterruptedDeletionIsFinished: a deletion whose caller stopped waiting after the topic was deleted from the table is
-// finished, and the disk space is freed, without a restart.
+// TestInterruptedDeletionIsFinished: a deletion whose caller stopped waiting after the topic was deleted from the table
+// is finished, and the disk space is freed, without a restart.
 func TestInterruptedDeletionIsFinished(t *testing.T) { virtual(t, testInterruptedDeletionIsFinished) }
 func testInterruptedDeletionIsFinished(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir(), CompareEvery: 10 * time.Millisecond})
@@ -230,7 +230,8 @@ func testInterruptedDeletionIsFinished(t *testing.T) {
 	})
 }
 
-// TestTopicChangeRespectsDeadline: a change of topics waits no longer than its deadline for another change that is in progress.
+// TestTopicChangeRespectsDeadline: a change of topics waits no longer than its deadline for another change that is in
+// progress.
 func TestTopicChangeRespectsDeadline(t *testing.T) { virtual(t, testTopicChangeRespectsDeadline) }
 func testTopicChangeRespectsDeadline(t *testing.T) {
 	r := start(t, Config{Dir: t.TempDir()})

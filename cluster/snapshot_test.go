@@ -56,17 +56,22 @@ func dataWithDoc(t *testing.T, index uint64, doc string, values ...string) *fsm.
 	return fsmtest.Machine(t, 2, index, proposal.EncodeOpen(nil, 1, []int32{0}), txn.Encode(nil))
 }
 
+// readersOf returns services that read a metadata shard and a data shard, without raft.
+func readersOf(meta, data *fsm.Machine) services {
+	both := shards.NewSet(nil)
+	both.InitialCount = 1
+	both.Add(both.NewLocal(bus.MetaShard, 1, 1, meta, nil, nil, nil))
+	both.Add(both.NewLocal(2, 1, 1, data, nil, nil, nil))
+	return services{Topics: &Topics{shards: both}, Documents: &Documents{shards: both}}
+}
+
 // TestReadersDuringASnapshot: while a snapshot is being restored, readers see the old documents and topic table. Reads
 // of records fail instead of returning nothing. Callers that wait for records or documents are woken. Checkpoints and
 // backups do not block.
 func TestReadersDuringASnapshot(t *testing.T) {
 	t.Parallel()
 	meta, data := metaWithTopic(t), dataWithDoc(t, 6, "old", "a")
-	both := shards.NewSet(nil)
-	both.InitialCount = 1
-	both.Add(both.NewLocal(bus.MetaShard, 1, 1, meta, nil, nil, nil))
-	both.Add(both.NewLocal(2, 1, 1, data, nil, nil, nil))
-	n := services{Topics: &Topics{shards: both}, Documents: &Documents{shards: both}}
+	n := readersOf(meta, data)
 	old, err := n.Wait("in", 0, 1)
 	if err != nil {
 		t.Fatal(err)

@@ -31,8 +31,8 @@ const (
 	cutAfter = 5 << 20
 )
 
-// TestInterruptedSnapshotStream: a snapshot stream is interrupted, because the connection breaks or the sender or receiver
-// stops. The follower still catches up, and the attempt leaves behind no files, no references to files and no
+// TestInterruptedSnapshotStream: a snapshot stream is interrupted, because the connection breaks or the sender or
+// receiver stops. The follower still catches up, and the attempt leaves behind no files, no references to files and no
 // goroutines.
 func TestInterruptedSnapshotStream(t *testing.T) { virtual(t, testInterruptedSnapshotStream) }
 func testInterruptedSnapshotStream(t *testing.T) {

@@ -148,8 +148,8 @@ func readToStart(t *testing.T, records int) int64 {
 	return read
 }
 
-// TestStartupReadsOnlyTheTail: the amount that a start reads does not grow with the total written. After two million records
-// (150 MB) it stays within the same limit as after 200,000.
+// TestStartupReadsOnlyTheTail: the amount that a start reads does not grow with the total written. After two million
+// records (150 MB) it stays within the same limit as after 200,000.
 func TestStartupReadsOnlyTheTail(t *testing.T) { virtual(t, testStartupReadsOnlyTheTail) }
 func testStartupReadsOnlyTheTail(t *testing.T) {
 	testenv.Slow(t)

@@ -63,8 +63,8 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 		Disk:     space.State(),
 		Commands: s.node.version.Supported, ClusterVersion: s.node.version.Active(),
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
-		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(),
-		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard), Backups: s.node.backups.inProgress(),
+		Arriving: s.node.Filler.progress.Left(), Obstacles: s.node.obstacles.List(), Backups: s.node.backups.inProgress(),
+		Follows: make(map[uint64]members.Leader), Led: make(map[uint64]members.LedShard),
 		Refusing: s.node.intake.LacksDisk(), ProposesID: peers.Identity.PublicID != "",
 		Memory: s.node.admitter.ReportMemory(), Links: peers.Links.Report(),
 	}

@@ -57,8 +57,8 @@ func (p *pki) issue(t *testing.T, name string) *peer.Credentials {
 	return c
 }
 
-// TestClusterWithTLS: three nodes with certificates elect leaders, accept writes, and accept a node that returns. A node
-// that has a member's directory but the wrong certificate, or none, is refused.
+// TestClusterWithTLS: three nodes with certificates elect leaders, accept writes, and accept a node that returns. A
+// node that has a member's directory but the wrong certificate, or none, is refused.
 func TestClusterWithTLS(t *testing.T) { virtual(t, testClusterWithTLS) }
 func testClusterWithTLS(t *testing.T) {
 	ca := newPKI(t)

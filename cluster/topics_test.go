@@ -84,8 +84,8 @@ func (r *running) hold(t *testing.T, shard uint64) (release func()) {
 	return release
 }
 
-// TestLaggingNodeWaitsForNewTopic: a node that has not yet applied the creation of a topic or its partitions waits for it,
-// instead of reporting an unknown topic.
+// TestLaggingNodeWaitsForNewTopic: a node that has not yet applied the creation of a topic or its partitions waits for
+// it, instead of reporting an unknown topic.
 func TestLaggingNodeWaitsForNewTopic(t *testing.T) { virtual(t, testLaggingNodeWaitsForNewTopic) }
 func testLaggingNodeWaitsForNewTopic(t *testing.T) {
 	g := startWithLeader(t)
@@ -113,8 +113,8 @@ func testLaggingNodeWaitsForNewTopic(t *testing.T) {
 	wantFault(t, err, fault.NotFound, "unknown_topic")
 }
 
-// TestForwardedTopicCreationTimesOut: a node that forwards the creation of a topic, and does not apply it in time, does not report
-// an unknown topic.
+// TestForwardedTopicCreationTimesOut: a node that forwards the creation of a topic, and does not apply it in time, does
+// not report an unknown topic.
 func TestForwardedTopicCreationTimesOut(t *testing.T) { virtual(t, testForwardedTopicCreationTimesOut) }
 func testForwardedTopicCreationTimesOut(t *testing.T) {
 	g := startWithLeader(t)
@@ -129,8 +129,8 @@ func testForwardedTopicCreationTimesOut(t *testing.T) {
 	wantFault(t, err, fault.Timeout, "unknown_outcome")
 }
 
-// TestRecreatedTopicAtLaggingNode: a topic was deleted and created again, and one node knows only the old topic. No change through
-// that node goes to the old topic, where it would be lost.
+// TestRecreatedTopicAtLaggingNode: a topic was deleted and created again, and one node knows only the old topic. No
+// change through that node goes to the old topic, where it would be lost.
 func TestRecreatedTopicAtLaggingNode(t *testing.T) { virtual(t, testRecreatedTopicAtLaggingNode) }
 func testRecreatedTopicAtLaggingNode(t *testing.T) {
 	g := startWithLeader(t)
@@ -171,8 +171,8 @@ func testRecreatedTopicAtLaggingNode(t *testing.T) {
 	}
 }
 
-// TestDeleteTopicAtLaggingNode: deleting a topic removes its partitions, even if the deleting node has not yet applied their
-// creation.
+// TestDeleteTopicAtLaggingNode: deleting a topic removes its partitions, even if the deleting node has not yet applied
+// their creation.
 func TestDeleteTopicAtLaggingNode(t *testing.T) { virtual(t, testDeleteTopicAtLaggingNode) }
 func testDeleteTopicAtLaggingNode(t *testing.T) {
 	g := startWithLeader(t)

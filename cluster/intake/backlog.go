@@ -51,7 +51,9 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	// Raft unpacks a snapshot once, even if it is sent again.
-	repeated := slices.ContainsFunc(b.reservations, func(c reservation) bool { return c.shard == s && c.index == chunk.Index })
+	repeated := slices.ContainsFunc(b.reservations, func(c reservation) bool {
+		return c.shard == s && c.index == chunk.Index
+	})
 	if repeated {
 		growth = 0
 	}
@@ -61,7 +63,9 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	b.disk.Take(chunk.Bytes)
 	if chunk.Last && !repeated {
 		b.disk.Take(growth)
-		b.reservations = append(b.reservations, reservation{shard: s, index: chunk.Index, bytes: size, growth: growth, made: b.now()})
+		b.reservations = append(b.reservations, reservation{
+			shard: s, index: chunk.Index, bytes: size, growth: growth, made: b.now(),
+		})
 	}
 	return true
 }

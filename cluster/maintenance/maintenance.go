@@ -127,8 +127,8 @@ func (m *Tasks) partitionSyncs() (total int64) {
 	return total
 }
 
-// CompactRaftLog requests a snapshot of every shard from raft, which then removes older entries from its log. For a state
-// machine on disk, such a snapshot has no data: it only records a raft index.
+// CompactRaftLog requests a snapshot of every shard from raft, which then removes older entries from its log. For a
+// state machine on disk, such a snapshot has no data: it only records a raft index.
 func (m *Tasks) CompactRaftLog(ctx context.Context) {
 	for _, s := range m.shards.Locals() {
 		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: m.removableIndex(s)}

@@ -331,9 +331,9 @@ func (p *Peers) UnreachableSuffix() string {
 	return fmt.Sprintf("; not reached: %s", strings.Join(names, ", "))
 }
 
-// MedianClockMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of clocks,
-// it is the earlier of the two middle ones. As long as fewer than half of the clocks are wrong, the result is not ahead
-// of the correct ones. ok is false if there are other nodes but none has answered.
+// MedianClockMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of
+// clocks, it is the earlier of the two middle ones. As long as fewer than half of the clocks are wrong, the result is
+// not ahead of the correct ones. ok is false if there are other nodes but none has answered.
 func (p *Peers) MedianClockMs(now time.Time) (ms int64, ok bool) {
 	all := []int64{now.UnixMilli()}
 	m := p.Members()

@@ -12,8 +12,8 @@ import (
 	"leat/log/crashfs"
 )
 
-// TestReplayedListsKeepTheLeader: a joining node replays all earlier member lists. None of them makes it forget a member that
-// its invitation names, because that member may be the leader from which it gets the next list.
+// TestReplayedListsKeepTheLeader: a joining node replays all earlier member lists. None of them makes it forget a
+// member that its invitation names, because that member may be the leader from which it gets the next list.
 func TestReplayedListsKeepTheLeader(t *testing.T) {
 	t.Parallel()
 	list := membership.List{NextReplicaID: 1}

@@ -243,7 +243,9 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 
 // ExplainNotOpen returns the result for a partition that was not found in the shard in: it has moved, has been deleted,
 // or has not been opened yet. The caller must have confirmed the metadata shard since then.
-func (p *Partitions) ExplainNotOpen(ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64) error {
+func (p *Partitions) ExplainNotOpen(
+	ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64,
+) error {
 	switch topic, shard := p.shards.LocateID(id); {
 	case topic != nil && shard != in:
 		return raftfault.Moving()

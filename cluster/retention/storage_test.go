@@ -49,7 +49,8 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 	}
 }
 
-// TestRetentionSkipsIdleShards: an idle shard is not searched until a record expires, a policy changes or a record is appended.
+// TestRetentionSkipsIdleShards: an idle shard is not searched until a record expires, a policy changes or a record is
+// appended.
 func TestRetentionSkipsIdleShards(t *testing.T) {
 	t.Parallel()
 	id := state.PartitionID{Topic: 1}

@@ -33,15 +33,19 @@ type Reply struct {
 }
 
 // forward sends a command to the leader, and waits until this node has applied it too.
-func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command) (batch.Result, error) {
+func (r *Router) forward(
+	ctx context.Context, s *shards.Shard, lead *shards.Leadership, c Command,
+) (batch.Result, error) {
 	ticket, release := r.NewTicket(lead.ID, r.stillWanted(ctx, s, lead))
 	defer release()
 	// Check after creating the ticket: if the process freezes after the check, the leader sees that the ticket is late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
-	request := Forwarded{Shard: s.ID, Body: c.Encode(make([]byte, 0, c.Size)), Adds: c.Grows, TimeoutMs: shards.TimeoutMs(ctx),
-		Keyed: c.Keyed, Ticket: ticket}
+	request := Forwarded{
+		Shard: s.ID, Body: c.Encode(make([]byte, 0, c.Size)), Adds: c.Grows, TimeoutMs: shards.TimeoutMs(ctx),
+		Keyed: c.Keyed, Ticket: ticket,
+	}
 	var a Reply
 	leading, stop := r.WhileLeader(ctx, s, lead.ID)
 	err := r.peers.Network.CallLarge(leading, r.peers.Name(lead.ID), "Do", &request, &a)
@@ -68,7 +72,9 @@ func (r *Router) forward(ctx context.Context, s *shards.Shard, lead *shards.Lead
 // WhileLeader returns a context for a call to the given leader of a shard. The context ends after another leader has
 // been elected: immediately if the old one hangs, otherwise after twice shards.OutcomeTimeout. The delay lets the old
 // leader answer, because it may itself wait that timeout for the result.
-func (r *Router) WhileLeader(ctx context.Context, s *shards.Shard, leader uint64) (context.Context, context.CancelFunc) {
+func (r *Router) WhileLeader(
+	ctx context.Context, s *shards.Shard, leader uint64,
+) (context.Context, context.CancelFunc) {
 	leading, end := context.WithCancelCause(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {

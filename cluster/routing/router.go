@@ -66,12 +66,16 @@ type Command struct {
 }
 
 // Call executes a command that is allowed even if a disk is full. See Do.
-func (r *Router) Call(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+func (r *Router) Call(
+	ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte,
+) (batch.Result, error) {
 	return r.Do(ctx, s, Command{Size: size, Encode: encode})
 }
 
 // CallGrowing executes a command that needs disk space and memory on every replica. See Do.
-func (r *Router) CallGrowing(ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte) (batch.Result, error) {
+func (r *Router) CallGrowing(
+	ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte,
+) (batch.Result, error) {
 	return r.Do(ctx, s, Command{Size: size, Encode: encode, Grows: true})
 }
 

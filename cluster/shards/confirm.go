@@ -104,7 +104,8 @@ func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context 
 
 // moveTargets returns the shards to which partitions can move from a shard: those that were added later.
 func (set *Set) moveTargets(id uint64) []*Shard {
-	return slices.DeleteFunc(slices.Clone(set.Data()[set.InitialCount:]), func(other *Shard) bool { return other.ID <= id })
+	added := slices.Clone(set.Data()[set.InitialCount:])
+	return slices.DeleteFunc(added, func(other *Shard) bool { return other.ID <= id })
 }
 
 // mayHaveMoved reports whether the shard from still has a copy of a partition that the topic table places in the shard

@@ -76,8 +76,8 @@ func (set *Set) IsFenced(topic string, partition int32) bool {
 	return err == nil && in.Store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
 }
 
-// ExplainNotOpen returns the error for a command whose partition was not in the shard. If the partition has moved, or the
-// topic was deleted and created again, the error makes bus.RetryMoving repeat the command.
+// ExplainNotOpen returns the error for a command whose partition was not in the shard. If the partition has moved, or
+// the topic was deleted and created again, the error makes bus.RetryMoving repeat the command.
 func (set *Set) ExplainNotOpen(ctx context.Context, sent *state.Topic, partition int32, in *Shard) error {
 	if err := set.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
 		return err

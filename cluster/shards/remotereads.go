@@ -28,7 +28,8 @@ func (set *Set) readRemote(ctx context.Context, id uint64, r *reads.Request) (re
 		return reads.Result{}, set.peers.ErrNoLeader(id)
 	case from == 0:
 		if from = set.peers.MostCurrent(id, max(r.Index, r.Seen)); from == 0 {
-			return reads.Result{}, raftfault.NoQuorum(fmt.Errorf("shard %d: %w%s", id, reads.ErrDown, set.peers.UnreachableSuffix()))
+			cause := fmt.Errorf("shard %d: %w%s", id, reads.ErrDown, set.peers.UnreachableSuffix())
+			return reads.Result{}, raftfault.NoQuorum(cause)
 		}
 	}
 	r.TimeoutMs = TimeoutMs(ctx)

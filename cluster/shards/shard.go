@@ -75,7 +75,9 @@ func (set *Set) newShard(
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
 		return set.readRemote(ctx, id, r)
 	}
-	own := &reads.Replica{Shard: id, Store: store, Clock: clock, Places: set.partitionShards, Added: set.AddedIndex(s) >= 0}
+	own := &reads.Replica{
+		Shard: id, Store: store, Clock: clock, Places: set.partitionShards, Added: set.AddedIndex(s) >= 0,
+	}
 	s.Reader = reads.NewReader(set.scope, own, leader, earlier)
 	s.leader.Store(&Leadership{since: time.Now(), Changed: make(chan struct{})})
 	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
@@ -234,7 +236,9 @@ func (s *Shard) Call(ctx context.Context, size int, encode func([]byte) []byte) 
 }
 
 // CallInTerm is like Call, for a command that must not be proposed in any other term.
-func (s *Shard) CallInTerm(ctx context.Context, term uint64, size int, encode func([]byte) []byte) (batch.Result, error) {
+func (s *Shard) CallInTerm(
+	ctx context.Context, term uint64, size int, encode func([]byte) []byte,
+) (batch.Result, error) {
 	r, err := s.Coalescer.Call(ctx, term, size, encode)
 	switch {
 	case err != nil:

@@ -2,8 +2,8 @@ package shards
 
 import "testing"
 
-// TestPinnedLeadership: a pin survives a late report of the previous leader. It ends when another node is elected in a later
-// term.
+// TestPinnedLeadership: a pin survives a late report of the previous leader. It ends when another node is elected in a
+// later term.
 func TestPinnedLeadership(t *testing.T) {
 	t.Parallel()
 	s := &Shard{Self: 3}
