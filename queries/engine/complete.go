@@ -11,6 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/mirrors"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -78,7 +79,7 @@ type timeSources []timeSource
 // timeSourceEnv is what the timeSources of a job need from it.
 type timeSourceEnv struct {
 	topics   Topics
-	docs     Documents
+	finder   *moments.Finder
 	clock    Clock
 	mirrors  *mirrors.Reader
 	writers  Writers                       // nil if there are none
@@ -94,7 +95,7 @@ func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 		switch topic, _ := e.topics.Topic(s.Topic); {
 		case topic.Owned:
 			list = append(list, &sourceTime{
-				topics: e.topics, docs: e.docs, clock: e.clock, topic: topic, cutClock: cutClock,
+				topics: e.topics, finder: e.finder, clock: e.clock, topic: topic, cutClock: cutClock,
 			})
 		case topic.Mirrored:
 			list = append(list, &mirrorTime{

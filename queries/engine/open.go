@@ -156,7 +156,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 	}
 	if !hasFixedTime(j.plan, j.transient) {
 		of := timeSourceEnv{
-			topics: j.topics, docs: j.store.docs, clock: j.clock, writers: j.writers, mirrors: j.mirrors,
+			topics: j.topics, finder: j.finder, clock: j.clock, writers: j.writers, mirrors: j.mirrors,
 			cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
 		}
 		env.sources = of.open(j.plan.Sources)

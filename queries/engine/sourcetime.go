@@ -10,6 +10,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	tablestore "leat/queries/source/store"
 )
 
@@ -17,7 +18,7 @@ import (
 // the topic has been read to there, and otherwise the commit time of the next record.
 type sourceTime struct {
 	topics   Topics
-	docs     Documents
+	finder   *moments.Finder
 	clock    Clock
 	topic    bus.Topic
 	cutClock func() (ms int64) // see cuts.clockOf; that cut may not be the newest
@@ -30,7 +31,7 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 	if err != nil {
 		return c, fmt.Errorf("look at %s: %w", s.topic.Name, err)
 	}
-	cut, err := tablestore.LoadCut(s.docs, p.Shard, s.topic.Source())
+	cut, err := s.finder.CutOf(p.Shard, s.topic.Source())
 	if err != nil {
 		return c, fmt.Errorf("ask for the time of source %q: %w", s.topic.Source(), err)
 	}
