@@ -18,6 +18,8 @@ type scheduler struct {
 	picked  []int
 	// waiting: a source has rows and has not been picked.
 	waiting bool
+	// behind: the last pick found more than a batch of rows, so the next one refreshes without counting first.
+	behind bool
 }
 
 // pick returns at most most sources for the next step in ascending order; none if there is
@@ -26,13 +28,17 @@ type scheduler struct {
 func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
 	// Live traffic leaves a few records in each of many partitions. Looking at all of them again for each step would
 	// take quadratic time.
-	rows := s.findReady(onlyLowest)
+	rows := 0
+	if !s.behind {
+		rows = s.findReady(onlyLowest)
+	}
 	if rows == 0 || rows > s.options.BatchRows {
 		if err := s.refresh(); err != nil {
 			return nil, err
 		}
 		rows = s.findReady(onlyLowest)
 	}
+	s.behind = rows > s.options.BatchRows
 	if s.random != nil {
 		most = 1 + s.random.IntN(most)
 	} else if rows < s.options.SharedRows {
