@@ -31,12 +31,11 @@ const maxClaims = 3
 
 // claimEnv is what a claimer needs from its job.
 type claimEnv struct {
-	plan   *plan.Plan
-	topics Topics
-	clock  Clock
-	store  *store
-	growth *growth
-	guide  func(ctx context.Context, first *checkpoint.Checkpoint) // decides which sources are guided, see upstream
+	plan      *plan.Plan
+	topics    Topics
+	store     *store
+	growth    *growth
+	eventTime *tracker
 
 	origin    json.RawMessage                // Config.Origin
 	skips     bool                           // Config.SkipDeleted
@@ -71,12 +70,12 @@ func (c *claimer) try(ctx context.Context) error {
 	found, err := c.store.load(ctx, c.plan.Topics()...)
 	if err == nil && !found {
 		var now *checkpoint.NowProgress
-		if now, err = c.fixedTime(ctx); err != nil {
+		if now, err = c.eventTime.fixedNow(ctx); err != nil {
 			return err
 		}
 		c.store.saved, err = firstCheckpoint(c.topics, c.plan, !c.transient)
 		c.store.saved.Now = now
-		c.guide(ctx, &c.store.saved)
+		c.eventTime.guide(ctx, &c.store.saved)
 	}
 	if err != nil || c.store.saved.Completed {
 		return err

@@ -35,7 +35,7 @@ const (
 
 // idleDetector finds idle partitions.
 type idleDetector struct {
-	*sources
+	*timedSources
 	topics   Topics
 	clock    Clock
 	mirrors  *mirrors.Reader
@@ -49,8 +49,8 @@ type idleDetector struct {
 
 // mayIdle reports whether a partition may be ignored. A bounded run reads all partitions to their
 // ends anyway.
-func (d *idleDetector) mayIdle(r *partitionReader) bool {
-	return r.idleMs > 0 && r.stop < 0 && d.stateful && !r.source.Apart
+func (d *idleDetector) mayIdle(r *timedPartition) bool {
+	return r.source.IdleTimeout > 0 && r.stop < 0 && d.stateful && !r.source.Apart
 }
 
 // check finds partitions that have become idle, and schedules the next check for when another one
@@ -60,17 +60,17 @@ func (d *idleDetector) check(ctx context.Context) error {
 		return nil
 	}
 	soonest := maxIdleCheck.Milliseconds()
-	for _, r := range d.readers {
+	for _, r := range d.timed {
 		if !d.mayIdle(r) || r.quietAt == r.next {
 			continue
 		}
-		soonest = min(soonest, r.idleMs)
+		soonest = min(soonest, r.source.IdleTimeout)
 		if end, err := d.atEnd(r); err != nil {
 			return err
 		} else if !end {
 			continue
 		}
-		left, end, err := d.topics.Quiet(ctx, r.topic, r.partition, r.idleMs)
+		left, end, err := d.topics.Quiet(ctx, r.topic, r.partition, r.source.IdleTimeout)
 		switch {
 		case err != nil && fault.Retryable(err) && ctx.Err() == nil:
 			// It is unknown whether the partition is quiet, so treat it as active.
@@ -89,7 +89,7 @@ func (d *idleDetector) check(ctx context.Context) error {
 
 // atEnd reports whether a partition has been read to its end, as far as this node knows. That includes the
 // records behind an open transaction, which would be late if the partition were ignored meanwhile.
-func (d *idleDetector) atEnd(r *partitionReader) (bool, error) {
+func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
 	p, err := d.topics.Partition(r.topic, r.partition)
 	if err != nil {
 		return false, fmt.Errorf("look at %s: %w", r, err)
@@ -100,7 +100,7 @@ func (d *idleDetector) atEnd(r *partitionReader) (bool, error) {
 // newMarkers returns the markers to commit with the next epoch, by source; nil for sources
 // without a new one. The list is nil if there are none.
 func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
-	if !slices.ContainsFunc(d.readers, d.mayIdle) {
+	if !slices.ContainsFunc(d.timed, d.mayIdle) {
 		return nil, nil
 	}
 	if err := d.check(ctx); err != nil {
@@ -108,8 +108,8 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 	}
 	var err error
 	w, active := dataflow.MaxTime, false
-	idle := make([]bool, len(d.readers))
-	for i, r := range d.readers {
+	idle := make([]bool, len(d.timed))
+	for i, r := range d.timed {
 		if r.finished() || r.source.Apart {
 			continue
 		}
@@ -136,10 +136,10 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 	d.allIdle = !active
 	var markers []*checkpoint.IdleMarker
 	asOfMs := d.asOfMs()
-	for i, r := range d.readers {
+	for i, r := range d.timed {
 		if w := r.confirmed.limit(w, asOfMs); idle[i] && d.times[i].Watermark(i) < w {
 			if markers == nil {
-				markers = make([]*checkpoint.IdleMarker, len(d.readers))
+				markers = make([]*checkpoint.IdleMarker, len(d.timed))
 			}
 			markers[i] = &checkpoint.IdleMarker{Offset: r.next, Watermark: w}
 		}
@@ -152,7 +152,7 @@ func (d *idleDetector) timer() <-chan time.Time {
 	if wait, ok := d.untilGateCheck(); ok {
 		return d.clock.After(wait)
 	}
-	for _, r := range d.readers {
+	for _, r := range d.timed {
 		if d.mayIdle(r) && r.quietAt != r.next {
 			return d.clock.After(max(0, d.nextCheck.Sub(d.clock.Now())))
 		}

@@ -20,10 +20,10 @@ type confirmedIdle struct {
 }
 
 // reconfirm ends the idleness of a partition after an interruption, or if it has records that this node has yet to see.
-func (d *idleDetector) reconfirm(r *partitionReader) {
+func (d *idleDetector) reconfirm(r *timedPartition) {
 	if r.quietAt == r.next {
 		c, needed := d.mirrors.Confirmed(r.topic, r.partition)
-		if needed && c.End <= r.next && c.UntilIdleMs(r.idleMs) <= 0 {
+		if needed && c.End <= r.next && c.UntilIdleMs(r.source.IdleTimeout) <= 0 {
 			r.confirmed.atMs = c.AtMs
 			return
 		} else if needed {
@@ -44,7 +44,7 @@ func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 // asOfMs returns a time by which everything had arrived that has moved the watermarks.
 func (d *idleDetector) asOfMs() int64 {
 	ms := d.openedMs
-	for _, r := range d.readers {
+	for _, r := range d.timed {
 		switch {
 		case r.source.Apart:
 		case r.marker != nil && r.marker.Offset == r.next && (r.source.FollowsLogTime() || r.promise != nil):
@@ -59,7 +59,7 @@ func (d *idleDetector) asOfMs() int64 {
 // untilGateCheck returns when to look at the confirmations again. ok is false if no marker waits for one.
 func (d *idleDetector) untilGateCheck() (wait time.Duration, ok bool) {
 	var newestMs int64
-	for _, r := range d.readers {
+	for _, r := range d.timed {
 		newestMs = max(newestMs, r.confirmed.gate.WaitsSince())
 	}
 	waited := d.clock.Now().Sub(time.UnixMilli(newestMs))

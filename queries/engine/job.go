@@ -83,8 +83,6 @@ type Job struct {
 	plan      *plan.Plan
 	numbers   []int // Config.StateNumbers
 	topics    Topics
-	writers   Writers
-	mirrors   *mirrors.Reader
 	clock     Clock
 	feeds     *feeds.Cache
 	admission *admission.Controller
@@ -105,10 +103,7 @@ type Job struct {
 
 	// Deciding when the operators emit.
 	watermarks watermarks
-	idle       idleDetector
-	logTime    logTimeFollower
-	following  following
-	upstream   upstream
+	eventTime  *tracker
 	readers    readers
 	time       timeKeeper
 	changes    changes
@@ -229,8 +224,10 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return err
 		}
 		j.turn.update()
-		j.noticeReaders()
-		j.upstream.check(ctx, j.flow.isLarge)
+		if j.readers.notice() {
+			j.eventTime.noteReader()
+		}
+		j.eventTime.checkWriters(ctx, j.flow.isLarge)
 		if err := j.watermarks.advanceIfDue(ctx); err != nil {
 			return err
 		}
@@ -344,13 +341,6 @@ func (j *Job) pause(ctx context.Context) error {
 		return err
 	}
 	return j.workspace.duringOutput(ctx)
-}
-
-// noticeReaders adapts the job to its first reader.
-func (j *Job) noticeReaders() {
-	if j.readers.notice() {
-		j.idle.stateful, j.upstream = true, j.following.newUpstream(j.flow.sources, &j.store.saved)
-	}
 }
 
 // largeBacklogs is the multiple of Options.Backlog from which a stream does not stop at cuts.

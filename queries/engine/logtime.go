@@ -7,6 +7,7 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/plan"
 )
 
 // Once the log time of a shard has passed T, none of its partitions gets a record with an earlier append time. So if
@@ -24,9 +25,13 @@ import (
 
 // logTimeFollower moves the watermarks of partitions with the log time. The zero value moves none.
 type logTimeFollower struct {
-	flow     *flow
-	inputs   []watermarkSource // by source of the plan; nil for those that cannot follow the log time
-	promises []promise         // by reader
+	plan      *plan.Plan
+	clock     Clock
+	sources   *timedSources
+	operators waitingOperators
+	stateful  bool
+	inputs    []watermarkSource // by source of the plan; nil for those that cannot follow the log time
+	promises  []promise         // by reader
 
 	due     dataflow.Time // the watermark for which the sources were last asked
 	asked   time.Time     // when that was
@@ -43,17 +48,18 @@ type watermarkSource interface {
 		list []promise, clock dataflow.Time, err error)
 }
 
-func newLogTimeFollower(of *flow, env timeSourceEnv) logTimeFollower {
-	f := logTimeFollower{flow: of}
-	for i := range of.plan.Sources {
-		s := &of.plan.Sources[i]
+func newLogTimeFollower(c *trackerConfig, of *timedSources, operators waitingOperators, stateful bool) logTimeFollower {
+	f := logTimeFollower{plan: c.plan, clock: c.clock, sources: of, operators: operators, stateful: stateful}
+	env := timeSourceEnv{topics: c.topics, writers: c.writers}
+	for i := range c.plan.Sources {
+		s := &c.plan.Sources[i]
 		readsStream := s.Writer != nil && !s.Writer.Table && env.writers != nil
 		if s.Apart || s.UntilEnd || !s.FollowsLogTime() && !readsStream {
 			continue
 		}
 		if f.inputs == nil {
-			f.inputs = make([]watermarkSource, len(of.plan.Sources))
-			f.promises = slices.Repeat([]promise{{watermark: dataflow.MinTime}}, len(of.sources.readers))
+			f.inputs = make([]watermarkSource, len(c.plan.Sources))
+			f.promises = slices.Repeat([]promise{{watermark: dataflow.MinTime}}, len(of.timed))
 		}
 		f.inputs[i] = env.watermarkOf(s)
 	}
@@ -62,7 +68,7 @@ func newLogTimeFollower(of *flow, env timeSourceEnv) logTimeFollower {
 
 // follow sets the markers that the first waiting row needs, if its time has come. It reports whether it has set any.
 func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
-	if f.inputs == nil || !f.flow.stateful {
+	if f.inputs == nil || !f.stateful {
 		return false, nil
 	}
 	due, err := f.neededWatermark()
@@ -78,8 +84,8 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	if err := f.askIfDue(ctx, due); err != nil {
 		return false, err
 	}
-	s := f.flow.sources
-	for i, r := range s.readers {
+	s := f.sources
+	for i, r := range s.timed {
 		if p := f.promises[i]; f.lags(i, due) && p.watermark >= due && r.next >= p.from {
 			r.marker = &checkpoint.IdleMarker{Offset: r.next, Watermark: min(p.watermark, ceiling)}
 			s.times[i].SetMark(i, r.marker.Watermark)
@@ -92,9 +98,9 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 // neededWatermark returns the next watermark that releases a row, or lets the scheduler read a partition again. It is
 // MaxTime if there is none.
 func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
-	s := f.flow.sources
-	due, err := f.flow.graph.NextWatermark()
-	for i, r := range s.readers {
+	s := f.sources
+	due, err := f.operators.NextWatermark()
+	for i, r := range s.timed {
 		if r.heldBack {
 			due = min(due, s.times[i].Watermark(i))
 		}
@@ -106,18 +112,18 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 // anyway. Their idle partitions take on the watermarks of all others. So with "idle_timeout", a marker beyond their own
 // event times would make their next rows late. "idle_advance" accepts that while they are idle.
 func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
-	s := f.flow.sources
+	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
-	for i, r := range s.readers {
+	for i, r := range s.timed {
 		if f.inputs[r.input] != nil || r.source.Apart || r.finished() {
 			continue
 		}
 		w := s.times[i].Watermark(i)
-		if w < due && r.idleMs == 0 {
+		if w < due && r.source.IdleTimeout == 0 {
 			return dataflow.MinTime
 		}
 		advances := r.source.IdleAdvance && r.quietAt == r.next
-		highest, mayIdle = max(highest, w), mayIdle || r.idleMs > 0 && !advances
+		highest, mayIdle = max(highest, w), mayIdle || r.source.IdleTimeout > 0 && !advances
 	}
 	if mayIdle {
 		return highest
@@ -127,15 +133,15 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 
 // lags reports whether a reader follows the log time, and has a watermark below due.
 func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
-	s := f.flow.sources
-	r := s.readers[reader]
+	s := f.sources
+	r := s.timed[reader]
 	return f.inputs[r.input] != nil && !r.finished() && s.times[reader].Watermark(reader) < due
 }
 
 // askIfDue gets new promises if the present ones do not reach due, and schedules the next question.
 func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
 	var lacking []int // sources of the plan
-	for i, r := range f.flow.sources.readers {
+	for i, r := range f.sources.timed {
 		if f.lags(i, due) && f.promises[i].watermark < due && !slices.Contains(lacking, r.input) {
 			lacking = append(lacking, r.input)
 		}
@@ -147,12 +153,12 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	if f.next.IsZero() || due < f.due {
 		f.next = f.asked.Add(max(minTimeCheck, f.backoff))
 	}
-	if f.flow.clock.Now().Before(f.next) {
+	if f.clock.Now().Before(f.next) {
 		return nil
 	}
 	clock := dataflow.MaxTime
 	answered, err := askSources(ctx, func(ctx context.Context) error {
-		at := f.flow.sources.positions()
+		at := f.sources.positions()
 		for _, input := range lacking {
 			list, own, err := f.inputs[input].promises(ctx, at[input], due)
 			if err != nil {
@@ -163,7 +169,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 		}
 		return nil
 	})
-	f.due, f.asked = due, f.flow.clock.Now()
+	f.due, f.asked = due, f.clock.Now()
 	if !answered || clock == dataflow.MinTime {
 		f.backoff = min(max(2*f.backoff, minTimeCheck), maxTimeCheck)
 		f.next = f.asked.Add(f.backoff)
@@ -176,7 +182,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 
 // keep stores new promises for the partitions of a source, except where the present one reaches due.
 func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
-	for i, r := range f.flow.sources.readers {
+	for i, r := range f.sources.timed {
 		if r.input == input && list != nil && f.promises[i].watermark < due {
 			f.promises[i] = list[r.partition]
 		}
@@ -188,37 +194,15 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 	if f.next.IsZero() {
 		return nil
 	}
-	return f.flow.clock.After(max(0, f.next.Sub(f.flow.clock.Now())))
+	return f.clock.After(max(0, f.next.Sub(f.clock.Now())))
 }
 
 // progress returns Checkpoint.LogTime for a job that has readers.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
-	needsRecords := func(r *partitionReader) bool { return f.inputs[r.input] == nil && !r.finished() }
-	if f.inputs == nil || f.flow.sources.finished() || slices.ContainsFunc(f.flow.sources.readers, needsRecords) {
+	needsRecords := func(r *timedPartition) bool { return f.inputs[r.input] == nil && !r.finished() }
+	if f.inputs == nil || f.sources.finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {
 		return p, nil
 	}
-	due, err := f.flow.graph.NextWatermark()
-	return checkpoint.LogTimeProgress{Follows: true, Due: due, HoldMs: f.flow.plan.WatermarkHold()}, err
-}
-
-// followLogTime reports whether the log time has moved a watermark.
-func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
-	if j.turn.isAwaited() {
-		j.logTime.next = time.Time{} // the end of the wait wakes the job
-		return false, nil
-	}
-	if moved, err = j.logTime.follow(ctx); moved {
-		j.logTime.next = time.Time{}
-		j.deferral.owed = true // a recomputation would not find the markers in the records
-	}
-	return moved, err
-}
-
-// logTimeProgress returns Checkpoint.LogTime. Only the readers of the results need it. It is known only when the
-// operators have acted on the present watermark.
-func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
-	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.watermark() {
-		return checkpoint.LogTimeProgress{}, nil
-	}
-	return j.logTime.progress()
+	due, err := f.operators.NextWatermark()
+	return checkpoint.LogTimeProgress{Follows: true, Due: due, HoldMs: f.plan.WatermarkHold()}, err
 }

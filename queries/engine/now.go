@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -42,6 +43,25 @@ type timeKeeper struct {
 	env    timeEnv
 	paused time.Time     // the sources are not asked before changes are emitted until then
 	wait   time.Duration // until they are asked again if there is nothing to read; 0 = they are not
+}
+
+// newNowKeeper returns the timeKeeper for operators that use now(), and gives them the saved time, which may be nil.
+// The keeper calls noteDue when the operators have changes because rows have become due.
+func (t *tracker) newNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) timeKeeper {
+	c := &t.config
+	env := timeEnv{operators: operators, positions: t.sources.positions, clock: c.clock, noteDue: noteDue}
+	if !hasFixedTime(c.plan, c.transient) {
+		of := timeSourceEnv{
+			topics: c.topics, finder: c.finder, clock: c.clock, writers: c.writers, mirrors: c.mirrors, cutClock: c.cutClock,
+		}
+		env.sources = of.open(c.plan.Sources)
+	}
+	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
+	if saved != nil {
+		now = dataflow.Now{Time: saved.Time, Settled: saved.Settled, Fixed: c.transient}
+	}
+	operators.SetNow(now)
+	return timeKeeper{Now: now, env: env}
 }
 
 // hasFixedTime reports whether now() does not move during a run.
@@ -149,4 +169,51 @@ func (k *timeKeeper) progress() (*checkpoint.NowProgress, error) {
 		p.Due = new(int64(due))
 	}
 	return p, err
+}
+
+// fixedNow returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
+// before the ends of the partitions are taken, so that these include all records before it.
+func (t *tracker) fixedNow(ctx context.Context) (*checkpoint.NowProgress, error) {
+	c := &t.config
+	if !c.plan.Timed() || !hasFixedTime(c.plan, c.transient) {
+		return nil, nil
+	}
+	now := dataflow.MinTime
+	if len(c.plan.Sources) == 0 {
+		now = dataflow.Time(c.clock.Now().UnixMilli())
+	}
+	for _, topic := range c.plan.Topics() {
+		times, err := c.topics.LogTimes(ctx, topic, int64(dataflow.MinTime))
+		if err != nil {
+			return nil, fmt.Errorf("ask for the log time of topic %q: %w", topic, err)
+		}
+		for _, at := range times {
+			now = max(now, dataflow.Time(at.LogMs))
+		}
+	}
+	now, err := c.limitToCuts(now)
+	return &checkpoint.NowProgress{Time: now, Settled: now}, err
+}
+
+// limitToCuts returns now() for a bounded run. It is not after the clock of a source that the run reads, if that is
+// known.
+func (c *trackerConfig) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
+	for _, name := range c.plan.Topics() {
+		topic, _ := c.topics.Topic(name)
+		if !topic.Owned || c.transient {
+			continue
+		}
+		p, err := c.topics.Partition(name, 0)
+		if err != nil {
+			return 0, fmt.Errorf("look at %s: %w", name, err)
+		}
+		cut, err := c.finder.CutOf(p.Shard, topic.Source())
+		if err != nil {
+			return 0, fmt.Errorf("ask for the time of source %q: %w", topic.Source(), err)
+		}
+		if cut.ClockMs > 0 {
+			now = min(now, dataflow.Time(cut.ClockMs))
+		}
+	}
+	return now, nil
 }

@@ -93,15 +93,7 @@ func (j *Job) build(ctx context.Context) error {
 	}
 	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.flow.sources.readers}
 	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random, options: &j.options}
-	j.idle = idleDetector{
-		sources: j.flow.sources, topics: j.topics, clock: j.clock, stateful: j.flow.stateful || j.readers.exist,
-		mirrors: j.mirrors, openedMs: j.clock.Now().UnixMilli(),
-		silence: silence{holds: func() bool { return j.readers.waitForWatermark() || j.flow.releasableBytes() > 0 }},
-	}
-	j.upstream = j.following.newUpstream(j.flow.sources, &j.store.saved)
-	if !j.transient {
-		j.logTime = newLogTimeFollower(&j.flow, timeSourceEnv{topics: j.topics, writers: j.writers})
-	}
+	j.eventTime.open(j.flow.sources, j.flow.graph)
 	steps := j.flow.graph.Steps()
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(steps))}
 	if j.plan.IsOnce() {
@@ -150,23 +142,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		return nil
 	}
 	saved := &j.store.saved
-	env := timeEnv{
-		operators: j.flow.graph, positions: j.flow.sources.positions, clock: j.clock,
-		noteDue: func() { j.changes.pending, j.epoch.counted = true, true },
-	}
-	if !hasFixedTime(j.plan, j.transient) {
-		of := timeSourceEnv{
-			topics: j.topics, finder: j.finder, clock: j.clock, writers: j.writers, mirrors: j.mirrors,
-			cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
-		}
-		env.sources = of.open(j.plan.Sources)
-	}
-	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
-	if saved.Now != nil {
-		now = dataflow.Now{Time: saved.Now.Time, Settled: saved.Now.Settled, Fixed: j.transient}
-	}
-	j.time = timeKeeper{Now: now, env: env}
-	j.flow.graph.SetNow(now)
+	j.time = j.eventTime.newNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.counted = true, true })
 	err := j.time.follow(ctx)
 	if saved.Rows.In == 0 {
 		j.time.settle()

@@ -57,13 +57,9 @@ type partitionReader struct {
 	again     log.Offset // the partition of a table is being read again up to here, see readAgain; 0 = it is not
 	deletions log.Offset // Partition.Deletions when that was last checked
 
-	idleMs  int64                  // idle_timeout of the source, 0 for none
-	quietAt log.Offset             // the end at which the partition was found quiet, or neverQuiet
-	marker  *checkpoint.IdleMarker // the last one, nil for none
-	promise *promise               // of the query that writes the topic, nil for none
-	guided  bool                   // see PartitionProgress
+	marker *checkpoint.IdleMarker // the last one, nil for none
+	guided bool                   // see PartitionProgress
 
-	confirmed  confirmedIdle
 	appendedMs int64 // append time of the last record that this job has processed
 
 	// For the scheduler.

@@ -31,8 +31,8 @@ func (j *Job) rest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	markers, err := j.newMarkers(ctx)
-	if err == nil && markers == nil && j.logTime.blocked { // the other source may just have been found idle
+	markers, err := j.eventTime.newMarkers(ctx)
+	if err == nil && markers == nil && j.eventTime.isLogTimeBlocked() { // the other source may just have been found idle
 		if moved, err := j.followLogTime(ctx); moved || err != nil {
 			return err
 		}
@@ -97,8 +97,9 @@ func (j *Job) wait(ctx context.Context) error {
 	j.status.report(activity.Resting)
 	defer j.status.report(activity.Working)
 	const woken = 0
+	idle, logTime, writers := j.eventTime.timers()
 	events := slices.Grow([]any{
-		woken: j.turn.woken(), ctx.Done(), check, j.idle.timer(), j.logTime.timer(), j.upstream.timer(), j.readers.first,
+		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.readers.first,
 		j.changes.timer(), j.time.timer(), j.quiet.timer(), j.account.budget.pressed(),
 	}, len(news))
 	for _, changed := range news {

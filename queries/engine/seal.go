@@ -13,20 +13,11 @@ import (
 // prepareCommit is called first in each commit. It returns the idle markers to commit with the epoch.
 func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	j.store.chunks.crowded = j.flow.lease.IsCrowded()
-	markers, err := j.newMarkers(ctx)
+	markers, err := j.eventTime.newMarkers(ctx)
 	if err == nil {
 		j.recomputation.end()
 	}
 	return markers, err
-}
-
-// newMarkers returns the markers to commit with the next epoch, like idleDetector.newMarkers.
-func (j *Job) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
-	markers, err := j.idle.newMarkers(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return j.upstream.addMarkers(markers)
 }
 
 // checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.

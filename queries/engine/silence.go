@@ -25,7 +25,7 @@ func (s *silence) forget() { s.ms, s.next = 0, time.Time{} }
 
 // applies reports whether silence moves the watermark of the sources.
 func (s *silence) applies(d *idleDetector) bool {
-	return d.stateful && !slices.ContainsFunc(d.readers, func(r *partitionReader) bool {
+	return d.stateful && !slices.ContainsFunc(d.timed, func(r *timedPartition) bool {
 		return !r.source.IdleAdvance && !r.source.Apart
 	})
 }
@@ -42,7 +42,7 @@ func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time
 	}
 	w := dataflow.MinTime
 	for i, times := range d.times {
-		if !d.readers[i].source.Apart {
+		if !d.timed[i].source.Apart {
 			w = max(w, times.Reached(i))
 		}
 	}
@@ -56,10 +56,10 @@ func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time
 func (s *silence) measure(ctx context.Context, d *idleDetector, now time.Time) error {
 	silent, wait := int64(math.MaxInt64), minIdleCheck.Milliseconds()
 	step := wait
-	for _, r := range d.readers {
-		step = max(step, r.idleMs)
+	for _, r := range d.timed {
+		step = max(step, r.source.IdleTimeout)
 	}
-	for _, r := range d.readers {
+	for _, r := range d.timed {
 		if r.source.Apart {
 			continue
 		}

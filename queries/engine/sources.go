@@ -23,9 +23,8 @@ func newSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Ch
 	for i := range saved.Sources {
 		for number, progress := range saved.Sources[i].Partitions {
 			s.add(&partitionReader{
-				topic: p.Sources[i].Topic, partition: int32(number), idleMs: p.Sources[i].IdleTimeout,
-				quietAt: neverQuiet, source: &p.Sources[i], input: i, headers: p.Sources[i].ReadsHeaders(),
-				keys: p.Sources[i].ReadsKeys(),
+				topic: p.Sources[i].Topic, partition: int32(number), source: &p.Sources[i], input: i,
+				headers: p.Sources[i].ReadsHeaders(), keys: p.Sources[i].ReadsKeys(),
 			}, progress)
 		}
 	}

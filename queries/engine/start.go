@@ -1,15 +1,12 @@
 package engine
 
 import (
-	"context"
 	"fmt"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
-	tablestore "leat/queries/source/store"
 	"leat/queries/spec"
 )
 
@@ -81,50 +78,4 @@ func (t *foundTopic) firstProgress(topics Topics, source *plan.Source) (s checkp
 
 func errNoTopic(name string) error {
 	return fault.New(fault.NotFound, spec.CodeUnknownTopic, "source topic %q does not exist", name)
-}
-
-// fixedTime returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
-// before the ends of the partitions are taken, so that these include all records before it.
-func (c *claimer) fixedTime(ctx context.Context) (*checkpoint.NowProgress, error) {
-	if !c.plan.Timed() || !hasFixedTime(c.plan, c.transient) {
-		return nil, nil
-	}
-	now := dataflow.MinTime
-	if len(c.plan.Sources) == 0 {
-		now = dataflow.Time(c.clock.Now().UnixMilli())
-	}
-	for _, topic := range c.plan.Topics() {
-		times, err := c.topics.LogTimes(ctx, topic, int64(dataflow.MinTime))
-		if err != nil {
-			return nil, fmt.Errorf("ask for the log time of topic %q: %w", topic, err)
-		}
-		for _, at := range times {
-			now = max(now, dataflow.Time(at.LogMs))
-		}
-	}
-	now, err := c.limitToCuts(now)
-	return &checkpoint.NowProgress{Time: now, Settled: now}, err
-}
-
-// limitToCuts returns now() for a bounded run. It is not after the clock of a source that the run reads, if that is
-// known.
-func (c *claimer) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
-	for _, name := range c.plan.Topics() {
-		topic, _ := c.topics.Topic(name)
-		if !topic.Owned || c.transient {
-			continue
-		}
-		p, err := c.topics.Partition(name, 0)
-		if err != nil {
-			return 0, fmt.Errorf("look at %s: %w", name, err)
-		}
-		cut, err := tablestore.LoadCut(c.store.docs, p.Shard, topic.Source())
-		if err != nil {
-			return 0, fmt.Errorf("ask for the time of source %q: %w", topic.Source(), err)
-		}
-		if cut.ClockMs > 0 {
-			now = min(now, dataflow.Time(cut.ClockMs))
-		}
-	}
-	return now, nil
 }

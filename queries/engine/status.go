@@ -23,11 +23,12 @@ const minHoldMs = int64(time.Minute / time.Millisecond)
 
 // statusEnv is what the status needs from its job.
 type statusEnv struct {
-	send  func(activity.Activity) // Config.Report
-	plan  *plan.Plan
-	idle  *idleDetector          // it also has the sources
-	rows  *checkpoint.RowCounts  // including the current epoch
-	saved *checkpoint.Checkpoint // always the last one that is durable
+	send      func(activity.Activity) // Config.Report
+	plan      *plan.Plan
+	flow      *flow
+	eventTime *tracker
+	rows      *checkpoint.RowCounts  // including the current epoch
+	saved     *checkpoint.Checkpoint // always the last one that is durable
 
 	skipped         func() *checkpoint.Checkpoint // see committer
 	cutWait         func() activity.CutWait
@@ -67,17 +68,17 @@ func (s *status) reportChange(change string) {
 
 // lull returns the lull of a job that has nothing to read.
 func (s *status) lull() activity.Lull {
-	w := s.idle.sources.lowestByEvents()
+	w := s.flow.sources.lowestByEvents()
 	waits, span := s.plan.Waits()
-	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.idle.silence.applies(s.idle) || s.plan.FollowsLogTime() ||
-		s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
+	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.advancesWhenIdle() ||
+		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
 		return activity.Lull{}
 	}
-	if slices.ContainsFunc(s.idle.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
+	if slices.ContainsFunc(s.flow.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
 		return activity.Lull{}
 	}
 	return activity.Lull{
-		Waits: true, Watermark: w, Due: s.idle.sources.highestWatermark().Plus(span), Idle: s.idle.allIdle,
+		Waits: true, Watermark: w, Due: s.flow.sources.highestWatermark().Plus(span), Idle: s.eventTime.allIdle(),
 		NoRows: s.rows.Out == 0,
 	}
 }
@@ -85,17 +86,17 @@ func (s *status) lull() activity.Lull {
 // hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
 // no idle timeout, is at least a window behind, and keeps results from being written.
 func (s *status) hold() (h activity.Hold) {
-	lowest, highest := s.idle.sources.lowestByEvents(), dataflow.MinTime
-	for i, r := range s.idle.sources.readers {
+	lowest, highest := s.flow.sources.lowestByEvents(), dataflow.MinTime
+	for i, r := range s.flow.sources.readers {
 		if r.source.Apart {
 			continue
 		}
-		w := s.idle.sources.times[i].Watermark(i)
-		highest = max(highest, w, s.idle.sources.times[i].Reached(i))
-		idle := r.idleMs > 0 && r.quietAt == r.next || r.source.FollowsLogTime()
+		w, idleMs := s.flow.sources.times[i].Watermark(i), r.source.IdleTimeout
+		highest = max(highest, w, s.flow.sources.times[i].Reached(i))
+		idle := s.eventTime.isIdle(i) || r.source.FollowsLogTime()
 		lacks := !r.ready && !r.withheld && !r.finished() // the status reports open transactions by itself
-		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && r.idleMs == 0) {
-			h = activity.Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: r.idleMs, Guided: r.guided}
+		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && idleMs == 0) {
+			h = activity.Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: idleMs, Guided: r.guided}
 			if r.source.Writer != nil {
 				h.Query = r.source.Writer.Name
 			}
@@ -104,7 +105,7 @@ func (s *status) hold() (h activity.Hold) {
 	if h.Topic == "" {
 		return h
 	}
-	h.Stops = slices.ContainsFunc(s.idle.sources.readers, func(r *partitionReader) bool { return r.heldBack })
+	h.Stops = slices.ContainsFunc(s.flow.sources.readers, func(r *partitionReader) bool { return r.heldBack })
 	span := minHoldMs
 	if w := s.plan.Window; w != nil {
 		span = max(span, w.LongestMs(), w.TTLMs)

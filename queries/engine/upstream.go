@@ -65,7 +65,7 @@ const (
 
 // upstream follows the writers of the sources of a job.
 type upstream struct {
-	*sources
+	*timedSources
 	writers Writers // nil: none are followed
 	topics  Topics
 	clock   Clock
@@ -92,46 +92,38 @@ type promise struct {
 	watermark dataflow.Time
 }
 
-// following decides which sources of a job follow their writers.
-type following struct {
-	plan    *plan.Plan
-	writers Writers // nil if there are none
-	readers *readers
-	topics  Topics
-	clock   Clock
-}
-
 // follows reports whether a source takes markers from a writer. With "idle_timeout" the user decides instead.
 // Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
-func (f *following) follows(source int) bool {
-	waits, _ := f.plan.Waits()
-	waits = waits || f.plan.Window != nil && !f.plan.Tables || f.readers.waitForWatermark()
-	from := &f.plan.Sources[source]
+func (c *trackerConfig) follows(source int) bool {
+	waits, _ := c.plan.Waits()
+	waits = waits || c.plan.Window != nil && !c.plan.Tables || c.readerWaits()
+	from := &c.plan.Sources[source]
 	needsWriter := waits && from.IdleTimeout == 0 && !from.Apart && !from.FollowsLogTime()
-	return f.writers != nil && (from.Writer != nil || needsWriter)
+	return c.writers != nil && (from.Writer != nil || needsWriter)
 }
 
 // guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
 // user has said how far rows are out of order.
-func (f *following) guide(ctx context.Context, first *checkpoint.Checkpoint) {
+func (t *tracker) guide(ctx context.Context, first *checkpoint.Checkpoint) {
+	c := &t.config
 	for i := range first.Sources {
-		if !f.follows(i) || f.plan.Sources[i].WatermarkDelay() > 0 {
+		if !c.follows(i) || c.plan.Sources[i].WatermarkDelay() > 0 {
 			continue
 		}
-		w, _ := f.writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
+		w, _ := c.writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
 		for p := range first.Sources[i].Partitions {
 			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
 		}
 	}
 }
 
-func (f *following) newUpstream(of *sources, saved *checkpoint.Checkpoint) upstream {
-	u := upstream{sources: of, writers: f.writers, topics: f.topics, clock: f.clock, read: -1}
+func (c *trackerConfig) newUpstream(of *timedSources) upstream {
+	u := upstream{timedSources: of, writers: c.writers, topics: c.topics, clock: c.clock, read: -1}
 	from := 0
-	for i, s := range saved.Sources {
-		l := link{source: i, from: from, to: from + len(s.Partitions)}
+	for i, s := range of.partitions {
+		l := link{source: i, from: from, to: from + s.Count}
 		from = l.to
-		if f.follows(i) {
+		if c.follows(i) {
 			u.links = append(u.links, l)
 		} else {
 			u.release(&l)
@@ -143,13 +135,13 @@ func (f *following) newUpstream(of *sources, saved *checkpoint.Checkpoint) upstr
 // release lets the rows of a source move its watermark.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
-		u.readers[i].guided = false
+		u.timed[i].guided = false
 		u.times[i].SetGuided(false)
 	}
 }
 
 func (u *upstream) position() (sum log.Offset) {
-	for _, r := range u.readers {
+	for _, r := range u.timed {
 		sum += r.next
 	}
 	return sum
@@ -173,7 +165,7 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 	}
 	for i := range u.links {
 		l := &u.links[i]
-		if u.readers[l.from].guided && large() {
+		if u.timed[l.from].guided && large() {
 			u.release(l)
 		}
 		if err := u.follow(ctx, l); err != nil {
@@ -189,7 +181,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	for i := l.from; i < l.to; i++ {
 		seen = max(seen, u.times[i].Reached(i))
 	}
-	if u.readers[l.from].source.Writer != nil { // the watermark of the results counts, whatever rows there are
+	if u.timed[l.from].source.Writer != nil { // the watermark of the results counts, whatever rows there are
 		seen = dataflow.MaxTime
 	}
 	if !u.gains(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
@@ -211,7 +203,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	defer stop()
 	if l.bounds == nil {
 		bounds, err := w.Earliest(ctx, l.to-l.from, seen)
-		if from := u.readers[l.from].source; from.Writer != nil && bounds != nil {
+		if from := u.timed[l.from].source; from.Writer != nil && bounds != nil {
 			bounds[0] = bounds[0].Minus(from.WatermarkDelay())
 		}
 		if err != nil || !u.gains(l, bounds) {
@@ -231,7 +223,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 // gains reports whether bounds would raise the watermark of a partition of a source.
 func (u *upstream) gains(l *link, bounds []dataflow.Time) bool {
 	for p, bound := range bounds {
-		if i := l.from + p; !u.readers[i].finished() && bound > u.times[i].Watermark(i) {
+		if i := l.from + p; !u.timed[i].finished() && bound > u.times[i].Watermark(i) {
 			return true
 		}
 	}
@@ -242,7 +234,7 @@ func (u *upstream) gains(l *link, bounds []dataflow.Time) bool {
 // partition grows.
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
-		r := u.readers[l.from+p]
+		r := u.timed[l.from+p]
 		if r.promise != nil && r.next < r.promise.from {
 			continue
 		}
@@ -259,7 +251,7 @@ func (u *upstream) noteEnds(l *link) error {
 // addMarkers takes step 3: it adds markers to those of idleDetector.newMarkers. A partition that has more records gets
 // none unless it is guided, because a worker may already have judged these records by the marker before.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
-	for i, r := range u.readers {
+	for i, r := range u.timed {
 		if r.promise == nil || r.next < r.promise.from || r.promise.watermark <= u.times[i].Watermark(i) {
 			continue
 		}
@@ -271,7 +263,7 @@ func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.I
 			continue
 		}
 		if markers == nil {
-			markers = make([]*checkpoint.IdleMarker, len(u.readers))
+			markers = make([]*checkpoint.IdleMarker, len(u.timed))
 		}
 		markers[i] = &checkpoint.IdleMarker{Offset: r.next, Watermark: r.promise.watermark}
 	}

@@ -52,7 +52,8 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 		s.times[0].SetHighest(0, 1000)
 		s.times[0].SetGuided(guided)
 		s.readers[0].guided, s.readers[1].guided, r.sparse = guided, guided, s.readers[1]
-		r.u = upstream{sources: s, writers: r, topics: r.bus, clock: bubbleClock{}, links: []link{{to: 2}}}
+		timed := &timedSources{sources: s, timed: []*timedPartition{{partitionReader: s.readers[0]}, {partitionReader: s.readers[1]}}}
+		r.u = upstream{timedSources: timed, writers: r, topics: r.bus, clock: bubbleClock{}, links: []link{{to: 2}}}
 		test(r)
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"leat/dataflow"
+	"leat/queries/engine/checkpoint"
 )
 
 // The operators get the watermark of the sources after each step. During a backlog they may get it later, see gather.go
@@ -76,4 +77,25 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 	}
 	m.limits.noteWatermark()
 	return nil
+}
+
+// followLogTime reports whether the log time has moved a watermark.
+func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
+	if j.turn.isAwaited() {
+		j.eventTime.stopLogTimer() // the end of the wait wakes the job
+		return false, nil
+	}
+	if moved, err = j.eventTime.followLogTime(ctx); moved {
+		j.deferral.owed = true // a recomputation would not find the markers in the records
+	}
+	return moved, err
+}
+
+// logTimeProgress returns Checkpoint.LogTime. Only the readers of the results need it. It is known only when the
+// operators have acted on the present watermark.
+func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
+	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.watermark() {
+		return checkpoint.LogTimeProgress{}, nil
+	}
+	return j.eventTime.logTimeProgress()
 }

@@ -7,6 +7,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/moments"
+	"leat/queries/plan"
 )
 
 // The parts of a job are its fields, so a pointer to one stays valid when Job.build fills it again. What Job.build
@@ -15,8 +16,8 @@ import (
 // NewJob makes a job. It does nothing before Run.
 func NewJob(c Config) *Job {
 	j := &Job{
-		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, writers: c.Writers, clock: c.Clock, feeds: c.Feeds,
-		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission, mirrors: c.Mirrors,
+		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock, feeds: c.Feeds,
+		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission,
 		finder:  cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
 		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
 		store: store{
@@ -43,7 +44,11 @@ func (j *Job) connectProcessing(c *Config) {
 	j.flow = flow{
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: &j.account,
 	}
-	j.following = following{plan: c.Plan, writers: c.Writers, readers: &j.readers, topics: c.Topics, clock: c.Clock}
+	j.eventTime = newTracker(trackerConfig{
+		plan: c.Plan, topics: c.Topics, clock: c.Clock, finder: j.finder, writers: c.Writers, mirrors: c.Mirrors,
+		transient: c.Transient, hasReader: func() bool { return j.readers.exist }, readerWaits: j.readers.waitForWatermark,
+		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
+	})
 	j.watermarks.watermarksEnv = watermarksEnv{
 		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
 		ceiling: j.recomputation.watermarkCeiling, drainer: &j.drainer,
@@ -73,7 +78,7 @@ func (j *Job) connectState(c *Config) {
 		origin: c.Origin, transient: c.Transient,
 	}
 	j.claimer.claimEnv = claimEnv{
-		plan: c.Plan, topics: c.Topics, clock: c.Clock, store: &j.store, growth: &j.growth, guide: j.following.guide,
+		plan: c.Plan, topics: c.Topics, store: &j.store, growth: &j.growth, eventTime: j.eventTime,
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, cutScope: j.presentScope,
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
@@ -101,7 +106,7 @@ func (j *Job) connectEpochs(c *Config) {
 		longest: j.longestExtension, changed: j.changedBytes,
 	}
 	j.status.statusEnv = statusEnv{
-		send: c.Report, plan: c.Plan, idle: &j.idle, rows: &j.epoch.rows, saved: &j.store.saved,
+		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.rows, saved: &j.store.saved,
 		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
 		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
 		cutWait: func() activity.CutWait { return j.catchUp.cuts.wait() },

@@ -1,0 +1,133 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/mirrors"
+	"leat/queries/moments"
+	"leat/queries/plan"
+)
+
+// trackerConfig is what a tracker needs from its job.
+type trackerConfig struct {
+	plan      *plan.Plan
+	topics    Topics
+	clock     Clock
+	finder    *moments.Finder
+	writers   Writers // nil if there are none
+	mirrors   *mirrors.Reader
+	transient bool // no job continues from the checkpoints of this one
+
+	hasReader       func() bool  // another query reads the results
+	readerWaits     func() bool  // such a query needs the watermark of the job to move
+	releasableBytes func() int64 // size of the state that waits for the watermark
+	// cutClock returns the database's time at the cut that a source has reached, or 0 if that is unknown.
+	cutClock func(*plan.Source) (ms int64)
+}
+
+// tracker advances the watermarks of a job's partitions while no records do. Only the job's goroutine may use it.
+type tracker struct {
+	config   trackerConfig
+	sources  *timedSources
+	idle     idleDetector
+	upstream upstream
+	logTime  logTimeFollower
+}
+
+// timedSources are the source partitions with the tracker's state for each.
+type timedSources struct {
+	*sources
+	timed []*timedPartition // by reader
+}
+
+// timedPartition is a source partition with the state from which its idle markers are computed.
+type timedPartition struct {
+	*partitionReader
+	quietAt   log.Offset // the end offset at which the partition was found idle, or neverQuiet
+	promise   *promise   // from the query that writes the topic; nil if there is none
+	confirmed confirmedIdle
+}
+
+// waitingOperators is the part of dataflow.Graph that holds rows until the watermark reaches them.
+type waitingOperators interface {
+	Stateful() bool
+	NextWatermark() (dataflow.Time, error)
+}
+
+// newTracker returns a tracker without partitions. Only guide and fixedNow may be called before open.
+func newTracker(c trackerConfig) *tracker { return &tracker{config: c} }
+
+// open starts to track new readers and operators, and forgets the previous ones.
+func (t *tracker) open(from *sources, operators waitingOperators) {
+	c, stateful := &t.config, operators.Stateful()
+	t.sources = &timedSources{sources: from}
+	for _, r := range from.readers {
+		t.sources.timed = append(t.sources.timed, &timedPartition{partitionReader: r, quietAt: neverQuiet})
+	}
+	t.idle = idleDetector{
+		timedSources: t.sources, topics: c.topics, clock: c.clock, stateful: stateful || c.hasReader(),
+		mirrors: c.mirrors, openedMs: c.clock.Now().UnixMilli(),
+		silence: silence{holds: func() bool { return c.readerWaits() || c.releasableBytes() > 0 }},
+	}
+	t.upstream = c.newUpstream(t.sources)
+	if !c.transient {
+		t.logTime = newLogTimeFollower(c, t.sources, operators, stateful)
+	}
+}
+
+// noteReader is called when the results get their first reader. From then on even a stateless job needs a watermark.
+func (t *tracker) noteReader() { t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources) }
+
+// newMarkers returns the idle markers to commit with the next epoch, indexed by reader. An element is nil if that
+// partition has no new marker, and the list is nil if none has.
+func (t *tracker) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
+	markers, err := t.idle.newMarkers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.upstream.addMarkers(markers)
+}
+
+// checkWriters asks the queries that write the source topics for their progress, if that is due. isLarge reports
+// whether the job's state is above its soft limit.
+func (t *tracker) checkWriters(ctx context.Context, isLarge func() bool) {
+	t.upstream.check(ctx, isLarge)
+}
+
+// followLogTime advances watermarks to the log time if a row waits for that, and reports whether any has moved.
+func (t *tracker) followLogTime(ctx context.Context) (moved bool, err error) {
+	if moved, err = t.logTime.follow(ctx); moved {
+		t.stopLogTimer()
+	}
+	return moved, err
+}
+
+// stopLogTimer disables the timer for the log time until the next call of followLogTime.
+func (t *tracker) stopLogTimer() { t.logTime.next = time.Time{} }
+
+// isLogTimeBlocked reports whether the last call of followLogTime found that another source holds the watermark back.
+func (t *tracker) isLogTimeBlocked() bool { return t.logTime.blocked }
+
+// logTimeProgress returns Checkpoint.LogTime for a job whose results are read by other queries.
+func (t *tracker) logTimeProgress() (checkpoint.LogTimeProgress, error) { return t.logTime.progress() }
+
+// timers returns the channels that have to wake a job with nothing to read. Each is nil if it is not needed.
+func (t *tracker) timers() (idle, logTime, writers <-chan time.Time) {
+	return t.idle.timer(), t.logTime.timer(), t.upstream.timer()
+}
+
+// isIdle reports whether the partition of a reader has reached its "idle_timeout".
+func (t *tracker) isIdle(reader int) bool {
+	r := t.sources.timed[reader]
+	return r.source.IdleTimeout > 0 && r.quietAt == r.next
+}
+
+// allIdle reports whether all partitions were idle at the last call of newMarkers.
+func (t *tracker) allIdle() bool { return t.idle.allIdle }
+
+// advancesWhenIdle reports whether "idle_advance" moves the watermark once all partitions are idle.
+func (t *tracker) advancesWhenIdle() bool { return t.idle.silence.applies(&t.idle) }
