@@ -31,16 +31,12 @@ import (
 //  3. Records - Left never decreases while the job catches up, also across restarts.
 //  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not only read.
 
-// catchUpEnv is what a catchUp needs from its job. It is set once the readers have been made.
-type catchUpEnv struct {
+// catchUp is what a job knows about the passes in which it reads.
+type catchUp struct {
 	topics  Topics
 	readers []*partitionReader // of all source partitions
 	cuts    *cuts              // nil if the job follows none
-}
 
-// catchUp is what a job knows about the passes in which it reads.
-type catchUp struct {
-	catchUpEnv
 	checkpoint.CatchUp
 	active    bool         // the checkpoint has to have a CatchUp
 	reading   bool         // a pass is in progress, or the last one has ended where the sources do not belong together
@@ -60,6 +56,7 @@ func (c *catchUp) isBetweenCuts() bool { return c.unaligned }
 // beginCatchUp returns the catchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
 // without a backlog, because its tables may not be whole.
 func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scope cutScope) (c catchUp, err error) {
+	c.topics = topics
 	if (!p.Tables || !p.Changes) && !scope.some {
 		return c, nil
 	}
@@ -85,6 +82,9 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scop
 	}
 	return c, nil
 }
+
+// setReaders passes in the readers of all source partitions, once they exist.
+func (c *catchUp) setReaders(readers []*partitionReader) { c.readers = readers }
 
 // follow makes all passes end at cuts, and begins the first one again. hasRound is that of the checkpoint.
 func (c *catchUp) follow(ctx context.Context, cuts *cuts, hasRound bool) error {
@@ -187,8 +187,12 @@ func (c *catchUp) leftIn() (records int64) {
 func (c *catchUp) inPass() bool { return c.reading && c.Left > 0 }
 
 // holdsBack reports whether a reader could not read the next record of its partition, even if it were woken for it.
-func (c *catchUp) holdsBack(r *partitionReader) bool {
-	return r.member != nil && r.next >= r.limit && (c.inPass() || c.cuts.holdsBack(r.member))
+func (c *catchUp) holdsBack(reader int) bool {
+	if c.cuts == nil {
+		return false
+	}
+	m := c.cuts.byReader[reader]
+	return m != nil && m.next >= m.limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
 // cutChanges is cuts.changes for a job that has nothing to read.
@@ -198,6 +202,9 @@ func (c *catchUp) cutChanges(ctx context.Context) (list []<-chan struct{}, most 
 	}
 	return c.cuts.changes(ctx)
 }
+
+// noteRead is called when an epoch has moved a reader forward.
+func (c *catchUp) noteRead() { c.unaligned = c.cuts != nil }
 
 // noteEmitted is called when the job has emitted all changes.
 func (c *catchUp) noteEmitted() { c.active = false }

@@ -31,7 +31,9 @@ func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkp
 // passRig has a catchUp whose readers the test moves by hand.
 type passRig struct {
 	catchUp
-	t *testing.T
+	t        *testing.T
+	readers  []*partitionReader
+	follower *cuts
 }
 
 // startPasses begins to catch up like a job. earlier is Checkpoint.CatchUp of the job before.
@@ -42,17 +44,16 @@ func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoi
 	saved.CatchUp = earlier
 	scope := cutScope{some: p.Sources[0].Cuts}
 	c, err := beginCatchUp(p, b, saved, scope)
-	c.catchUpEnv = catchUpEnv{topics: b, readers: s.readers}
+	c.setReaders(s.readers)
+	var all *cuts
 	if err == nil && scope.some {
-		all := &cuts{topics: b, docs: b}
-		all.chooser.seeker.Finder = &moments.Finder{Topics: b, Docs: b}
-		all.addReaders(scope, s.readers, saved)
+		all = newFollower(followerConfig{topics: b, docs: b, finder: &moments.Finder{Topics: b, Docs: b}}, scope, s.readers, saved)
 		err = c.follow(t.Context(), all, false)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &passRig{c, t}
+	return &passRig{c, t, s.readers, all}
 }
 
 // readTo moves the readers to offsets, and checks whether the job has become consistent by that.
@@ -147,7 +148,7 @@ func TestPassEndsAtTheCutOfItsBeginning(t *testing.T) {
 			begins(id == 0)
 		}
 		r.readTo(false, 3, 2)
-		if !r.holdsBack(r.readers[0]) || r.holdsBack(r.readers[1]) {
+		if !r.holdsBack(0) || r.holdsBack(1) {
 			b.t.Error("only the first reader is at the cut")
 		}
 		r.readTo(true, 3, 3)

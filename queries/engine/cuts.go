@@ -37,12 +37,13 @@ const cutCheck = time.Second
 
 // cuts are the readers of a job that follow cuts, with the cut that the job has taken. A nil *cuts has none.
 type cuts struct {
-	topics  Topics
-	docs    Documents
-	chooser chooser
-	stream  bool // see cutScope.stream
-	members []*cutMember
-	sources []*sourceCut
+	topics   Topics
+	docs     Documents
+	chooser  chooser
+	stream   bool // see cutScope.stream
+	members  []*cutMember
+	byReader []*cutMember // nil for the readers that follow no cuts
+	sources  []*sourceCut
 
 	taken *moments.Cut // nil before the first, and while a stream reads beyond it
 }
@@ -57,9 +58,9 @@ type cutMember struct {
 }
 
 // add makes a reader follow the cuts. It reads nothing until one has been taken.
-func (c *cuts) add(r *partitionReader, number int, topicID uint64) {
+func (c *cuts) add(r *partitionReader, number int, topicID uint64) *cutMember {
 	m := &cutMember{partitionReader: r, number: number, topicID: topicID}
-	r.limit, r.member, c.members = r.next, m, append(c.members, m)
+	r.limit, c.members = r.next, append(c.members, m)
 	if r.source.Cuts && r.source.Writer == nil {
 		m.of = c.sourceOf(r.topic)
 		m.of.members = append(m.of.members, m)
@@ -67,17 +68,31 @@ func (c *cuts) add(r *partitionReader, number int, topicID uint64) {
 	if topics := &c.chooser.seeker.Topics; !slices.Contains(*topics, r.topic) {
 		*topics = append(*topics, r.topic)
 	}
+	return m
 }
 
-// addReaders adds the readers in a scope, which have been made from a checkpoint.
-func (c *cuts) addReaders(scope cutScope, readers []*partitionReader, from *checkpoint.Checkpoint) {
+// followerConfig is what a follower of cuts needs from its job.
+type followerConfig struct {
+	topics Topics
+	docs   Documents
+	finder *moments.Finder
+	clock  moments.Clock
+	// pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job stops at none.
+	pinned func() []int64
+}
+
+// newFollower makes the readers in scope follow cuts. from is the checkpoint from which the readers were created.
+func newFollower(c followerConfig, scope cutScope, readers []*partitionReader, from *checkpoint.Checkpoint) *cuts {
+	all := &cuts{topics: c.topics, docs: c.docs, stream: scope.stream, byReader: make([]*cutMember, len(readers))}
+	all.chooser = chooser{seeker: moments.Seeker{Finder: c.finder, Clock: c.clock}, stream: scope.stream, pinned: c.pinned}
 	for number, r := range readers {
 		if scope.has(r.source) {
-			c.add(r, number, from.Sources[r.input].TopicID)
+			all.byReader[number] = all.add(r, number, from.Sources[r.input].TopicID)
 		}
 	}
-	isAlone := len(c.chooser.seeker.Topics) == 1 && c.members[0].source.Writer != nil
-	c.stream, c.chooser.aligns, c.chooser.stream = scope.stream, scope.aligned && !isAlone, scope.stream
+	isAlone := len(all.chooser.seeker.Topics) == 1 && all.members[0].source.Writer != nil
+	all.chooser.aligns = scope.aligned && !isAlone
+	return all
 }
 
 // skipPinsBeforeTrims is for a job that has not ended a round. The rows that a view has kept of trimmed results lack
@@ -249,6 +264,9 @@ func (c *cuts) momentMs() int64 {
 	return c.taken.Ms
 }
 
+// hasNextMoment reports whether the job has taken the cut of a pinned moment, and another pinned moment is waiting.
+func (c *cuts) hasNextMoment() bool { return c.momentMs() != 0 && c.chooser.pending() != nil }
+
 // endBounded is called when the cuts have been reached. The sources with "until": "end" end there.
 func (c *cuts) endBounded() {
 	if c == nil {
@@ -256,8 +274,7 @@ func (c *cuts) endBounded() {
 	}
 	for _, m := range c.members {
 		if m.source.UntilEnd && m.stop < 0 {
-			m.stop = m.next
-			m.releaseChunk()
+			m.stopHere()
 		}
 	}
 }

@@ -513,8 +513,8 @@ func TestWhenCutsAreReached(t *testing.T) {
 				if c.reached {
 					clock = 77
 				}
-				if b.limit != c.limit || p.cuts.areReached() != c.reached || p.cuts.clockOf(b.source) != clock {
-					r.t.Errorf("limit %d, reached %v, clock %d", b.limit, p.cuts.areReached(), p.cuts.clockOf(b.source))
+				if b.limit != c.limit || p.follower.areReached() != c.reached || p.follower.clockOf(b.source) != clock {
+					r.t.Errorf("limit %d, reached %v, clock %d", b.limit, p.follower.areReached(), p.follower.clockOf(b.source))
 				}
 			})
 		})

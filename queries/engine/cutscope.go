@@ -3,6 +3,7 @@ package engine
 import (
 	"context"
 
+	"leat/queries/moments"
 	"leat/queries/plan"
 )
 
@@ -23,15 +24,13 @@ type cutScope struct {
 // has reports whether a source of the plan follows cuts, if any does.
 func (s cutScope) has(source *plan.Source) bool { return source.Cuts || s.others && !source.UntilEnd }
 
-// presentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
-// reads what it is given, and waits for nothing.
-func (j *Job) presentScope(ctx context.Context) (s cutScope) {
-	p := j.plan
-	if j.transient || !p.FollowsCuts() && !p.FollowsSource() {
+// scopeOf returns which inputs of a plan follow cuts. Unless mayAlign is true, it does not look for moments.
+func scopeOf(ctx context.Context, p *plan.Plan, finder *moments.Finder, mayAlign bool) (s cutScope) {
+	if !p.FollowsCuts() && !p.FollowsSource() {
 		return s
 	}
-	if j.finder.Log != nil && !j.options.FixedEpochs {
-		s.aligned = j.finder.HasMoments(ctx)
+	if finder.Log != nil && mayAlign {
+		s.aligned = finder.HasMoments(ctx)
 		s.awaitsMoments = !s.aligned
 	}
 	s.others, s.total = s.aligned && p.FollowsCuts(), s.aligned
@@ -40,9 +39,4 @@ func (j *Job) presentScope(ctx context.Context) (s cutScope) {
 	}
 	s.stream = s.some && !p.Changes && !p.FollowsSource()
 	return s
-}
-
-// gainsMoments reports whether the last node has got moments since the job began.
-func (j *Job) gainsMoments(ctx context.Context) bool {
-	return j.scope.awaitsMoments && j.finder.HasMoments(ctx)
 }

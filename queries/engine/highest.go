@@ -30,10 +30,8 @@ func HighestBefore(
 	if err != nil {
 		return 0, err
 	}
-	r := partitionReader{
-		topic: source.Topic, partition: partition, next: from, stop: bounds.Next, limit: -1,
-		headers: source.ReadsHeaders(), keys: source.ReadsKeys(),
-	}
+	r := newReader(source, partition, from)
+	r.stop = bounds.Next
 	highest := func() dataflow.Time { return built.Times[partition].Highest(int(partition)) }
 	var b recordBatch
 	for left := min(1+(bounds.Next-from)/100, maxProbes); left > 0 && !r.finished(); r.advance(&b) {

@@ -109,6 +109,7 @@ type Job struct {
 	changes    changes
 	scope      cutScope
 	catchUp    catchUp
+	cuts       *cuts // nil if the job follows none
 	rounds     *rounds
 	drainer    drainer
 
@@ -173,7 +174,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	defer j.account.budget.release()
 	defer j.keyed.close()
 	defer func() { j.flow.sources.leave() }()
-	defer func() { j.catchUp.cuts.close() }()
+	defer func() { j.cuts.close() }()
 	defer j.stopWorkers()
 	defer func() { _ = j.store.finish() }() // the run has an error already, or nothing is pending
 	partitions := 0
@@ -398,13 +399,28 @@ func (j *Job) explainLoss(err error) error {
 	return err
 }
 
+// ErrTablesChanged ends a job that has given up an epoch. The next job can begin at once.
+var ErrTablesChanged error = fault.New(fault.Unavailable, "not_ready", "a table of the query has changed")
+
+// tableCheck is the time between two comparisons while a job waits.
+const tableCheck = 250 * time.Millisecond
+
+// checkTables returns ErrTablesChanged if the job cannot continue with its tables.
+func (j *Job) checkTables() error {
+	changed, err := j.watch.check()
+	if changed {
+		return ErrTablesChanged
+	}
+	return err
+}
+
 // awaitTables is called with the result of a run, which has released its state. If a change of a table is the cause, it
 // returns only when ctx ends or the tables fit again.
 func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
 		return cause
 	}
-	for ctx.Err() == nil && errors.Is(j.watch.check(), ErrTablesChanged) && j.watch.change != "" {
+	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.watch.change != "" {
 		cause = ErrTablesChanged
 		j.status.reportChange(j.watch.change)
 		select {
@@ -413,4 +429,18 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 		}
 	}
 	return cause
+}
+
+// gainsMoments reports whether the last node has got moments since the job began.
+func (j *Job) gainsMoments(ctx context.Context) bool {
+	return j.scope.awaitsMoments && j.finder.HasMoments(ctx)
+}
+
+// presentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
+// reads what it is given, and waits for nothing.
+func (j *Job) presentScope(ctx context.Context) cutScope {
+	if j.transient {
+		return cutScope{}
+	}
+	return scopeOf(ctx, j.plan, j.finder, !j.options.FixedEpochs)
 }

@@ -9,7 +9,6 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -20,9 +19,9 @@ func (j *Job) open(ctx context.Context) error {
 	if err := j.claimer.run(ctx); err != nil || j.store.saved.Completed {
 		return err
 	}
-	j.catchUp.cuts.close()
-	j.catchUp, j.scope = j.claimer.catchUp, j.claimer.scope
-	if err := j.watch.check(); err != nil { // before the job takes its first cut
+	j.cuts.close()
+	j.catchUp, j.scope, j.cuts = j.claimer.catchUp, j.claimer.scope, nil
+	if err := j.checkTables(); err != nil { // before the job takes its first cut
 		return err
 	}
 	if err := j.restore(ctx); err != nil {
@@ -91,7 +90,7 @@ func (j *Job) build(ctx context.Context) error {
 	if j.flow.graph.Shares() {
 		j.parallel = 1
 	}
-	j.catchUp.catchUpEnv = catchUpEnv{topics: j.topics, readers: j.flow.sources.readers}
+	j.catchUp.setReaders(j.flow.sources.readers)
 	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random, options: &j.options}
 	j.eventTime.open(j.flow.sources, j.flow.graph)
 	steps := j.flow.graph.Steps()
@@ -124,16 +123,15 @@ func (j *Job) beginRounds(ctx context.Context) error {
 		draining: func() bool { return j.drainer.active },
 		held:     j.holdsOutput,
 		pinned:   pinned,
-		clock:    func() dataflow.Time { return min(j.time.limit(), j.catchUp.cuts.clockOfAll(j.plan.Sources)) },
+		clock:    func() dataflow.Time { return min(j.time.limit(), j.cuts.clockOfAll(j.plan.Sources)) },
 		tables:   j.tables,
 	}, saved, p.Next)
 	if j.plan.StopOnError && !j.scope.stream { // a row that only a part of a transaction has must not stop the query
 		j.flow.gathers = 0
 	}
-	all := &cuts{topics: j.topics, docs: j.store.docs}
-	all.chooser = chooser{seeker: moments.Seeker{Finder: j.finder, Clock: j.clock}, pinned: pinned}
-	all.addReaders(j.scope, j.flow.sources.readers, saved)
-	return j.catchUp.follow(ctx, all, saved.HasRound())
+	config := followerConfig{topics: j.topics, docs: j.store.docs, finder: j.finder, clock: j.clock, pinned: pinned}
+	j.cuts = newFollower(config, j.scope, j.flow.sources.readers, saved)
+	return j.catchUp.follow(ctx, j.cuts, saved.HasRound())
 }
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.

@@ -167,7 +167,8 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	j.changes.pending = j.changes.pending || o.mayHaveUsedRows()
 	j.recomputation.takeOutput(o)
 	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
-		j.epoch.counted, j.catchUp.unaligned = true, j.rounds != nil
+		j.epoch.counted = true
+		j.catchUp.noteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
 		j.changes.pending = j.changes.pending || r.gap && j.store.saved.Inputs != nil
 	}
@@ -238,7 +239,7 @@ func (j *Job) flush(ctx context.Context) error {
 		}
 	}
 	if j.catchUp.isConsistent() {
-		j.rounds.noteMoment(j.catchUp.cuts.momentMs())
+		j.rounds.noteMoment(j.cuts.momentMs())
 	}
 	if j.epoch.empty() && !j.owesWhole() {
 		return nil

@@ -23,7 +23,6 @@ type partitionReader struct {
 	next       log.Offset  // offset of the next record to process
 	stop       log.Offset  // where a bounded run ends, -1 for a continuous one
 	limit      log.Offset  // where the current round ends, -1 if the reader follows no cuts
-	member     *cutMember  // nil then
 	until      *log.Offset // where a recomputation ends; nil if there is none
 	compacted  bool        // bus.Partition.Compacted at the last check
 	withheld   bool        // an open transaction withheld records at the last check
@@ -70,6 +69,14 @@ type partitionReader struct {
 	skipped  int  // steps of other readers while this one was ready
 }
 
+// newReader returns a reader that begins at offset from, and has no end.
+func newReader(source *plan.Source, partition int32, from log.Offset) *partitionReader {
+	return &partitionReader{
+		source: source, topic: source.Topic, partition: partition, next: from, covered: from, stop: -1, limit: -1,
+		highest: dataflow.MinTime, headers: source.ReadsHeaders(), keys: source.ReadsKeys(),
+	}
+}
+
 // String returns the name of the partition for messages.
 func (r *partitionReader) String() string {
 	if r.source != nil && r.source.Writer != nil {
@@ -80,6 +87,12 @@ func (r *partitionReader) String() string {
 
 // finished reports whether a bounded run has read the whole partition.
 func (r *partitionReader) finished() bool { return r.stop >= 0 && r.next >= r.stop }
+
+// stopHere ends a bounded run at the current offset.
+func (r *partitionReader) stopHere() {
+	r.stop = r.next
+	r.releaseChunk()
+}
 
 // backlog is how many records there were to read when the partition was last looked at.
 func (r *partitionReader) backlog() int {

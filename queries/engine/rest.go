@@ -58,7 +58,7 @@ func (j *Job) rest(ctx context.Context) error {
 // owesEmitted reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
 // so do the age of a result that follows cuts and a SELECT that waits for the view.
 func (j *Job) owesEmitted() bool {
-	needed := j.readers.exist || j.catchUp.cuts != nil || !j.options.FixedEpochs
+	needed := j.readers.exist || j.cuts != nil || !j.options.FixedEpochs
 	return needed && (j.store.saved.Draining || !j.holdsOutput() && j.store.saved.HoldsChanges())
 }
 
@@ -83,7 +83,7 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.store.checkTopics(j.plan); err != nil {
 		return err
 	}
-	if err := j.watch.check(); err != nil { // an enum may get another order although no row changes
+	if err := j.checkTables(); err != nil { // an enum may get another order although no row changes
 		return err
 	}
 	news, check, arrived, err := j.news(ctx)
@@ -137,8 +137,8 @@ func (j *Job) news(ctx context.Context) (list []<-chan struct{}, check <-chan ti
 // is there.
 func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 	list = slices.Grow(list, len(j.flow.sources.readers))
-	for _, r := range j.flow.sources.readers {
-		if r.finished() || r.heldBack || j.catchUp.holdsBack(r) {
+	for i, r := range j.flow.sources.readers {
+		if r.finished() || r.heldBack || j.catchUp.holdsBack(i) {
 			continue
 		}
 		grown, err := j.topics.Wait(r.topic, r.partition, r.next)

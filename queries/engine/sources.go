@@ -22,10 +22,9 @@ func newSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Ch
 	s := &sources{times: times, partitions: partitionsOf(saved)}
 	for i := range saved.Sources {
 		for number, progress := range saved.Sources[i].Partitions {
-			s.add(&partitionReader{
-				topic: p.Sources[i].Topic, partition: int32(number), source: &p.Sources[i], input: i,
-				headers: p.Sources[i].ReadsHeaders(), keys: p.Sources[i].ReadsKeys(),
-			}, progress)
+			r := newReader(&p.Sources[i], int32(number), progress.Offset)
+			r.input = i
+			s.add(r, progress)
 		}
 	}
 	s.applyIdleMarkers()
@@ -33,8 +32,7 @@ func newSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Ch
 }
 
 func (s *sources) add(r *partitionReader, at checkpoint.PartitionProgress) {
-	r.next, r.covered, r.highest, r.stop, r.marker = at.Offset, at.Offset, dataflow.MinTime, -1, at.Idle
-	r.limit = -1
+	r.marker = at.Idle
 	if at.Again != nil {
 		r.again = *at.Again
 	}

@@ -3,9 +3,7 @@ package engine
 import (
 	"fmt"
 	"slices"
-	"time"
 
-	"leat/internal/fault"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
@@ -23,12 +21,6 @@ import (
 //
 // A label may be renamed and get its name back while the job reads the records in between. So every change of a label
 // ends the job. The next one begins at a newer cut, and waits until the queries that it reads have passed the change.
-
-// ErrTablesChanged ends a job that has given up an epoch. The next job can begin at once.
-var ErrTablesChanged error = fault.New(fault.Unavailable, "not_ready", "a table of the query has changed")
-
-// tableCheck is the time between two comparisons while a job waits.
-const tableCheck = 250 * time.Millisecond
 
 // tableWatch compares a plan with the descriptions of its tables. The zero value has no tables.
 type tableWatch struct {
@@ -58,21 +50,21 @@ func newTableWatch(p *plan.Plan, topics Topics, docs Documents) tableWatch {
 	return w
 }
 
-// check returns ErrTablesChanged if a table does not fit the plan. Like cuts.describe, it compares such a table each
+// check reports whether a table does not fit the plan. Like cuts.describe, it compares such a table each
 // time.
-func (w *tableWatch) check() error {
+func (w *tableWatch) check() (changed bool, _ error) {
 	compare, relabeled := !w.fitted || w.change != "", false
 	for i := range w.tables {
 		t := &w.tables[i]
 		labelChanges := len(t.stored.LabelChanges)
 		newer, err := w.load(t)
 		if err != nil {
-			return fmt.Errorf("read the columns of the table of %s: %w", t.topic.Name, err)
+			return false, fmt.Errorf("read the columns of the table of %s: %w", t.topic.Name, err)
 		}
 		compare, relabeled = compare || newer, relabeled || len(t.stored.LabelChanges) > labelChanges
 	}
 	if !compare || w.tables == nil {
-		return nil
+		return false, nil
 	}
 	var present spec.PinnedTables
 	for _, t := range w.tables {
@@ -84,14 +76,11 @@ func (w *tableWatch) check() error {
 	if w.change == "" && !w.fitted {
 		var err error
 		if w.change, err = w.laggingWriter(); err != nil {
-			return err
+			return false, err
 		}
 		w.fitted, relabeled = w.change == "", false
 	}
-	if w.change != "" || relabeled && len(w.plan.Strings()) > 0 {
-		return ErrTablesChanged
-	}
-	return nil
+	return w.change != "" || relabeled && len(w.plan.Strings()) > 0, nil
 }
 
 // laggingWriter describes a query that the job reads, and whose results may still have former labels. It returns "" if

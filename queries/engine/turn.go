@@ -34,7 +34,7 @@ type turn struct {
 // reserve begins the wait for the next turn, if an epoch has ended and the job has caught up.
 func (t *turn) reserve() {
 	isBehind := func(r *partitionReader) bool {
-		beyondCut := r.member != nil && int(r.end-r.next) >= t.flow.options.Backlog
+		beyondCut := r.limit >= 0 && int(r.end-r.next) >= t.flow.options.Backlog
 		return (r.backlog() > 0 || beyondCut) && !r.heldBack
 	}
 	if t.turns == nil || !t.owed || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.readers, isBehind) {
@@ -85,7 +85,7 @@ func (t *turn) woken() <-chan struct{} {
 // it goes on at once, because there may be several.
 func (j *Job) flushCaughtUp(ctx context.Context) error {
 	err := j.flush(ctx)
-	if j.catchUp.cuts.momentMs() == 0 || j.catchUp.cuts.chooser.pending() == nil {
+	if !j.cuts.hasNextMoment() {
 		j.turn.reserve()
 	}
 	return err

@@ -47,7 +47,7 @@ func (j *Job) connectProcessing(c *Config) {
 	j.eventTime = newTracker(trackerConfig{
 		plan: c.Plan, topics: c.Topics, clock: c.Clock, finder: j.finder, writers: c.Writers, mirrors: c.Mirrors,
 		transient: c.Transient, hasReader: func() bool { return j.readers.exist }, readerWaits: j.readers.waitForWatermark,
-		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.catchUp.cuts.clockOf(s) },
+		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.cuts.clockOf(s) },
 	})
 	j.watermarks.watermarksEnv = watermarksEnv{
 		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
@@ -109,6 +109,6 @@ func (j *Job) connectEpochs(c *Config) {
 		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.rows, saved: &j.store.saved,
 		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
 		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
-		cutWait: func() activity.CutWait { return j.catchUp.cuts.wait() },
+		cutWait: func() activity.CutWait { return j.cuts.wait() },
 	}
 }

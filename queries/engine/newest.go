@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/moments"
+	"leat/queries/plan"
+)
+
+// newestEnds returns, by topic, the offsets at which the tables of sources in a plan end at their newest cuts. It does
+// not wait. The topics of tables that are still being copied have no such end, and are listed in incomplete.
+func newestEnds(
+	p *plan.Plan, topics Topics, docs Documents,
+) (ends map[string]log.Offset, incomplete []string, err error) {
+	c := cuts{topics: topics, docs: docs}
+	for i := range p.Sources {
+		if topic, ok := topics.Topic(p.Sources[i].Topic); ok && p.Sources[i].Cuts {
+			c.add(newReader(&p.Sources[i], 0, 0), i, topic.ID)
+		}
+	}
+	cut, err := (&moments.Finder{Topics: topics, Docs: docs}).Newest(c.chooser.seeker.Topics)
+	if err == nil {
+		err = c.moveTo(cut)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	ends = map[string]log.Offset{}
+	for _, m := range c.members {
+		switch {
+		case m.of != nil && m.of.wait.Change != "":
+			return nil, nil, fault.New(fault.Unavailable, "not_ready", "a table has just changed, so try again: %s",
+				m.of.wait.Change)
+		case m.of != nil && m.of.isWhole(m), m.of == nil && !cut.Lacks(m.source.Writer.ID):
+			ends[m.topic] = m.limit
+		default:
+			incomplete = append(incomplete, m.topic)
+		}
+	}
+	return ends, incomplete, nil
+}
