@@ -48,6 +48,22 @@ func readAgain(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletion
 	return deletions, nil
 }
 
+// resumeTables tells the table operators where their readers continue. deletions is the result of readAgain.
+func (s *sources) resumeTables(built *plan.Pipeline, deletions []log.Offset) {
+	for source, t := range built.Tables {
+		r := s.readers[source]
+		s.tables = append(s.tables, t)
+		if t == nil {
+			continue
+		}
+		r.deletions = deletions[source]
+		t.Resume(source, int64(r.next))
+		if r.again > 0 {
+			t.ReadAgain(source)
+		}
+	}
+}
+
 // checkDeletions returns an error if deletions may have been removed since the last epoch that ended at committed.
 func (r *partitionReader) checkDeletions(topics Topics, committed log.Offset) error {
 	p, err := topics.Partition(r.topic, r.partition)

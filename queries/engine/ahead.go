@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
-	"leat/log"
 	"leat/operators"
+	"leat/queries/plan"
 )
 
 // While a partition has a backlog, the workers of a job read its next batches and prepare them, see front. They do that
@@ -45,12 +45,13 @@ type aheads struct {
 type ahead struct {
 	of     *aheads
 	source int
-	input  int          // index in Plan.Sources
+	input  int // index in Plan.Sources
+	from   *plan.Source
 	rows   int          // most records in a batch
-	fanOut atomic.Int64 // see partitionReader
+	fanOut atomic.Int64 // see lane
 
-	reader  partitionReader // is after the last front; belongs to the worker that has set reading
-	current *readBuffer     // of reader
+	reader  *prefetcher // is after the last front; belongs to the worker that has set reading
+	current *readBuffer // of reader
 	reading bool
 	ended   bool       // no front follows
 	queue   []*front   // in the order of the log
@@ -94,22 +95,22 @@ func (s *aheads) start() {
 	if frugal := s.cramped || s.state.isOnDisk(); frugal || s.frugal {
 		s.setFrugal(frugal)
 	}
-	for source, r := range s.flow.sources.readers {
+	for source, r := range s.flow.lanes {
 		least := max(1, s.flow.options.Backlog/max(1, r.fanOut))
 		if len(s.active) > 0 {
 			least = max(1, least/8)
 		}
 		// A reader with a shared chunk still has records of it, which would be read again.
 		if r.ahead == nil && r.backlog() >= least && r.next >= r.aloneUntil && r.fitting == 0 &&
-			r.chunk == nil && !r.isShared() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
+			!r.usesFeed() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
 			s.add(source, r)
 		}
 	}
 }
 
 func (s *aheads) hasTooManyPartitions() bool {
-	readers := s.flow.sources.readers
-	isMirrored := func(r *partitionReader) bool { return r.source.Mirrored() }
+	readers := s.flow.lanes
+	isMirrored := func(r *lane) bool { return r.source.Mirrored() }
 	return len(readers) > maxAheadPartitions || len(readers) > maxAheadMirrored && slices.ContainsFunc(readers, isMirrored)
 }
 
@@ -141,7 +142,7 @@ func (s *aheads) admit() bool {
 		return s.admitted
 	}
 	reserve := func(frugal bool) bool {
-		return s.flow.lease.TryGrow(int64(s.roomFor(len(s.flow.sources.readers), frugal)) * frontBytes)
+		return s.flow.lease.TryGrow(int64(s.roomFor(len(s.flow.lanes), frugal)) * frontBytes)
 	}
 	s.admitted, s.cramped = true, !reserve(false)
 	if s.cramped && !reserve(true) {
@@ -159,18 +160,15 @@ func (s *aheads) resign() {
 	}
 }
 
-func (s *aheads) add(source int, r *partitionReader) {
-	times := s.flow.sources.times[source]
+func (s *aheads) add(source int, r *lane) {
+	times, reader := s.flow.sources.times[source], r.prefetch()
 	a := &ahead{
 		of: s, source: source, input: r.input, rows: min(s.flow.options.BatchRows, max(1, s.state.rowsOfWideState()/2)),
-		rule: s.flow.sources.timeRule(source), last: timeRelayOf(times.Progress(source)),
-		current: &readBuffer{buf: r.buf, refs: 1},
-		reader: partitionReader{source: r.source, topic: r.topic, partition: r.partition, next: r.next,
-			stop: min(r.end, r.bound()), limit: -1, cursor: r.cursor, buf: r.buf, headers: r.headers, keys: r.keys,
-			feed: r.feed},
+		rule: s.flow.timeRule(source), last: timeRelayOf(times.Progress(source)),
+		from: r.source, reader: reader, current: &readBuffer{buf: reader.buffer(), refs: 1},
 	}
 	a.fanOut.Store(int64(r.fanOut))
-	r.ahead, r.cursor, r.buf = a, log.Cursor{}, nil
+	r.ahead = a
 	s.mu.Lock()
 	s.active = append(s.active, a)
 	s.mu.Unlock()
@@ -230,35 +228,20 @@ func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
 
 // read fills a front with the next records of a partition, and makes one if f is nil. It returns nil at the end, and
 // after an error or a panic. The job then reads on itself, and reports the failure if it recurs.
-func (s *aheads) read(a *ahead, f *front) (filled *front) {
-	r := &a.reader
-	from := r.cursor
-	defer func() {
-		fault.LogPanic(s.flow.options.Logger, "reading ahead", recover())
-		if filled == nil {
-			r.cursor = from
-		}
-	}()
+func (s *aheads) read(a *ahead, f *front) *front {
+	o := s.flow.options
+	defer func() { fault.LogPanic(o.Logger, "reading ahead", recover()) }()
 	if f == nil {
 		if f = s.newFront(); f == nil {
 			return nil
 		}
 	}
-	f.reset()
-	rows := a.batchRows()
-	if r.isShared() || r.fill(&f.recordBatch, rows, s.flow.options.BatchBytes) != nil {
+	newBuffer := func() []byte { return s.nextBuffer(a) }
+	ok := a.reader.read(&f.recordBatch, s.flow.topics, o.ReadBytes, a.batchRows(), o.BatchBytes, newBuffer)
+	a.current.buf = a.reader.buffer()
+	if !ok {
 		return nil
 	}
-	if len(f.values) == 0 {
-		from = log.Cursor{}
-		s.nextBuffer(a)
-		err := r.read(&f.recordBatch, s.flow.topics, s.flow.options.ReadBytes, rows, s.flow.options.BatchBytes)
-		a.current.buf = r.buf
-		if err != nil || len(f.values) == 0 {
-			return nil
-		}
-	}
-	r.next = f.offsets[len(f.offsets)-1] + 1
 	return f
 }
 
@@ -285,8 +268,8 @@ func (s *aheads) newFront() *front {
 	return f
 }
 
-// nextBuffer gives the reader of a partition a buffer that no batch uses.
-func (s *aheads) nextBuffer(a *ahead) {
+// nextBuffer returns a buffer that no batch uses, for the next read of a partition.
+func (s *aheads) nextBuffer(a *ahead) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.release(a.current)
@@ -294,7 +277,7 @@ func (s *aheads) nextBuffer(a *ahead) {
 	if last := len(s.buffers) - 1; last >= 0 {
 		a.current.buf, s.buffers = s.buffers[last], s.buffers[:last]
 	}
-	a.reader.buf = a.current.buf
+	return a.current.buf
 }
 
 func (s *aheads) release(m *readBuffer) {
@@ -323,7 +306,7 @@ func (s *aheads) enqueue(a *ahead, f *front) {
 
 // head returns the first front of a partition once it is prepared, or nil if the partition is no longer read ahead.
 // Until then the job prepares batches too.
-func (r *partitionReader) head() *front {
+func (r *lane) head() *front {
 	for a := r.ahead; a != nil; {
 		switch f, ended := a.first(); {
 		case f != nil:
@@ -374,7 +357,7 @@ func (s *aheads) help(done <-chan struct{}) {
 }
 
 // pass counts records of the first front as processed, and frees it after the last one.
-func (r *partitionReader) pass(records int) {
+func (r *lane) pass(records int) {
 	a, s := r.ahead, r.ahead.of
 	a.fanOut.Store(int64(r.fanOut))
 	s.mu.Lock()
@@ -383,7 +366,7 @@ func (r *partitionReader) pass(records int) {
 		s.release(f.memory)
 		a.queue, s.free, s.queued = slices.Delete(a.queue, 0, 1), append(s.free, f), s.queued-1
 	}
-	a.rule = s.flow.sources.timeRule(a.source)
+	a.rule = s.flow.timeRule(a.source)
 	over := len(a.queue) == 0 && a.ended && !a.reading
 	s.mu.Unlock()
 	if over {
@@ -403,12 +386,13 @@ func (a *ahead) end() {
 }
 
 // remove returns a partition whose fronts have all been processed to its reader.
-func (s *aheads) remove(r *partitionReader) {
+func (s *aheads) remove(r *lane) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := r.ahead
 	s.active = slices.DeleteFunc(s.active, func(other *ahead) bool { return other == a })
-	r.cursor, r.buf, r.ahead = a.reader.cursor, a.reader.buf, nil
+	r.resume(a.reader)
+	r.ahead = nil
 }
 
 // shrink frees the memory that is not in use. It is called before the job waits.
@@ -435,7 +419,7 @@ func (s *aheads) discard() {
 		for _, f := range a.queue {
 			<-f.prepared
 		}
-		s.flow.sources.readers[a.source].ahead = nil
+		s.flow.lanes[a.source].ahead = nil
 	}
 	s.mu.Lock()
 	s.active, s.queued = nil, 0

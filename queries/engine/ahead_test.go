@@ -32,7 +32,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 	}
 	defer j.stopWorkers()
 	topic, _ := b.Topic("in")
-	r, next, parts, shared := j.flow.sources.readers[0], 0, 0, 0
+	r, next, parts, shared := j.flow.lanes[0], 0, 0, 0
 	join := func() *feeds.Reader {
 		return c.Feeds.Join(feeds.Partition{Log: b, Source: r.source, TopicID: topic.ID, Next: r.next, MinReaders: 2, Slots: 2})
 	}
@@ -49,16 +49,16 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 		case leaves:
 			other = join()
 		}
-		if rows, bytes := 1+random.IntN(40), 1+random.IntN(600); r.readShared(t.Context(), &got, rows, bytes) {
+		if rows, bytes := 1+random.IntN(40), 1+random.IntN(600); r.readSharedBatch(t.Context(), &got, rows, bytes) {
 			shared++
-		} else if err := r.read(&got, b, j.options.ReadBytes, rows, bytes); err != nil {
+		} else if err := r.readBatch(&got, b, j.options.ReadBytes, rows, bytes); err != nil {
 			t.Fatal(err)
 		}
 		if r.ahead != nil && len(got.values) < len(r.head().values) {
 			parts++
 		}
 		if random.IntN(4) == 0 {
-			r.unread(&got)
+			r.putBack(&got)
 			continue
 		}
 		if len(got.values) == 0 {
@@ -70,7 +70,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 			}
 			next++
 		}
-		r.advance(&got)
+		r.consume(&got)
 		j.aheads.start()
 	}
 	if parts == 0 || shared == 0 {
@@ -79,7 +79,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 }
 
 // readingAhead returns a job with two workers whose only partition is being read ahead.
-func readingAhead(t *testing.T, spec string, rows []string) (*Job, *partitionReader) {
+func readingAhead(t *testing.T, spec string, rows []string) (*Job, *lane) {
 	t.Helper()
 	b := querytest.Bus(t, rows)
 	j := NewJob(trialConfig(b, querytest.Plan(t, b, spec), Options{Workers: 2, Backlog: 1, BatchRows: 10}))
@@ -91,7 +91,7 @@ func readingAhead(t *testing.T, spec string, rows []string) (*Job, *partitionRea
 	if _, err := j.pick(); err != nil {
 		t.Fatal(err)
 	}
-	return j, j.flow.sources.readers[0]
+	return j, j.flow.lanes[0]
 }
 
 // TestFrontsAreUsed: the job takes what the workers have prepared, instead of decoding the records again.

@@ -80,7 +80,7 @@ func (c *claimer) try(ctx context.Context) error {
 	if err != nil || c.store.saved.Completed {
 		return err
 	}
-	if err := cmp.Or(c.store.checkTopics(c.plan), c.checkOrigin()); err != nil {
+	if err := cmp.Or(c.growth.checkTopics(), c.checkOrigin()); err != nil {
 		return err
 	}
 	next := c.store.saved

@@ -36,6 +36,7 @@ type flow struct {
 	graph    *dataflow.Graph
 	crew     *crew.Crew
 	sources  *sources
+	lanes    []*lane                // by reader
 	decoders []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
 	endless  []int                  // nodes whose state no watermark releases
 	origins  map[string]plan.Origin // see plan.Pipeline
@@ -83,19 +84,15 @@ func (f *flow) setSources(
 ) {
 	f.sources.leave()
 	f.sources = newSources(f.plan, built.Times, saved)
-	for source, t := range built.Tables {
-		r := f.sources.readers[source]
-		f.sources.tables = append(f.sources.tables, t)
-		if t == nil {
-			continue
-		}
-		r.deletions = deletions[source]
-		t.Resume(source, int64(r.next))
-		if r.again > 0 {
-			t.ReadAgain(source)
-		}
+	f.sources.resumeTables(built, deletions)
+	o := f.options
+	f.sources.join(f.topics, saved, sharing{
+		feeds: shared, minBacklog: o.SharedBacklog, readBytes: o.ReadBytes, workers: o.Workers, logger: o.Logger,
+	})
+	f.lanes = nil
+	for _, r := range f.sources.readers {
+		f.lanes = append(f.lanes, &lane{partitionReader: r})
 	}
-	f.sources.join(shared, f.topics, saved, f.options)
 }
 
 // releasableBytes returns the memory of the state that watermarks release: all but that of the nodes in endless. It

@@ -45,8 +45,8 @@ type timeRule struct {
 	guided bool
 }
 
-func (s *sources) timeRule(source int) timeRule {
-	return timeRule{s.times[source].Mark(source), s.readers[source].guided}
+func (f *flow) timeRule(source int) timeRule {
+	return timeRule{f.sources.times[source].Mark(source), f.sources.readers[source].guided}
 }
 
 // timeRelay passes the progress of event time in a partition from one batch to the next. A batch waits only for the one
@@ -118,9 +118,9 @@ func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 func (f *front) decode(ctx context.Context, a *ahead) bool {
 	d := &f.decoders[a.input]
 	if d.Decoder == nil {
-		d.Decoder, d.framed = a.reader.source.Decoder()
+		d.Decoder, d.framed = a.from.Decoder()
 	}
-	if a.reader.source.DecodesRecords() {
+	if a.from.DecodesRecords() {
 		// The copy of the graph decodes them. It cannot load schemas, so records that may need one are left to the job.
 		f.batch.Bad, f.batch.Decoded = nil, false
 		return d.framed == nil
@@ -133,23 +133,4 @@ func (f *front) decode(ctx context.Context, a *ahead) bool {
 		f.misfits = append(f.misfits, d.framed.Misfits()...)
 	}
 	return true
-}
-
-// cut fills a batch with records of the front that have not been processed.
-func (f *front) cut(b *recordBatch, rows, bytes int) {
-	from, to := f.taken, f.taken
-	for to < len(f.values) && to-from < rows && (to == from || b.bytes+len(f.values[to]) <= bytes) {
-		b.bytes += len(f.values[to])
-		to++
-	}
-	b.values = append(b.values, f.values[from:to]...)
-	b.offsets = append(b.offsets, f.offsets[from:to]...)
-	b.times = append(b.times, f.times[from:to]...)
-	if len(f.headers) > 0 {
-		b.headers = append(b.headers, f.headers[from:to]...)
-	}
-	if len(f.keys) > 0 {
-		b.keys = append(b.keys, f.keys[from:to]...)
-	}
-	b.batch.Decoded = false
 }

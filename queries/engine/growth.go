@@ -2,9 +2,12 @@ package engine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"leat/dataflow"
+	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/plan"
 )
@@ -18,14 +21,14 @@ import (
 type growth struct {
 	plan   *plan.Plan
 	topics Topics
-	store  *store
+	saved  *checkpoint.Checkpoint // always the last one that is durable
 }
 
 // newPartitions returns how many partitions of a source have been added to its topic since the last checkpoint.
 func (g *growth) newPartitions(source int) int {
 	from := &g.plan.Sources[source]
 	topic, ok := g.topics.Topic(from.Topic)
-	if saved := &g.store.saved.Sources[source]; ok && !from.UntilEnd && topic.ID == saved.TopicID {
+	if saved := &g.saved.Sources[source]; ok && !from.UntilEnd && topic.ID == saved.TopicID {
 		return max(int(topic.Partitions)-len(saved.Partitions), 0)
 	}
 	return 0
@@ -33,7 +36,7 @@ func (g *growth) newPartitions(source int) int {
 
 // found reports whether a source has new partitions.
 func (g *growth) found() bool {
-	for i := range g.store.saved.Sources {
+	for i := range g.saved.Sources {
 		if g.newPartitions(i) > 0 {
 			return true
 		}
@@ -43,12 +46,12 @@ func (g *growth) found() bool {
 
 // withNewPartitions adds the new partitions to the progress of the sources.
 func (g *growth) withNewPartitions() ([]checkpoint.SourceProgress, error) {
-	all := slices.Clone(g.store.saved.Sources)
-	if g.store.saved.Deferred != nil { // the job finds them when it has saved its state
+	all := slices.Clone(g.saved.Sources)
+	if g.saved.Deferred != nil { // the job finds them when it has saved its state
 		return all, nil
 	}
 	for i := range all {
-		s, w := &all[i], watermarkAt(&g.store.saved, g.plan, g.plan.Sources[i].Apart)
+		s, w := &all[i], watermarkAt(g.saved, g.plan, g.plan.Sources[i].Apart)
 		for range g.newPartitions(i) {
 			number := len(s.Partitions)
 			p, err := g.topics.Partition(g.plan.Sources[i].Topic, int32(number))
@@ -77,4 +80,67 @@ func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.T
 		}
 	}
 	return w
+}
+
+// checkTopics returns an error if a source topic does not exist, or is another one.
+func (g *growth) checkTopics() error {
+	p := g.plan
+	for i := range p.Sources {
+		name := p.Sources[i].Topic
+		if _, ok := g.topics.Topic(name); ok {
+			continue
+		}
+		if p.IsOnce() && len(g.saved.Sources) > 0 {
+			return errDeletedMeanwhile(name)
+		}
+		return errNoTopic(name)
+	}
+	if err := g.checkSourceOrder(); err != nil {
+		return p.Misfit(err)
+	}
+	return g.checkReplaced()
+}
+
+// checkSourceOrder returns an error if the checkpoint was made for a plan with other sources, or with the same ones in
+// another order. A topic that is created again gets an ID that no topic had before, so it is not taken for that.
+func (g *growth) checkSourceOrder() error {
+	p := g.plan
+	saved := g.saved.Sources
+	if len(saved) > 0 && len(saved) != len(p.Sources) {
+		return fmt.Errorf("the state is that of %d sources, and the plan has %d", len(saved), len(p.Sources))
+	}
+	var ids []uint64
+	names := p.Topics()
+	for _, name := range names {
+		topic, _ := g.topics.Topic(name)
+		ids = append(ids, topic.ID)
+	}
+	for i := range saved {
+		if at := slices.Index(ids, saved[i].TopicID); at >= 0 && ids[i] != saved[i].TopicID {
+			return fmt.Errorf("source %d is topic %q in the state, and %q in the plan", i+1, names[at], names[i])
+		}
+	}
+	return nil
+}
+
+func errDeletedMeanwhile(topic string) error {
+	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
+}
+
+// checkReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
+// name of the topic, so records count only if this has been checked after they were read.
+func (g *growth) checkReplaced() error {
+	p := g.plan
+	for i := range g.saved.Sources { // empty before anything has been read
+		topic, ok := g.topics.Topic(p.Sources[i].Topic)
+		if of := &g.saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
+			if p.IsOnce() {
+				return errDeletedMeanwhile(topic.Name)
+			}
+			return fault.New(fault.NotFound, "unknown_topic",
+				"source topic %q was deleted; the topic that has its name now is another one: "+
+					"%s starts the query over with it", topic.Name, howto.RestartQuery.For(p.Name))
+		}
+	}
+	return nil
 }

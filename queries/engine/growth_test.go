@@ -149,7 +149,7 @@ func TestGrowthEndsReadingAhead(t *testing.T) {
 	if picked, err := j.pick(); err != nil || j.step(t.Context(), picked) != nil {
 		t.Fatal(picked, err)
 	}
-	before := j.flow.sources.readers[0]
+	before := j.flow.lanes[0]
 	if before.ahead == nil {
 		t.Fatal("nobody reads ahead")
 	}

@@ -389,7 +389,7 @@ func (j *Job) explainLoss(err error) error {
 	if f == nil || f.Kind != fault.NotFound {
 		return err
 	}
-	if gone := j.store.checkTopics(j.plan); gone != nil {
+	if gone := j.growth.checkTopics(); gone != nil {
 		return gone
 	}
 	if f.Code == spec.CodeUnknownTopic {

@@ -45,7 +45,7 @@ func (j *Job) meterInput() error {
 	var allocated, forecast, batch int64
 	for _, r := range j.flow.sources.readers {
 		rows := int64(max(0, r.stop-r.next))
-		allocated += int64(cap(r.buf))
+		allocated += int64(r.bufferBytes())
 		forecast += min(rows*meteredRecordBytes, int64(j.options.ReadBytes))
 		rowBytes := int64(meteredRecordBytes + meteredCellBytes*len(r.source.Paths))
 		batch = max(batch, min(rows, int64(j.options.BatchRows))*rowBytes)

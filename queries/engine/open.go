@@ -1,15 +1,12 @@
 package engine
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
-	"leat/queries/engine/checkpoint"
-	"leat/queries/plan"
 	"leat/queries/results/output"
 )
 
@@ -91,7 +88,7 @@ func (j *Job) build(ctx context.Context) error {
 		j.parallel = 1
 	}
 	j.catchUp.setReaders(j.flow.sources.readers)
-	j.schedule = scheduler{sources: j.flow.sources, topics: j.topics, random: j.random, options: &j.options}
+	j.schedule = newScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
 	j.eventTime.open(j.flow.sources, j.flow.graph)
 	steps := j.flow.graph.Steps()
 	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(steps))}
@@ -146,13 +143,4 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		j.time.settle()
 	}
 	return err
-}
-
-// partitionsOf returns the partitions that the operators are made for.
-func partitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
-	list := make([]plan.Partitions, len(c.Sources))
-	for i, s := range c.Sources {
-		list[i] = plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
-	}
-	return list
 }

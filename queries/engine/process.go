@@ -166,13 +166,12 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	}
 	j.changes.pending = j.changes.pending || o.mayHaveUsedRows()
 	j.recomputation.takeOutput(o)
-	if r := j.flow.sources.readers[source]; r.next > r.covered { // perhaps past hidden records only
+	if j.flow.sources.cover(source) { // perhaps past hidden records only
 		j.epoch.counted = true
 		j.catchUp.noteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
-		j.changes.pending = j.changes.pending || r.gap && j.store.saved.Inputs != nil
+		j.changes.pending = j.changes.pending || j.flow.sources.readers[source].gap && j.store.saved.Inputs != nil
 	}
-	j.flow.sources.cover(source)
 	ended, err := j.flow.sources.endReadAgain(source)
 	j.changes.pending = ended || j.changes.pending
 	return err

@@ -38,15 +38,9 @@ type partitionReader struct {
 	sharesFrom int           // Options.SharedBacklog
 	misfits    []string      // reported by decoders other than those of the job
 
-	ahead      *ahead     // nil unless the partition is being read ahead; cursor and buf are then empty
-	aloneUntil log.Offset // it is not read ahead before this offset
-
 	// For unreadBytes: the size of the partition at the last check, its growth since the check before, and the average
 	// size of the records of the last batch.
 	size, grown, recordBytes int64
-
-	fitting int // records of a batch after dataflow.ErrLargeBatch; 0 = there is no such limit
-	fanOut  int // rows that unnest has recently made of a record, see noteFanOut; 0 = not known
 
 	// Progress of the current epoch: the offset after the last record, and what operators.EventTime knows there.
 	covered    log.Offset
@@ -98,6 +92,9 @@ func (r *partitionReader) stopHere() {
 func (r *partitionReader) backlog() int {
 	return max(0, int(min(r.end, r.bound())-r.next))
 }
+
+// recordOverhead estimates the memory of a decoded record besides its text.
+const recordOverhead = 128
 
 // unreadBytes estimates the memory for the records that the job may read now. The average on disk alone would
 // underestimate compressed records, and large records after small ones.
@@ -152,10 +149,6 @@ func (r *partitionReader) hasRows(topics Topics) (bool, error) {
 // reads from the partition if nothing is left in memory.
 func (r *partitionReader) read(b *recordBatch, topics Topics, readBytes, rows, bytes int) error {
 	b.reset()
-	if f := r.head(); f != nil {
-		f.cut(b, rows, bytes)
-		return nil
-	}
 	if err := r.fill(b, rows, bytes); err != nil || len(b.values) > 0 || r.next >= r.bound() {
 		return err
 	}
@@ -218,7 +211,7 @@ func (r *partitionReader) fill(b *recordBatch, rows, bytes int) error {
 
 // unread puts back the rows of a batch, to be read again.
 func (r *partitionReader) unread(b *recordBatch) {
-	if r.ahead == nil && r.chunk == nil {
+	if r.chunk == nil {
 		r.cursor = b.from
 	}
 	b.reset()
@@ -231,16 +224,16 @@ func (r *partitionReader) advance(b *recordBatch) {
 		r.next, r.gap = next, r.gap || next-r.next > log.Offset(n)
 		r.recordBytes, r.appendedMs = int64(b.bytes/n), int64(b.times[n-1])
 	}
-	if r.ahead != nil {
-		r.pass(len(b.offsets))
-	}
 	r.releaseReadChunk()
 }
 
-// noteFanOut is called with the size of a batch before and after unnest. The estimate rises at once and falls slowly,
-// because a front with too many rows is of no use.
-func (r *partitionReader) noteFanOut(records, rows int) {
-	r.fanOut = max(1, rows/max(1, records), r.fanOut*7/8)
+// bufferBytes returns the memory of the read buffer.
+func (r *partitionReader) bufferBytes() int { return cap(r.buf) }
+
+// freeBuffers frees the read buffer. Records that were read but not processed will be read again.
+func (r *partitionReader) freeBuffers() {
+	r.releaseChunk()
+	r.cursor, r.buf = log.Cursor{}, nil
 }
 
 func (r *partitionReader) noteMisfits(of []string) {
@@ -249,48 +242,4 @@ func (r *partitionReader) noteMisfits(of []string) {
 			r.misfits = append(r.misfits, m)
 		}
 	}
-}
-
-// recordBatch is some records of a partition, in the buffer of its reader.
-type recordBatch struct {
-	from    log.Cursor // position before the batch
-	values  [][]byte
-	offsets []log.Offset
-	times   []dataflow.Time // append times
-	headers []log.Headers   // nil if the plan reads none
-	keys    [][]byte        // the same
-	bytes   int
-	shared  bool // the slices belong to a chunk
-	batch   dataflow.Batch
-}
-
-func (b *recordBatch) reset() {
-	if b.shared {
-		*b = recordBatch{batch: b.batch}
-	}
-	b.values, b.offsets, b.times, b.bytes = b.values[:0], b.offsets[:0], b.times[:0], 0
-	b.headers, b.keys = b.headers[:0], b.keys[:0]
-}
-
-// extend adds records that directly follow the last one of the batch, see log.Cursor.AppendValues.
-func (b *recordBatch) extend(c *log.Cursor, count, maxBytes int) {
-	last := len(b.values) - 1
-	values, bytes := c.AppendValues(b.values, count, maxBytes)
-	offsets, times := b.offsets, b.times
-	offset, appended := offsets[last], times[last]
-	for range values[last+1:] {
-		offset++
-		offsets, times = append(offsets, offset), append(times, appended)
-	}
-	b.values, b.offsets, b.times = values, offsets, times
-	b.bytes += bytes
-}
-
-// ofSource returns the batch for the operators.
-func (b *recordBatch) ofSource(source, maxRows int) *dataflow.Batch {
-	rows := &b.batch
-	rows.Source, rows.Rows, rows.Indivisible = source, len(b.values), len(b.values) == 1
-	rows.Values, rows.Offsets, rows.Order, rows.MaxRows = b.values, b.offsets, b.offsets, maxRows
-	rows.Times, rows.Headers, rows.RecordKeys = append(rows.Times[:0], b.times...), b.headers, b.keys
-	return rows
 }

@@ -80,7 +80,7 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.limits.check(); err != nil { // windows may have closed since the last step
 		return err
 	}
-	if err := j.store.checkTopics(j.plan); err != nil {
+	if err := j.growth.checkTopics(); err != nil {
 		return err
 	}
 	if err := j.checkTables(); err != nil { // an enum may get another order although no row changes

@@ -11,15 +11,21 @@ const maxSkipped = 64
 // scheduler chooses the partitions to read next: those with the lowest watermarks, so that the
 // state stays small, unless another one has waited too long.
 type scheduler struct {
-	*sources
-	topics  Topics
-	random  *rand.Rand // nil: by watermark
-	options *Options
-	picked  []int
+	sources               *sources
+	topics                Topics
+	random                *rand.Rand // nil: by watermark
+	batchRows, sharedRows int
+	picked                []int
 	// waiting: a source has rows and has not been picked.
 	waiting bool
 	// behind: the last pick found more than a batch of rows, so the next one refreshes without counting first.
 	behind bool
+}
+
+// newScheduler returns a scheduler for some sources. If random is not nil, it picks at random. batchRows is the size of
+// a batch, and sharedRows the backlog from which a step may have several partitions.
+func newScheduler(of *sources, topics Topics, random *rand.Rand, batchRows, sharedRows int) scheduler {
+	return scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
 }
 
 // pick returns at most most sources for the next step in ascending order; none if there is
@@ -32,33 +38,33 @@ func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
 	if !s.behind {
 		rows = s.findReady(onlyLowest)
 	}
-	if rows == 0 || rows > s.options.BatchRows {
+	if rows == 0 || rows > s.batchRows {
 		if err := s.refresh(); err != nil {
 			return nil, err
 		}
 		rows = s.findReady(onlyLowest)
 	}
-	s.behind = rows > s.options.BatchRows
+	s.behind = rows > s.batchRows
 	if s.random != nil {
 		most = 1 + s.random.IntN(most)
-	} else if rows < s.options.SharedRows {
+	} else if rows < s.sharedRows {
 		most = 1
 	}
 	picked := s.picked[:0]
 	for len(picked) < most {
 		best := s.best()
-		if best < 0 || s.readers[best].alone && len(picked) > 0 {
+		if best < 0 || s.sources.readers[best].alone && len(picked) > 0 {
 			break
 		}
 		picked = append(picked, best)
-		s.readers[best].chosen = true
-		if s.readers[best].alone {
+		s.sources.readers[best].chosen = true
+		if s.sources.readers[best].alone {
 			break
 		}
 	}
 	slices.Sort(picked)
 	s.waiting = false
-	for _, r := range s.readers {
+	for _, r := range s.sources.readers {
 		if r.chosen || !r.ready || r.heldBack {
 			r.skipped = 0
 		} else {
@@ -73,7 +79,7 @@ func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
 
 // refresh looks at the ends of the partitions.
 func (s *scheduler) refresh() (err error) {
-	for _, r := range s.readers {
+	for _, r := range s.sources.readers {
 		if r.ready, err = r.hasRows(s.topics); err != nil {
 			return err
 		}
@@ -84,10 +90,10 @@ func (s *scheduler) refresh() (err error) {
 // findReady finds the partitions that still have rows of the last refresh, and those of them that must wait. It returns
 // the number of rows in the others.
 func (s *scheduler) findReady(onlyLowest bool) (rows int) {
-	lowest := s.watermark()
-	for i, r := range s.readers {
+	lowest := s.sources.watermark()
+	for i, r := range s.sources.readers {
 		r.ready = r.ready && r.backlog() > 0
-		r.heldBack = onlyLowest && r.ready && !r.source.Apart && r.limit < 0 && s.times[i].Watermark(i) > lowest
+		r.heldBack = onlyLowest && r.ready && !r.source.Apart && r.limit < 0 && s.sources.times[i].Watermark(i) > lowest
 		if r.ready && !r.heldBack {
 			rows += r.backlog()
 		}
@@ -98,7 +104,7 @@ func (s *scheduler) findReady(onlyLowest bool) (rows int) {
 // best returns the source to read first among those not yet chosen; -1 if there is none.
 func (s *scheduler) best() int {
 	best, seen := -1, 0
-	for i, r := range s.readers {
+	for i, r := range s.sources.readers {
 		if !r.ready || r.heldBack || r.chosen {
 			continue
 		}
@@ -119,9 +125,9 @@ func (s *scheduler) best() int {
 
 // before reports whether to read source a before source b.
 func (s *scheduler) before(a, b int) bool {
-	waited, other := s.readers[a].skipped >= maxSkipped, s.readers[b].skipped >= maxSkipped
+	waited, other := s.sources.readers[a].skipped >= maxSkipped, s.sources.readers[b].skipped >= maxSkipped
 	if waited != other {
 		return waited
 	}
-	return s.times[a].Watermark(a) < s.times[b].Watermark(b)
+	return s.sources.times[a].Watermark(a) < s.sources.times[b].Watermark(b)
 }

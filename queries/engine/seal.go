@@ -21,7 +21,7 @@ func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, erro
 }
 
 // checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.
-func (j *Job) checkInputs() error { return cmp.Or(j.store.checkReplaced(j.plan), j.checkTables()) }
+func (j *Job) checkInputs() error { return cmp.Or(j.growth.checkReplaced(), j.checkTables()) }
 
 // seal makes the operators flush their caches, and returns the checkpoint to commit with the epoch. It lacks only the
 // position of the state.

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"context"
+	"log/slog"
 	"slices"
 
 	"leat/log"
@@ -19,7 +20,7 @@ func (r *partitionReader) readShared(ctx context.Context, b *recordBatch, rows, 
 		return false
 	}
 	if r.chunk == nil {
-		if r.ahead != nil || r.backlog() < r.sharesFrom {
+		if r.backlog() < r.sharesFrom {
 			r.feed.SetPosition(r.next)
 			return false
 		}
@@ -60,6 +61,25 @@ func (r *partitionReader) readShared(ctx context.Context, b *recordBatch, rows, 
 // isShared reports whether other queries need the same records. Then it is better to decode them once for all.
 func (r *partitionReader) isShared() bool { return r.feed != nil && r.feed.Shared() }
 
+// usesFeed reports whether the reader holds a shared chunk, or other queries need the same records.
+func (r *partitionReader) usesFeed() bool { return r.chunk != nil || r.isShared() }
+
+// reportPosition tells the feed, if there is one, how far the job has come without it.
+func (r *partitionReader) reportPosition() {
+	if r.feed != nil {
+		r.feed.SetPosition(r.next)
+	}
+}
+
+// inSlot calls process. If the current batch is from a shared chunk, it first waits for a slot, see package feeds.
+func (r *partitionReader) inSlot(ctx context.Context, process func() error) error {
+	if r.chunk != nil {
+		r.feed.AcquireSlot(ctx, r.chunk)
+		defer r.feed.ReleaseSlot() // also after a panic: other queries need the slot
+	}
+	return process()
+}
+
 // releaseReadChunk releases the chunk once the reader needs no more of its records.
 func (r *partitionReader) releaseReadChunk() {
 	if c := r.chunk; c != nil && (r.finished() || r.next > c.Offsets[len(c.Offsets)-1]) {
@@ -74,9 +94,18 @@ func (r *partitionReader) releaseChunk() {
 	}
 }
 
+// sharing says how readers share decoded records with other queries.
+type sharing struct {
+	feeds      *feeds.Cache // nil if nothing is shared
+	minBacklog int          // a partition is shared only while it has at least this many unread records
+	readBytes  int
+	workers    int
+	logger     *slog.Logger
+}
+
 // join lets the readers share chunks with other queries.
-func (s *sources) join(cache *feeds.Cache, topics Topics, saved *checkpoint.Checkpoint, o *Options) {
-	if cache == nil {
+func (s *sources) join(topics Topics, saved *checkpoint.Checkpoint, o sharing) {
+	if o.feeds == nil {
 		return
 	}
 	readers := s.readers
@@ -89,11 +118,11 @@ func (s *sources) join(cache *feeds.Cache, topics Topics, saved *checkpoint.Chec
 			if r.source.DecodesRecords() {
 				continue
 			}
-			r.sharesFrom = o.SharedBacklog
-			r.feed = cache.Join(feeds.Partition{
+			r.sharesFrom = o.minBacklog
+			r.feed = o.feeds.Join(feeds.Partition{
 				Log: topics, Source: r.source, TopicID: of.TopicID, Number: r.partition, Next: r.next,
-				ReadBytes: o.ReadBytes, MinReaders: max(2, min(o.Workers, maxMinReaders)),
-				Slots: o.Workers, Logger: o.Logger,
+				ReadBytes: o.readBytes, MinReaders: max(2, min(o.workers, maxMinReaders)),
+				Slots: o.workers, Logger: o.logger,
 			})
 		}
 		readers = readers[len(of.Partitions):]

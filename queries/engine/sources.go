@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"leat/dataflow"
@@ -103,10 +104,12 @@ func (s *sources) highestWatermark() dataflow.Time {
 	return w
 }
 
-// cover notes that the epoch has the records of a source up to its next one.
-func (s *sources) cover(source int) {
+// cover notes that the epoch has the records of a source up to its next one. It reports whether that has moved.
+func (s *sources) cover(source int) (moved bool) {
 	r, times := s.readers[source], s.times[source]
+	moved = r.next > r.covered
 	r.covered, r.highest, r.aheadSince = r.next, times.Highest(source), times.AheadSince(source)
+	return moved
 }
 
 // record sets the progress of the sources in a copy of the previous checkpoint. held says that the operators hold back
@@ -182,4 +185,37 @@ func (s *sources) applyIdleMarkers() {
 // hasBacklog reports whether a partition has records that have not been read.
 func (s *sources) hasBacklog() bool {
 	return slices.ContainsFunc(s.readers, func(r *partitionReader) bool { return r.backlog() > 0 })
+}
+
+// steps returns the steps of a graph. The watermark of a source is the minimum over its partitions. Those
+// of the other steps are bounded by it: they are at MaxTime once a bounded run has read everything.
+func (s *sources) steps(of *dataflow.Graph) []dataflow.Step {
+	steps := of.Steps()
+	isSource := make([]bool, len(steps))
+	for i := range s.readers {
+		step, w := of.EntryStep(i), s.times[i].Watermark(i)
+		if isSource[step] {
+			w = min(w, steps[step].Watermark)
+		}
+		isSource[step], steps[step].Watermark = true, w
+	}
+	highest := dataflow.MinTime
+	for step, is := range isSource {
+		if is {
+			highest = max(highest, steps[step].Watermark)
+		}
+	}
+	for i := range steps {
+		steps[i].Watermark = min(steps[i].Watermark, highest)
+	}
+	return steps
+}
+
+// partitionsOf returns the partitions that the operators are made for.
+func partitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
+	list := make([]plan.Partitions, len(c.Sources))
+	for i, s := range c.Sources {
+		list[i] = plan.Partitions{Count: len(s.Partitions), Began: cmp.Or(s.Began, len(s.Partitions))}
+	}
+	return list
 }

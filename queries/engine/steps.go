@@ -127,27 +127,3 @@ func addSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, work *stepWork, s
 	}
 	c.MeasuredMs = now.UnixMilli()
 }
-
-// steps returns the steps of a graph. The watermark of a source is the minimum over its partitions. Those
-// of the other steps are bounded by it: they are at MaxTime once a bounded run has read everything.
-func (s *sources) steps(of *dataflow.Graph) []dataflow.Step {
-	steps := of.Steps()
-	isSource := make([]bool, len(steps))
-	for i := range s.readers {
-		step, w := of.EntryStep(i), s.times[i].Watermark(i)
-		if isSource[step] {
-			w = min(w, steps[step].Watermark)
-		}
-		isSource[step], steps[step].Watermark = true, w
-	}
-	highest := dataflow.MinTime
-	for step, is := range isSource {
-		if is {
-			highest = max(highest, steps[step].Watermark)
-		}
-	}
-	for i := range steps {
-		steps[i].Watermark = min(steps[i].Watermark, highest)
-	}
-	return steps
-}

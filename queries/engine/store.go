@@ -4,17 +4,14 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"leat/internal/fault"
-	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/plan"
 	"leat/queries/results/output"
 )
 
@@ -136,64 +133,4 @@ func (s *store) retry(ctx context.Context, try func() error) error {
 		}
 		backoff = min(2*backoff, maxBackoff)
 	}
-}
-
-// checkTopics returns an error if a source topic does not exist, or is another one.
-func (s *store) checkTopics(p *plan.Plan) error {
-	for i := range p.Sources {
-		name := p.Sources[i].Topic
-		if _, ok := s.topics.Topic(name); ok {
-			continue
-		}
-		if p.IsOnce() && len(s.saved.Sources) > 0 {
-			return errDeletedMeanwhile(name)
-		}
-		return errNoTopic(name)
-	}
-	if err := s.checkSourceOrder(p); err != nil {
-		return p.Misfit(err)
-	}
-	return s.checkReplaced(p)
-}
-
-// checkSourceOrder returns an error if the checkpoint was made for a plan with other sources, or with the same ones in
-// another order. A topic that is created again gets an ID that no topic had before, so it is not taken for that.
-func (s *store) checkSourceOrder(p *plan.Plan) error {
-	saved := s.saved.Sources
-	if len(saved) > 0 && len(saved) != len(p.Sources) {
-		return fmt.Errorf("the state is that of %d sources, and the plan has %d", len(saved), len(p.Sources))
-	}
-	var ids []uint64
-	names := p.Topics()
-	for _, name := range names {
-		topic, _ := s.topics.Topic(name)
-		ids = append(ids, topic.ID)
-	}
-	for i := range saved {
-		if at := slices.Index(ids, saved[i].TopicID); at >= 0 && ids[i] != saved[i].TopicID {
-			return fmt.Errorf("source %d is topic %q in the state, and %q in the plan", i+1, names[at], names[i])
-		}
-	}
-	return nil
-}
-
-func errDeletedMeanwhile(topic string) error {
-	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
-}
-
-// checkReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
-// name of the topic, so records count only if this has been checked after they were read.
-func (s *store) checkReplaced(p *plan.Plan) error {
-	for i := range s.saved.Sources { // empty before anything has been read
-		topic, ok := s.topics.Topic(p.Sources[i].Topic)
-		if of := &s.saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
-			if p.IsOnce() {
-				return errDeletedMeanwhile(topic.Name)
-			}
-			return fault.New(fault.NotFound, "unknown_topic",
-				"source topic %q was deleted; the topic that has its name now is another one: "+
-					"%s starts the query over with it", topic.Name, howto.RestartQuery.For(p.Name))
-		}
-	}
-	return nil
 }

@@ -28,7 +28,7 @@ func NewJob(c Config) *Job {
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
-	j.growth = growth{plan: c.Plan, topics: c.Topics, store: &j.store}
+	j.growth = growth{plan: c.Plan, topics: c.Topics, saved: &j.store.saved}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}

@@ -75,7 +75,7 @@ func (w *worker) run(ctx context.Context) {
 // process passes batches to the operators until the share is used up, the source has no more
 // rows, or the buffer is full.
 func (w *worker) process(ctx context.Context) error {
-	r := w.flow.sources.readers[w.source]
+	r := w.flow.lanes[w.source]
 	w.retries, r.alone = r.alone, false
 	defer w.output.Enter(w.output.Enter(w.flow.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
@@ -97,8 +97,8 @@ func (w *worker) process(ctx context.Context) error {
 		if rows == 0 {
 			return nil
 		}
-		if !r.readShared(ctx, &w.records, rows, bytes) {
-			if err := r.read(&w.records, w.flow.topics, w.flow.options.ReadBytes, rows, bytes); err != nil {
+		if !r.readSharedBatch(ctx, &w.records, rows, bytes) {
+			if err := r.readBatch(&w.records, w.flow.topics, w.flow.options.ReadBytes, rows, bytes); err != nil {
 				return err
 			}
 		}
@@ -107,7 +107,7 @@ func (w *worker) process(ctx context.Context) error {
 			return nil
 		}
 		if w.records.bytes > bytes && !w.share.alone {
-			r.unread(&w.records)
+			r.putBack(&w.records)
 			r.alone = w.output.rows.In == 0
 			return nil
 		}
@@ -119,7 +119,7 @@ func (w *worker) process(ctx context.Context) error {
 		if err := w.refreshValues(ctx); err != nil {
 			return err
 		}
-		err := w.processInSlot(ctx, r)
+		err := r.inSlot(ctx, w.processBatch)
 		if err == nil {
 			read += w.records.bytes
 		}
@@ -136,12 +136,12 @@ func (w *worker) process(ctx context.Context) error {
 
 // conclude moves the reader past a batch, or back before it, depending on the result of processing it. It returns the
 // most records of the next batch, and whether the worker's part of the step ends.
-func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, result error) (int, bool, error) {
+func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) (int, bool, error) {
 	n := len(w.records.values)
 	large, full := errors.Is(result, dataflow.ErrLargeBatch), errors.Is(result, dataflow.ErrFull)
 	switch {
 	case result == nil:
-		r.advance(&w.records)
+		r.consume(&w.records)
 		runtime.Gosched() // the epoch before is being committed
 		// Batches of large values end the step, so that the state is measured.
 		ends := r.fitting > 0 || w.flow.account.grown.Load() > stepGrowth
@@ -150,19 +150,19 @@ func (w *worker) conclude(ctx context.Context, r *partitionReader, most int, res
 		}
 		return most, ends, nil
 	case large && n > 1:
-		r.unread(&w.records)
+		r.putBack(&w.records)
 		r.fitting = n / 2
 		return most, false, nil
 	case large:
 		return most, false, w.rejectRecord(r, "the values that are computed for its rows take too much memory")
 	case full && w.output.rows.In > 0:
-		r.unread(&w.records)
+		r.putBack(&w.records)
 		return most, true, nil
 	case full && n > 1:
-		r.unread(&w.records)
+		r.putBack(&w.records)
 		return n / 2, false, nil
 	case errors.Is(result, dataflow.ErrManyRows) && !w.retries:
-		r.unread(&w.records)
+		r.putBack(&w.records)
 		r.alone = true
 		return most, true, nil
 	case errors.Is(result, dataflow.ErrManyRows):
@@ -186,16 +186,8 @@ func (w *worker) largeOutputReason() string {
 	return reason + ": " + remedy
 }
 
-// explain adds the position of the reader to an error of the operators, unless the state is too large.
-func (r *partitionReader) explain(err error) error {
-	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == codeStateLimit {
-		return err
-	}
-	return fmt.Errorf("process %s at offset %d: %w", r, r.next, err)
-}
-
 // usableFront returns the next batch of the source if it has been prepared as the job would have done it, or nil.
-func (w *worker) usableFront(r *partitionReader) *front {
+func (w *worker) usableFront(r *lane) *front {
 	if r.ahead == nil {
 		return nil
 	}
@@ -206,16 +198,14 @@ func (w *worker) usableFront(r *partitionReader) *front {
 		return nil
 	}
 	r.noteMisfits(f.misfits)
-	if r.feed != nil {
-		r.feed.SetPosition(r.next)
-	}
+	r.reportPosition()
 	times := w.flow.sources.times[w.source]
 	switch {
 	case !f.usable || len(f.values) > w.share.wide || f.timed && f.before.progress != times.Progress(w.source):
 		r.ahead.end()
 		r.aloneUntil = r.next + log.Offset(retryAfterRows/max(1, r.fanOut))
 		return nil
-	case f.timed && f.rule != w.flow.sources.timeRule(w.source):
+	case f.timed && f.rule != w.flow.timeRule(w.source):
 		return nil
 	}
 	return f
@@ -223,7 +213,7 @@ func (w *worker) usableFront(r *partitionReader) *front {
 
 // finishFront does the rest of the work for a prepared batch. If the operators have no room for it, nothing has
 // changed, and the front is no longer usable.
-func (w *worker) finishFront(ctx context.Context, r *partitionReader, f *front) error {
+func (w *worker) finishFront(ctx context.Context, r *lane, f *front) error {
 	if err := w.refreshValues(ctx); err != nil {
 		return err
 	}
@@ -243,7 +233,7 @@ func (w *worker) finishFront(ctx context.Context, r *partitionReader, f *front) 
 		w.flow.sources.times[w.source].SetProgress(w.source, f.after.progress)
 	}
 	w.output.takeOver(&f.output)
-	r.advance(&f.recordBatch)
+	r.consume(&f.recordBatch)
 	runtime.Gosched() // the epoch before is being committed
 	return nil
 }
@@ -254,15 +244,6 @@ func (w *worker) refreshValues(ctx context.Context) error {
 		return w.flow.refreshValues(ctx)
 	}
 	return nil
-}
-
-// processInSlot processes the batch. If it belongs to a shared chunk, it first waits for a slot, see feeds.
-func (w *worker) processInSlot(ctx context.Context, r *partitionReader) error {
-	if r.chunk != nil {
-		r.feed.AcquireSlot(ctx, r.chunk)
-		defer r.feed.ReleaseSlot() // also after a panic: other queries need the slot
-	}
-	return w.processBatch()
 }
 
 // nextBatchSize returns the size of the next batch, of at most most rows; 0 if there is no room
@@ -323,20 +304,20 @@ func (w *worker) operate(o *outputBuffer, process func() error) error {
 		return err
 	}
 	if w.flow.plan.Unnests {
-		w.flow.sources.readers[w.source].noteFanOut(o.records, int(o.pending.In))
+		w.flow.lanes[w.source].noteFanOut(o.records, int(o.pending.In))
 	}
 	o.end()
 	return nil
 }
 
 // rejectRecord turns the only record of the batch into a dead letter, because unnest makes too much of it.
-func (w *worker) rejectRecord(r *partitionReader, reason string) error {
+func (w *worker) rejectRecord(r *lane, reason string) error {
 	w.output.begin(1)
 	w.output.Dead(w.records.ofSource(w.source, 1), 0, "unnest", reason)
 	if err := w.flow.stopOnError(&w.output); err != nil {
 		return err
 	}
 	w.output.end()
-	r.advance(&w.records)
+	r.consume(&w.records)
 	return nil
 }

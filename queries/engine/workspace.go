@@ -24,8 +24,6 @@ const (
 	workspaceBytes = 12 << 20
 	// mergeBytes estimates what operators hold in the middle of their output if they read it from disk.
 	mergeBytes = 3 << 20
-	// recordOverhead estimates the memory of a decoded record besides its text.
-	recordOverhead = 128
 	// crowdedDivisor makes batches smaller on a crowded node, because operators keep scratch memory for a batch.
 	crowdedDivisor = 4
 )
@@ -178,7 +176,7 @@ func (j *Job) bufferBytes() int64 {
 		bytes += capacityOf(blocks[:]...)
 	}
 	for _, r := range j.flow.sources.readers {
-		bytes += cap(r.buf)
+		bytes += r.bufferBytes()
 	}
 	for _, w := range j.workers {
 		rows := cap(w.records.batch.Times)
@@ -200,8 +198,7 @@ func capacityOf(blocks ...log.Block) (bytes int) {
 func (j *Job) freeBuffers() {
 	j.aheads.discard()
 	for _, r := range j.flow.sources.readers {
-		r.releaseChunk()
-		r.cursor, r.buf = log.Cursor{}, nil
+		r.freeBuffers()
 	}
 	for _, w := range j.workers { // the graph has pointers to them
 		w.records = recordBatch{}

@@ -1,0 +1,70 @@
+package engine
+
+import (
+	"context"
+	"fmt"
+
+	"leat/internal/fault"
+	"leat/log"
+)
+
+// lane is a source partition as the workers see it. Its records come from the read-ahead queue while it has one, and
+// otherwise from its reader. Workers must use the methods of the lane to get and consume batches.
+type lane struct {
+	*partitionReader
+
+	ahead      *ahead     // nil unless the partition is being read ahead
+	aloneUntil log.Offset // it is not read ahead before this offset
+
+	fitting int // maximum records in a batch after dataflow.ErrLargeBatch; 0 if there is no such limit
+	fanOut  int // rows that unnest has recently made of a record, see noteFanOut; 0 if unknown
+}
+
+// readBatch fills b with at most rows records and, after the first record, at most bytes bytes.
+func (r *lane) readBatch(b *recordBatch, topics Topics, readBytes, rows, bytes int) error {
+	if f := r.head(); f != nil {
+		b.copyPart(&f.recordBatch, f.taken, rows, bytes)
+		return nil
+	}
+	return r.read(b, topics, readBytes, rows, bytes)
+}
+
+// readSharedBatch is like readBatch, but takes the records from a feed. It returns false if there is none to use.
+func (r *lane) readSharedBatch(ctx context.Context, b *recordBatch, rows, bytes int) bool {
+	if r.ahead != nil {
+		r.reportPosition()
+		return false
+	}
+	return r.readShared(ctx, b, rows, bytes)
+}
+
+// putBack returns the records of a batch that was not processed, so that they are read again.
+func (r *lane) putBack(b *recordBatch) {
+	if r.ahead != nil {
+		b.reset()
+	} else {
+		r.unread(b)
+	}
+}
+
+// consume moves past the records of a batch that has been processed.
+func (r *lane) consume(b *recordBatch) {
+	r.advance(b)
+	if r.ahead != nil {
+		r.pass(len(b.values))
+	}
+}
+
+// noteFanOut is called with the size of a batch before and after unnest. The estimate rises at once and falls slowly,
+// because a front with too many rows is of no use.
+func (r *lane) noteFanOut(records, rows int) {
+	r.fanOut = max(1, rows/max(1, records), r.fanOut*7/8)
+}
+
+// explain adds the position of the reader to an error of the operators, unless the state is too large.
+func (r *lane) explain(err error) error {
+	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == codeStateLimit {
+		return err
+	}
+	return fmt.Errorf("process %s at offset %d: %w", r, r.next, err)
+}
