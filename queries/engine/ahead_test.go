@@ -81,8 +81,16 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 // readingAhead returns a job with two workers whose only partition is being read ahead.
 func readingAhead(t *testing.T, spec string, rows []string) (*Job, *lane) {
 	t.Helper()
+	return readingAheadWithin(t, nil, spec, rows)
+}
+
+// readingAheadWithin is readingAhead for a job that shares a budget.
+func readingAheadWithin(t *testing.T, budget *Budget, spec string, rows []string) (*Job, *lane) {
+	t.Helper()
 	b := querytest.Bus(t, rows)
-	j := NewJob(trialConfig(b, querytest.Plan(t, b, spec), Options{Workers: 2, Backlog: 1, BatchRows: 10}))
+	c := trialConfig(b, querytest.Plan(t, b, spec), Options{Workers: 2, Backlog: 1, BatchRows: 10})
+	c.Budget = budget
+	j := NewJob(c)
 	j.options = j.options.withDefaults(1)
 	if err := j.open(t.Context()); err != nil {
 		t.Fatal(err)
@@ -144,8 +152,7 @@ func TestFewJobsReadAhead(t *testing.T) {
 	t.Parallel()
 	budget, rows := NewBudget(1<<30, nil), randomRows(testenv.Rand(t), 500)
 	begins := func() (*Job, bool) {
-		j, r := readingAhead(t, sharedSpec, rows)
-		j.account.budget.budget = budget
+		j, r := readingAheadWithin(t, budget, sharedSpec, rows)
 		j.aheads.start()
 		return j, r.ahead != nil
 	}

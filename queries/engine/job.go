@@ -128,7 +128,8 @@ type Job struct {
 	stateLog      stateLog
 	keyed         keyedState
 	deferral      deferral
-	account       stateAccount
+	account       *stateAccount
+	meter         jobMeter
 	limits        stateLimits
 	workspace     workspace
 	claimer       claimer
@@ -171,7 +172,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	}
 	j.flow.lease = j.admission.NewLease()
 	defer j.flow.lease.Close()
-	defer j.account.budget.release()
+	defer j.account.release()
 	defer j.keyed.close()
 	defer func() { j.flow.sources.leave() }()
 	defer func() { j.cuts.close() }()

@@ -15,12 +15,6 @@ import (
 // the state that cannot do so exceeds it. That of its disk always fails it. For the limit of the process see
 // shortage.go.
 
-const (
-	codeStateLimit = "state_limit"
-	// noLimit is larger than any state, and small enough for sums.
-	noLimit = 1 << 60
-)
-
 // stateLimit returns the memory that the state of a query may take, apart from the budget.
 func (o *Options) stateLimit(of *plan.Plan) int64 {
 	limit := int64(noLimit)
@@ -51,14 +45,16 @@ type stateLimits struct {
 	expired int64 // bytes of the restored state that the first watermark removes, see stateBytes
 }
 
-// set tells the account what the state may take, and what to advise if it takes more.
-func (l *stateLimits) set() {
+// set gives the account its limit.
+func (l *stateLimits) set() { l.flow.account.setLimit(l.memoryLimit()) }
+
+// memoryLimit returns what the state may take, and what to advise if it takes more.
+func (l *stateLimits) memoryLimit() stateLimit {
 	const (
 		smaller = `rebuild the query with smaller groups or fewer open windows`
 		onNode  = "create the query on a node, where state continues on disk"
 	)
-	a := l.flow.account
-	a.limit, a.spills = l.flow.options.stateLimit(l.flow.plan), l.keyed.spills()
+	a := stateLimit{bytes: l.flow.options.stateLimit(l.flow.plan), spills: l.keyed.spills()}
 	switch {
 	case !l.transient:
 		query, top, collect := l.flow.plan.Subject(), `groups that "top" keeps`, "collect"
@@ -74,8 +70,8 @@ func (l *stateLimits) set() {
 			query.Edit(), smaller)
 		a.budgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
 			resident, smaller)
-		return
-	case a.limit == l.flow.plan.MaxStateBytes:
+		return a
+	case a.bytes == l.flow.plan.MaxStateBytes:
 		a.limitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
 	default:
 		a.limitAdvice = "this run keeps all state in memory; give it fewer records"
@@ -85,6 +81,7 @@ func (l *stateLimits) set() {
 	}
 	a.memoryAdvice = "this run keeps all state in memory; give it fewer records, or more memory"
 	a.budgetAdvice = "this run keeps all state in memory; start the node with a higher --max-state-bytes"
+	return a
 }
 
 // noteRestored is called when the operators have been restored.
@@ -127,7 +124,7 @@ func (l *stateLimits) hasRoom() bool {
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.flow.graph.SpilledBytes(), l.keyed.allowance) {
 		return false
 	}
-	return !nearlyFull(l.residentBytes(), a.limit) && !nearlyFull(l.diskUse()) && a.budget.halfFree()
+	return !nearlyFull(l.residentBytes(), a.maxBytes()) && !nearlyFull(l.diskUse()) && a.halfFree()
 }
 
 // check fails if the state takes more memory than the query may use, or than all queries of the node may use
@@ -170,9 +167,9 @@ func (l *stateLimits) withWarnings(all spec.Warnings) spec.Warnings {
 				"fails%s", checkpoint.FullState, fullPercent, most, where, l.raise(setting)))
 		}
 	}
-	most, setting := l.flow.account.limit, ""
-	if b := l.flow.account.budget.budget; b != nil && b.max < most {
-		most, setting = b.max, "--max-state-bytes"
+	most, setting := l.flow.account.maxBytes(), ""
+	if all := l.flow.account.budgetBytes(); all < most {
+		most, setting = all, "--max-state-bytes"
 	} else if most == l.flow.plan.MaxStateBytes {
 		setting = "max_state_bytes"
 	}

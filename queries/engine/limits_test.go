@@ -37,7 +37,8 @@ func TestGrowthWithinAStep(t *testing.T) {
 		spills, fails bool
 		budget        int64
 	}{{budget: 2 * grown, fails: true}, {spills: true, budget: 2 * grown}, {spills: true, budget: grown - 1, fails: true}} {
-		a := &stateAccount{limit: 1 << 20, spills: c.spills, budget: reservation{budget: NewBudget(c.budget, nil)}}
+		a := newAccount("q", NewBudget(c.budget, nil), nil, nil)
+		a.setLimit(stateLimit{bytes: 1 << 20, spills: c.spills})
 		if err := a.Charge(grown); (err != nil) != c.fails {
 			t.Errorf("%+v: %v", c, err)
 		}

@@ -25,20 +25,12 @@ type jobMeter struct {
 
 // set reports the memory of a job whose state has a size. The state has spare capacity, and grows by copying.
 func (m *jobMeter) set(state int64) error {
-	if m.report == nil {
-		return nil
-	}
 	return m.report(meteredJobBytes + m.input + m.output + state + state/4)
-}
-
-// Yield implements dataflow.Yielder.
-func (a *stateAccount) Yield() {
-	_ = a.meter.set(a.measured + a.grown.Load()) // the end of the step gets the error again
 }
 
 // meterInput is called before each step. It includes the buffers that the job is about to allocate.
 func (j *Job) meterInput() error {
-	m := &j.account.meter
+	m := &j.meter
 	if m.report == nil {
 		return nil
 	}
@@ -55,7 +47,7 @@ func (j *Job) meterInput() error {
 		bytes += minFronts * batch
 	}
 	m.input = max(m.input, bytes)
-	return m.set(j.account.measured + j.account.grown.Load())
+	return j.account.report()
 }
 
 // A metered step reads at most 1/meteredStepDivisor of the size of the state, or minMeteredStepBytes if that is more.
@@ -69,15 +61,15 @@ const (
 // meteredStepBytes limits the input of a step, because the Meter gets most growth of the state only afterwards, and any
 // number of jobs may be in a step at once.
 func (j *Job) meteredStepBytes() int {
-	if j.account.meter.report == nil || !j.flow.stateful {
+	if j.meter.report == nil || !j.flow.stateful {
 		return math.MaxInt
 	}
-	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.measured/meteredStepDivisor))
+	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.settledBytes()/meteredStepDivisor))
 }
 
 // meterOutput is called when output may have been added to the epoch.
 func (j *Job) meterOutput() {
-	if m := &j.account.meter; m.report != nil {
+	if m := &j.meter; m.report != nil {
 		m.output = max(m.output, outputCopies*int64(j.epoch.bytes()))
 	}
 }

@@ -40,7 +40,7 @@ func (w *growthWatch) due(held int64) (next int64) {
 func (a *stateAccount) checkHeadroom(held int64) error {
 	grows := held/overdrawnStep > a.watch.held/overdrawnStep
 	next := a.watch.due(held)
-	if grows && a.budget.budget.isOverdrawn() {
+	if grows && a.budget.isOverdrawn() {
 		next = max(next, headroom.Step)
 	}
 	if next > 0 {
@@ -53,7 +53,7 @@ func (a *stateAccount) checkHeadroom(held int64) error {
 
 func (a *stateAccount) explainShortage(cause error) error {
 	return fault.New(fault.Unprocessable, codeStateLimit, "query %q has run out of memory: %v: %s",
-		a.query, cause, a.memoryAdvice)
+		a.query, cause, a.limit.memoryAdvice)
 }
 
 // ceiling limits the memory of keyed state after the process has been short of memory. The zero value is no limit.

@@ -79,12 +79,12 @@ func (k *keyedState) rowsOfWideState() int {
 func (k *keyedState) allow(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
-	own := max(0, k.flow.account.limit-k.flow.graph.ResidentBytes()+spillable)
+	own := max(0, k.flow.account.maxBytes()-k.flow.graph.ResidentBytes()+spillable)
 	if k.flow.options.KeyedMemory > 0 {
 		own = min(own, k.flow.options.KeyedMemory)
 	}
 	own = min(own, k.ceiling.adjust(held))
-	k.allowance = min(own, k.flow.account.budget.share(min(own, wanted), held))
+	k.allowance = min(own, k.flow.account.share(min(own, wanted), held))
 }
 
 // room returns the part of the allowance that the Spillers leave to the keyed state. Those that are in the middle of

@@ -18,8 +18,7 @@ func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock, feeds: c.Feeds,
 		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission,
-		finder:  cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
-		account: stateAccount{query: c.Plan.Name, budget: reservation{budget: c.Budget, yields: c.Yields}},
+		finder: cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
 		store: store{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
@@ -32,7 +31,11 @@ func NewJob(c Config) *Job {
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}
-	j.account.meter.report = c.Meter
+	var meter func(int64) error
+	if c.Meter != nil {
+		j.meter.report, meter = c.Meter, j.meter.set
+	}
+	j.account = newAccount(c.Plan.Name, c.Budget, c.Yields, meter)
 	j.connectProcessing(&c)
 	j.connectState(&c)
 	j.connectEpochs(&c)
@@ -42,7 +45,7 @@ func NewJob(c Config) *Job {
 // connectProcessing connects the parts that read the sources and drive the operators.
 func (j *Job) connectProcessing(c *Config) {
 	j.flow = flow{
-		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: &j.account,
+		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: j.account,
 	}
 	j.eventTime = newTracker(trackerConfig{
 		plan: c.Plan, topics: c.Topics, clock: c.Clock, finder: j.finder, writers: c.Writers, mirrors: c.Mirrors,

@@ -85,7 +85,7 @@ func (w *worker) process(ctx context.Context) error {
 				return nil
 			}
 			read += f.bytes
-			if err := w.finishFront(ctx, r, f); err != nil || w.flow.account.grown.Load() > stepGrowth {
+			if err := w.finishFront(ctx, r, f); err != nil || w.flow.account.endsStep() {
 				return err
 			}
 			continue
@@ -144,7 +144,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		r.consume(&w.records)
 		runtime.Gosched() // the epoch before is being committed
 		// Batches of large values end the step, so that the state is measured.
-		ends := r.fitting > 0 || w.flow.account.grown.Load() > stepGrowth
+		ends := r.fitting > 0 || w.flow.account.endsStep()
 		if r.fitting += (r.fitting + 3) / 4; r.fitting >= w.flow.options.BatchRows {
 			r.fitting = 0
 		}
