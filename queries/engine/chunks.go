@@ -70,6 +70,12 @@ func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block)
 	return nil
 }
 
+// setCrowded says whether the node has little memory for each job. If so, fewer chunks are queued.
+func (s *store) setCrowded(crowded bool) { s.chunks.crowded = crowded }
+
+// freeBuffers frees the buffers that are kept for later chunks.
+func (s *store) freeBuffers() { s.chunks.spare = nil }
+
 // writeGathered begins the transaction of the gathered chunks, if there are any.
 func (s *store) writeGathered(ctx context.Context) {
 	q := &s.chunks

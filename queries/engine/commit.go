@@ -79,8 +79,8 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 	if !saves && c.mode.overlap > 0 && c.isBehind() {
 		pending = c.mode.overlap
 	}
-	if over := len(c.store.pending) - pending; over > 0 {
-		c.help(c.store.pending[over-1].done)
+	if over := c.store.numPending() - pending; over > 0 {
+		c.help(c.store.done(over - 1))
 	}
 	clock := c.store.clock
 	began := clock.Now()
@@ -117,7 +117,7 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 		}
 		c.applyMarkers()
 	}
-	c.epoch.next(len(c.store.pending))
+	c.epoch.next(c.store.numPending())
 	c.pace.lastCommit = clock.Now()
 	c.epoch.steps.busy[len(c.epoch.steps.busy)-1] += c.pace.lastCommit.Sub(began) // time of the results step
 	return nil
@@ -131,7 +131,7 @@ func (c *committer) commitState(ctx context.Context) error {
 
 // finish waits until no more than most commits are pending. It also takes note of the others that are durable.
 func (c *committer) finish(most int) error {
-	for s := c.store; len(s.pending) > most || len(s.pending) > 0 && isClosed(s.pending[0].done); {
+	for s := c.store; s.numPending() > most || s.canFinishOldest(); {
 		if err := s.finishOldest(); err != nil {
 			return err
 		}

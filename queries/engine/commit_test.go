@@ -94,7 +94,7 @@ func (h heldLog) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 // newTestStore returns the store of a query "q1" whose logs are empty.
 func newTestStore(t *testing.T, b *fakebus.Bus) *store {
 	t.Helper()
-	s := &store{id: "q1", query: "q", shard: fakebus.DataShard, topics: b, docs: b, clock: bubbleClock{}}
+	s := newStore(storeConfig{id: "q1", query: "q", shard: fakebus.DataShard, topics: b, docs: b, clock: bubbleClock{}})
 	if err := s.createLogs(t.Context()); err != nil {
 		t.Fatal(err)
 	}

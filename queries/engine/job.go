@@ -119,18 +119,18 @@ type Job struct {
 	quiet    quietEpochs
 	turn     turn
 	commits  committer
-	store    store
+	store    *store
 	warnings warnings
 	measured time.Time // when the work of the steps was last added to a checkpoint
 	status   status
 
 	// Saving, limiting and restoring the state.
-	stateLog      stateLog
-	keyed         keyedState
+	state         *jobState
+	keyed         *keyedState // a part of state
 	deferral      deferral
 	account       *stateAccount
 	meter         jobMeter
-	limits        stateLimits
+	limits        *stateLimits // a part of state
 	workspace     workspace
 	claimer       claimer
 	recomputation recomputation
@@ -302,7 +302,7 @@ func (j *Job) grow(ctx context.Context) error {
 
 // fitState moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
 func (j *Job) fitState(ctx context.Context) error {
-	k := &j.keyed
+	k := j.keyed
 	k.followVersion()
 	if j.recomputation.active || !k.isCramped() { // nothing can be committed during a recomputation
 		return nil
@@ -310,15 +310,11 @@ func (j *Job) fitState(ctx context.Context) error {
 	if err := j.workspace.beforeDisk(ctx); err != nil {
 		return err
 	}
-	spilled, err := k.spill()
-	if err != nil {
+	canEvict, unsaved, err := j.state.spill()
+	if err != nil || !canEvict {
 		return err
 	}
-	j.stateLog.owesFull = j.stateLog.owesFull || spilled
-	if !spilled && !k.logged && !k.migrates() { // nothing is in the store
-		return nil
-	}
-	if spilled || k.changedBytes() > 0 || !k.logged || j.deferral.isActive() {
+	if unsaved || j.deferral.isActive() {
 		if err := j.commits.commitState(ctx); err != nil {
 			return err
 		}

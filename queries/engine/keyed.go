@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"leat/dataflow/keyed"
-	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
@@ -22,16 +21,6 @@ import (
 // Releases up to 0.3 have kept all state in the state log, and so have 0.4 and 0.5 beside them. A job that restores
 // such state migrates it to the keyed log with its first commit.
 
-// keyedEnv is what the keyed state needs from its job.
-type keyedEnv struct {
-	flow      *flow
-	logs      *store
-	holdCopy  func() Copy // Config.HoldCopy
-	transient bool        // Config.Transient
-	draining  func() bool // more epochs follow at once
-	version   feature.Source
-}
-
 // keyedState writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
 //
 // Invariants:
@@ -39,7 +28,7 @@ type keyedEnv struct {
 //  1. An entry leaves memory only when the log has its last change, and the local copy has that epoch.
 //  2. While some entries are only on disk, the log is not trimmed beyond what the copy has.
 type keyedState struct {
-	keyedEnv
+	*env
 	store  *keyed.Store // nil if the query has none
 	copy   Copy         // nil if the state has to stay in memory
 	logged bool         // the keyed log has it; otherwise the state log does
@@ -66,8 +55,10 @@ const (
 // open begins to manage the keyed state of new operators, which is still empty.
 func (k *keyedState) open() {
 	k.close()
-	if k.store = k.flow.graph.Store(); k.store != nil && k.holdCopy != nil && !k.transient {
-		k.copy = ownCopy(k.holdCopy(), k.logs)
+	if k.store = k.graph.Store(); k.store != nil && !k.transient {
+		if held := k.holdCopy(); held != nil {
+			k.copy = &ownedCopy{held, k.logs}
+		}
 	}
 }
 
@@ -79,7 +70,7 @@ func (k *keyedState) close() {
 	if k.copy != nil {
 		k.copy.Release()
 	}
-	*k = keyedState{keyedEnv: k.keyedEnv}
+	*k = keyedState{env: k.env}
 }
 
 // changedBytes returns roughly how much the next commit writes to the keyed log.
@@ -87,13 +78,13 @@ func (k *keyedState) changedBytes() int64 {
 	if k.store == nil {
 		return 0
 	}
-	_, unflushed := k.flow.graph.Cached()
+	_, unflushed := k.graph.Cached()
 	return k.store.Usage().Changed + unflushed
 }
 
 // migrates reports whether the next commit has to move the keyed state to its own log.
 func (k *keyedState) migrates() bool {
-	return k.store != nil && !k.logged && !k.transient && k.flow.graph.UsesStore()
+	return k.store != nil && !k.logged && !k.transient && k.graph.UsesStore()
 }
 
 // snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
@@ -111,10 +102,10 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 	}
 	k.block.Reset()
 	w := keyedlog.Writer{
-		Block: k.block, ChunkBytes: k.flow.options.StateChunkBytes,
+		Block: k.block, ChunkBytes: k.options.chunkBytes,
 		Ahead: func(chunk log.Block) error { return k.logs.appendState(ctx, output.Keyed, chunk) },
 	}
-	writers := keyed.Writers{ByTask: w.Fork(k.flow.crew.Len()), Each: k.flow.crew.Each}
+	writers := keyed.Writers{ByTask: w.Fork(k.crew.Len()), Each: k.crew.Each}
 	k.store.SnapshotTo(writers, migrates)
 	rewritten, err := k.rewrite(ctx, writers, w.Bytes(), p.LogBytes)
 	if err != nil {
@@ -141,14 +132,14 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 // rewrite writes further entries again if that is due, and reports whether the log can be trimmed to rewriteFrom.
 func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
 	u := k.store.Usage()
-	longest := max(k.flow.options.StateLogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
+	longest := max(k.options.logBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
 	if !k.rewriting && logBytes > longest {
 		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.logs.keyedEnd, 0
 	}
 	if !k.rewriting {
 		return false, nil
 	}
-	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(k.flow.options.StateChunkBytes)))
+	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(k.options.chunkBytes)))
 	if err != nil || !done {
 		return false, err
 	}
@@ -164,10 +155,10 @@ func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logB
 // measure sets the figures of a checkpoint.
 func (k *keyedState) measure(p *checkpoint.KeyedProgress) {
 	u := k.store.Usage()
-	cached, _ := k.flow.graph.Cached()
+	cached, _ := k.graph.Cached()
 	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
 	p.Misses = k.misses + u.Misses
-	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && (k.draining() || k.flow.sources.hasBacklog())
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.isBehind()
 }
 
 // owesCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with

@@ -2,51 +2,26 @@ package engine
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 
 	"leat/internal/fault"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/plan"
-	"leat/queries/spec"
 )
 
 // A query has two limits. That of its memory makes state continue on disk, see spill.go, and fails the query only if
 // the state that cannot do so exceeds it. That of its disk always fails it. For the limit of the process see
 // shortage.go.
 
-// stateLimit returns the memory that the state of a query may take, apart from the budget.
-func (o *Options) stateLimit(of *plan.Plan) int64 {
-	limit := int64(noLimit)
-	if of.MaxStateBytes > 0 {
-		limit = min(limit, of.MaxStateBytes)
-	}
-	// Over tables, the spec can also raise the limit.
-	if o.StateLimit > 0 && (!of.Tables || of.MaxStateBytes == 0) {
-		limit = min(limit, o.StateLimit)
-	}
-	return limit
-}
-
-// limitsEnv is what stateLimits need from their job.
-type limitsEnv struct {
-	flow      *flow
-	keyed     *keyedState
-	saved     *checkpoint.Checkpoint // always the last one that is durable
-	transient bool                   // Config.Transient
-}
-
 // stateLimits measure the state of a job between its steps, and compare it with the limits.
 //
 // Invariant: a restored state counts as no larger than its checkpoint says. So a query that was within its limits does
 // not fail because of a restart.
 type stateLimits struct {
-	limitsEnv
+	*env
+	keyed *keyedState
+
 	expired int64 // bytes of the restored state that the first watermark removes, see stateBytes
 }
-
-// set gives the account its limit.
-func (l *stateLimits) set() { l.flow.account.setLimit(l.memoryLimit()) }
 
 // memoryLimit returns what the state may take, and what to advise if it takes more.
 func (l *stateLimits) memoryLimit() stateLimit {
@@ -54,10 +29,10 @@ func (l *stateLimits) memoryLimit() stateLimit {
 		smaller = `rebuild the query with smaller groups or fewer open windows`
 		onNode  = "create the query on a node, where state continues on disk"
 	)
-	a := stateLimit{bytes: l.flow.options.stateLimit(l.flow.plan), spills: l.keyed.spills()}
+	a := stateLimit{bytes: l.options.memoryLimit, spills: l.keyed.spills()}
 	switch {
 	case !l.transient:
-		query, top, collect := l.flow.plan.Subject(), `groups that "top" keeps`, "collect"
+		query, top, collect := l.plan.Subject(), `groups that "top" keeps`, "collect"
 		if query.IsSQL {
 			top, collect = "rows that a LIMIT or a rank keeps", "array_agg"
 		}
@@ -71,7 +46,7 @@ func (l *stateLimits) memoryLimit() stateLimit {
 		a.budgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
 			resident, smaller)
 		return a
-	case a.bytes == l.flow.plan.MaxStateBytes:
+	case a.bytes == l.plan.MaxStateBytes:
 		a.limitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
 	default:
 		a.limitAdvice = "this run keeps all state in memory; give it fewer records"
@@ -86,7 +61,7 @@ func (l *stateLimits) memoryLimit() stateLimit {
 
 // noteRestored is called when the operators have been restored.
 func (l *stateLimits) noteRestored() {
-	l.expired = max(0, l.flow.graph.StateBytes()-l.saved.SavedEpoch().StateBytes)
+	l.expired = max(0, l.graph.StateBytes()-l.logs.saved.SavedEpoch().StateBytes)
 }
 
 // noteWatermark is called when the operators have acted on the watermark of the sources.
@@ -95,8 +70,8 @@ func (l *stateLimits) noteWatermark() { l.expired = 0 }
 // stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
 func (l *stateLimits) stateBytes() int64 {
-	held := l.flow.graph.StateBytes()
-	return max(held-l.expired, min(held, l.saved.SavedEpoch().StateBytes))
+	held := l.graph.StateBytes()
+	return max(held-l.expired, min(held, l.logs.saved.SavedEpoch().StateBytes))
 }
 
 // residentBytes returns the size of the state that cannot be moved to disk.
@@ -105,23 +80,23 @@ func (l *stateLimits) residentBytes() int64 {
 		spillable, _ := l.keyed.spillable()
 		return max(0, l.stateBytes()-l.keyed.store.Usage().Bytes-spillable)
 	}
-	_, unflushed := l.flow.graph.Cached()
+	_, unflushed := l.graph.Cached()
 	return l.stateBytes() + unflushed
 }
 
 // diskUse returns the size of the keys and values of the keyed state, and its limit. Both are 0 if there is no limit.
 func (l *stateLimits) diskUse() (held, most int64) {
-	if l.keyed.store == nil || l.flow.plan.MaxDiskBytes == 0 {
+	if l.keyed.store == nil || l.plan.MaxDiskBytes == 0 {
 		return 0, 0
 	}
-	return l.keyed.store.Usage().Encoded, l.flow.plan.MaxDiskBytes
+	return l.keyed.store.Usage().Encoded, l.plan.MaxDiskBytes
 }
 
 // hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
 // another one of the node fails, or that a partition which is far ahead fills the disk.
 func (l *stateLimits) hasRoom() bool {
-	a := l.flow.account
-	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.flow.graph.SpilledBytes(), l.keyed.allowance) {
+	a := l.account
+	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
 		return false
 	}
 	return !nearlyFull(l.residentBytes(), a.maxBytes()) && !nearlyFull(l.diskUse()) && a.halfFree()
@@ -133,7 +108,7 @@ func (l *stateLimits) check() error {
 	if err := l.checkDisk(); err != nil {
 		return err
 	}
-	return l.flow.account.settle(l.residentBytes())
+	return l.account.settle(l.residentBytes())
 }
 
 // checkDisk fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
@@ -142,13 +117,13 @@ func (l *stateLimits) checkDisk() error {
 	if held <= most {
 		return nil
 	}
-	query, how := l.flow.plan.Subject(), ""
+	query, how := l.plan.Subject(), ""
 	if !l.transient {
 		how = " with " + query.Edit() + ", and the query continues"
 	}
 	return fault.New(fault.Unprocessable, codeStateLimit,
 		`query %q has %d bytes of state to keep on disk, more than the %d of %s: raise that%s`,
-		l.flow.plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
+		l.plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
 }
 
 // fullPercent is the share of a limit above which the checkpoint has a warning.
@@ -156,29 +131,26 @@ const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
-// withWarnings replaces the warnings about the limits by those that apply now.
-func (l *stateLimits) withWarnings(all spec.Warnings) spec.Warnings {
-	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
-		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
-	}
+// warnings returns the warnings about the limits that apply now. checkpoint.IsLimitWarning recognizes them.
+func (l *stateLimits) warnings() (all []string) {
 	warn := func(held, most int64, where, setting string) {
 		if nearlyFull(held, most) {
-			all = withWarning(all, fmt.Sprintf("%s%d %% of the %d bytes that it may take %s; at the limit the query "+
+			all = append(all, fmt.Sprintf("%s%d %% of the %d bytes that it may take %s; at the limit the query "+
 				"fails%s", checkpoint.FullState, fullPercent, most, where, l.raise(setting)))
 		}
 	}
-	most, setting := l.flow.account.maxBytes(), ""
-	if all := l.flow.account.budgetBytes(); all < most {
-		most, setting = all, "--max-state-bytes"
-	} else if most == l.flow.plan.MaxStateBytes {
+	most, setting := l.account.maxBytes(), ""
+	if budget := l.account.budgetBytes(); budget < most {
+		most, setting = budget, "--max-state-bytes"
+	} else if most == l.plan.MaxStateBytes {
 		setting = "max_state_bytes"
 	}
 	warn(l.residentBytes(), most, "in memory", setting)
 	held, most := l.diskUse()
 	warn(held, most, "on disk", "max_disk_bytes")
-	if l.flow.plan.MaxDiskBytes > 0 && l.keyed.store == nil {
-		name := l.flow.plan.Subject().OptionName
-		all = withWarning(all, name("max_disk_bytes")+checkpoint.NoDiskState+name("max_state_bytes")+" limits that")
+	if l.plan.MaxDiskBytes > 0 && l.keyed.store == nil {
+		name := l.plan.Subject().OptionName
+		all = append(all, name("max_disk_bytes")+checkpoint.NoDiskState+name("max_state_bytes")+" limits that")
 	}
 	return all
 }
@@ -191,15 +163,9 @@ func (l *stateLimits) raise(setting string) string {
 	if strings.HasPrefix(setting, "--") {
 		return ", so raise " + setting
 	}
-	query := l.flow.plan.Subject()
+	query := l.plan.Subject()
 	if query.IsSQL {
 		return ", so raise " + setting + " with " + query.Edit()
 	}
 	return ", so raise " + query.OptionName(setting)
-}
-
-// owesWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
-func (l *stateLimits) owesWarning() bool {
-	saved := l.saved.Warnings
-	return !l.flow.options.FixedEpochs && !slices.Equal(saved, l.withWarnings(saved))
 }

@@ -32,10 +32,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.build(ctx); err != nil {
 		return err
 	}
-	state := restorer{restoreEnv: restoreEnv{
-		store: &j.store, keyed: &j.keyed, apply: j.flow.graph.Restore, readBytes: j.options.ReadBytes,
-	}}
-	if err := state.findEnd(ctx); err != nil {
+	if err := j.store.findStateEnd(ctx); err != nil {
 		return err
 	}
 	if err := j.beginRounds(ctx); err != nil {
@@ -50,14 +47,9 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.workspace.beforeRestore(ctx); err != nil {
 		return err
 	}
-	if err := state.run(ctx); err != nil {
+	if err := j.state.restore(ctx); err != nil {
 		return err
 	}
-	j.stateLog.resume(state.uncommitted)
-	if err := j.flow.graph.Open(); err != nil {
-		return err
-	}
-	j.limits.noteRestored()
 	j.deferral.enable(overlaps)
 	if j.store.saved.Deferred == nil {
 		j.status.report(activity.Working)
@@ -77,11 +69,9 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.aheads = newAheads(ctx, &j.flow, &j.keyed)
+	j.aheads = newAheads(ctx, &j.flow, j.keyed)
 	j.flow.setOperators(ctx, &built, j.aheads)
-	j.keyed.open()
-	j.keyed.followVersion()
-	j.limits.set()
+	j.state.open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))
 	if j.flow.graph.Shares() {

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"runtime"
 	"time"
+
+	"leat/queries/plan"
 )
 
 // Options tune a job. They affect speed, memory and how much is repeated after a crash, but never
@@ -106,5 +108,26 @@ func (o Options) withDefaults(partitions int) Options {
 func setDefault[T int | int64](n *T, value T) {
 	if *n <= 0 {
 		*n = value
+	}
+}
+
+// stateLimit returns the memory that the state of a query may take, apart from the budget.
+func (o *Options) stateLimit(of *plan.Plan) int64 {
+	limit := int64(noLimit)
+	if of.MaxStateBytes > 0 {
+		limit = min(limit, of.MaxStateBytes)
+	}
+	// Over tables, the spec can also raise the limit.
+	if o.StateLimit > 0 && (!of.Tables || of.MaxStateBytes == 0) {
+		limit = min(limit, o.StateLimit)
+	}
+	return limit
+}
+
+// forState returns the options of a plan's state.
+func (o *Options) forState(of *plan.Plan) stateOptions {
+	return stateOptions{
+		memoryLimit: o.stateLimit(of), keyedMemory: o.KeyedMemory, readBytes: o.ReadBytes, chunkBytes: o.StateChunkBytes,
+		logBytes: o.StateLogBytes, rewriteBytes: o.RewriteBytes,
 	}
 }

@@ -62,6 +62,15 @@ func (s *store) latest() *checkpoint.Checkpoint {
 	return &s.saved
 }
 
+// numPending returns the number of commits that have been begun and not finished.
+func (s *store) numPending() int { return len(s.pending) }
+
+// done returns a channel that is closed when pending commit i has succeeded or failed. The oldest has index 0.
+func (s *store) done(i int) <-chan struct{} { return s.pending[i].done }
+
+// canFinishOldest reports whether a commit is pending, and finishOldest would not block.
+func (s *store) canFinishOldest() bool { return len(s.pending) > 0 && isClosed(s.pending[0].done) }
+
 // pendingAt returns the nth pending commit from the end, or nil.
 func (s *store) pendingAt(n int) *pendingCommit {
 	if n > len(s.pending) {

@@ -246,7 +246,7 @@ func (j *Job) flush(ctx context.Context) error {
 	j.turn.owed = true
 	err := j.quiet.endEpoch(ctx)
 	// An epoch with idle markers is not pending, and may close windows.
-	if len(j.store.pending) > 0 && !j.changes.held() {
+	if j.store.numPending() > 0 && !j.changes.held() {
 		j.status.settled.expect(j.store.latest().Epoch)
 	}
 	return err

@@ -43,7 +43,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case markers != nil,
 		!j.options.FixedEpochs && !j.epoch.extended && j.limits.stateBytes() != j.store.saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
-		j.stateLog.rewriting, j.keyed.owesCommit(), j.limits.owesWarning(), j.owesEmitted(), j.owesWhole(),
+		j.state.owesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.saved), logTime.Follows && logTime != j.store.saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.owesCommit():

@@ -21,31 +21,18 @@ import (
 //     and no others. A job that fails may leave entries behind, also between two epochs.
 //  3. The keyed log is read last, because the state log says whether the keyed state is there.
 
-// restoreEnv is what a restorer needs from its job.
-type restoreEnv struct {
+// restorer restores the state of new operators. It is used once.
+type restorer struct {
 	store     *store
 	keyed     *keyedState
 	apply     func(key, value []byte) error // gives an entry of the state log to its operator
 	readBytes int
-}
 
-// restorer restores the state of new operators. It is used once.
-type restorer struct {
-	restoreEnv
 	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs
 	uncommitted int64             // the size of the records after them
 }
 
-// findEnd waits until all transactions of earlier owners have been applied or refused, and finds the end of the state
-// log.
-func (r *restorer) findEnd(ctx context.Context) error {
-	if err := r.store.barrier(ctx); err != nil {
-		return err
-	}
-	return r.store.findStateEnd()
-}
-
-// run restores the state. It is called after findEnd.
+// run restores the state. It is called after store.findStateEnd.
 func (r *restorer) run(ctx context.Context) error {
 	if err := r.findEpochs(ctx); err != nil {
 		return err

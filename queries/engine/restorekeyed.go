@@ -24,7 +24,7 @@ var errNoRoom = errors.New("the state does not fit in memory")
 // With a local copy, only the records that the copy lacks are read, and they stay in memory. If they do not fit there,
 // the copy has to catch up first.
 func (k *keyedState) restore(ctx context.Context) error {
-	reader := &keyedlog.Reader{Topics: k.flow.topics, ID: k.logs.id}
+	reader := &keyedlog.Reader{Topics: k.topics, ID: k.logs.id}
 	last, err := k.findEnd(ctx, reader)
 	if err != nil {
 		return err
@@ -82,7 +82,7 @@ func (k *keyedState) restoreEntry() func(key, value []byte, deleted bool) error 
 // findEnd returns the last epoch in the keyed log.
 func (k *keyedState) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
 	s := k.logs
-	p, err := k.flow.topics.Partition(output.Keyed.Topic(s.id), 0)
+	p, err := k.topics.Partition(output.Keyed.Topic(s.id), 0)
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}
@@ -95,21 +95,4 @@ func (k *keyedState) findEnd(ctx context.Context, reader *keyedlog.Reader) (keye
 	}
 	s.keyedEnd, s.keyedNext = last.Next, p.Next
 	return last, err
-}
-
-// beginKeyedLog creates the keyed log if it does not exist, and finds its end.
-func (s *store) beginKeyedLog(ctx context.Context) error {
-	topic := output.Keyed.Topic(s.id)
-	if err := output.Open(ctx, s.topics, topic, s.shard); err != nil {
-		return err
-	}
-	if err := s.barrier(ctx, topic); err != nil {
-		return err
-	}
-	p, err := s.topics.Partition(topic, 0)
-	if err != nil {
-		return fmt.Errorf("look at the log of the keyed state: %w", err)
-	}
-	s.keyedEnd, s.keyedNext = p.Next, p.Next
-	return nil
 }

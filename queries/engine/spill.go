@@ -33,7 +33,7 @@ func (k *keyedState) spillable() (all, now int64) {
 	if !k.spills() || !k.version.Has(feature.SpilledWindows) {
 		return 0, 0
 	}
-	return k.flow.graph.Spillable()
+	return k.graph.Spillable()
 }
 
 // spill moves the state of Spillers to the store if they take much of the allowance, and reports whether it did.
@@ -41,12 +41,12 @@ func (k *keyedState) spill() (spilled bool, err error) {
 	if _, now := k.spillable(); now <= k.allowance/2 {
 		return false, nil
 	}
-	return k.flow.graph.Spill(k.allowance / 2)
+	return k.graph.Spill(k.allowance / 2)
 }
 
 // followVersion lets the values of large groups spill once the version of the cluster allows it.
 func (k *keyedState) followVersion() {
-	for _, v := range k.flow.spilledValues {
+	for _, v := range k.spilledValues {
 		v.SetEnabled(!k.spills() || k.version.Has(feature.SpilledValues))
 	}
 }
@@ -79,12 +79,12 @@ func (k *keyedState) rowsOfWideState() int {
 func (k *keyedState) allow(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
-	own := max(0, k.flow.account.maxBytes()-k.flow.graph.ResidentBytes()+spillable)
-	if k.flow.options.KeyedMemory > 0 {
-		own = min(own, k.flow.options.KeyedMemory)
+	own := max(0, k.account.maxBytes()-k.graph.ResidentBytes()+spillable)
+	if k.options.keyedMemory > 0 {
+		own = min(own, k.options.keyedMemory)
 	}
 	own = min(own, k.ceiling.adjust(held))
-	k.allowance = min(own, k.flow.account.share(min(own, wanted), held))
+	k.allowance = min(own, k.account.share(min(own, wanted), held))
 }
 
 // room returns the part of the allowance that the Spillers leave to the keyed state. Those that are in the middle of
@@ -106,7 +106,7 @@ func (k *keyedState) claim() (held int64) {
 		return 0
 	}
 	u := k.store.Usage()
-	cached, _ := k.flow.graph.Cached()
+	cached, _ := k.graph.Cached()
 	k.allow(u.Useful+cached, u.Memory+cached)
 	return u.Memory + cached
 }
@@ -116,8 +116,8 @@ func (k *keyedState) evict(ctx context.Context) error {
 	if err := k.copy.Advance(ctx, k.logs.keyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
-	cached, _ := k.flow.graph.Cached() // the caches will soon be as large again
-	k.flow.graph.Release()
+	cached, _ := k.graph.Cached() // the caches will soon be as large again
+	k.graph.Release()
 	k.store.Evict(k.copy, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	k.claim()
 	return nil

@@ -39,14 +39,6 @@ const (
 // stateLogFactor is how many times larger than the state its log may be before it is rewritten.
 const stateLogFactor = 4
 
-// stateLogEnv is what the state log needs from its job.
-type stateLogEnv struct {
-	flow      *flow
-	store     *store
-	keyed     *keyedState
-	transient bool // Config.Transient
-}
-
 // stateLog writes the state of a job at the end of an epoch.
 //
 // Invariants:
@@ -54,7 +46,9 @@ type stateLogEnv struct {
 //  1. The entries of an epoch count only if epochEnd follows them, which is written together with the checkpoint.
 //  2. The log is trimmed only in the transaction that completes a rewrite, and only up to where that began.
 type stateLog struct {
-	stateLogEnv
+	*env
+	keyed *keyedState
+
 	restored    bool  // there has been no snapshot since the restore
 	owesFull    bool  // operators have spilled, so the next snapshot has to be a full one
 	uncommitted int64 // bytes at the end of the log that belong to no epoch
@@ -77,24 +71,24 @@ type stateRewrite struct {
 
 // resume continues a log that has been restored. uncommitted is the size of the records after its last epoch.
 func (s *stateLog) resume(uncommitted int64) {
-	*s = stateLog{stateLogEnv: s.stateLogEnv, restored: true, uncommitted: uncommitted}
+	*s = stateLog{env: s.env, keyed: s.keyed, restored: true, uncommitted: uncommitted}
 }
 
 // snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the
 // checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
-		ChunkBytes: s.flow.options.StateChunkBytes, Memory: s.memory,
-		Ahead: func(chunk log.Block) error { return s.store.appendState(ctx, output.State, chunk) },
+		ChunkBytes: s.options.chunkBytes, Memory: s.memory,
+		Ahead: func(chunk log.Block) error { return s.logs.appendState(ctx, output.State, chunk) },
 	}
 	k, migrates := s.keyed, s.keyed.migrates()
-	live, changed := s.flow.graph.ResidentBytes(), s.flow.graph.ChangedBytes()
+	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
 	var begins bool
 	if !s.transient { // otherwise the log is not kept
-		w.Full, begins = s.decide(s.flow.options, next.StateLogBytes, live, changed)
+		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
 		w.Full, s.owesFull = w.Full || migrates || s.owesFull, false
 	}
-	switch err = s.flow.graph.Snapshot(&w); {
+	switch err = s.graph.Snapshot(&w); {
 	case err != nil || k.store == nil:
 	case s.transient:
 		k.store.ForgetChanges()
@@ -111,18 +105,18 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	s.endEpoch(&w, next, &txn, rewritten)
 	if begins && !w.Full {
 		s.rewriting, s.rewrite = true, stateRewrite{live: live}
-		s.flow.graph.BeginRewrite()
+		s.graph.BeginRewrite()
 	}
 	return txn, nil
 }
 
 // decide returns whether the next snapshot is a full one and, if not, whether a rewrite begins after it. live is the
 // size of the state, and changed that of its changes.
-func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begins bool) {
+func (s *stateLog) decide(o *stateOptions, logBytes, live, changed int64) (full, begins bool) {
 	encoded := int64(s.inflation * float64(live))
-	longest := max(o.StateLogBytes, stateLogFactor*live, 2*encoded)
+	longest := max(o.logBytes, stateLogFactor*live, 2*encoded)
 	logBytes += s.uncommitted
-	due := s.rewriting || logBytes+changed > longest || o.RewriteBytes > 0
+	due := s.rewriting || logBytes+changed > longest || o.rewriteBytes > 0
 	overgrown := s.restored && logBytes > longest+longest/2
 	full = overgrown || due && max(live, encoded) <= rewriteQuota(o, changed)
 	s.restored = false
@@ -130,8 +124,8 @@ func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begi
 }
 
 // rewriteQuota returns how many bytes an epoch with so many bytes of changes writes again.
-func rewriteQuota(o *Options, changed int64) int64 {
-	return cmp.Or(o.RewriteBytes, max(rewriteFactor*changed, int64(o.StateChunkBytes)))
+func rewriteQuota(o *stateOptions, changed int64) int64 {
+	return cmp.Or(o.rewriteBytes, max(rewriteFactor*changed, int64(o.chunkBytes)))
 }
 
 // continueRewrite continues a rewrite after the changes of an epoch. It reports whether the log can be trimmed to
@@ -143,13 +137,13 @@ func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bo
 	case w.Full:
 		done, *r = true, stateRewrite{rewritten: w.Bytes()}
 	case s.rewriting:
-		done, err = s.flow.graph.Rewrite(w, rewriteQuota(s.flow.options, changed))
+		done, err = s.graph.Rewrite(w, rewriteQuota(&s.options, changed))
 		r.rewritten += w.Bytes() - changed
 	default:
 		return false, nil
 	}
 	if r.logBytes == 0 {
-		r.from = s.store.stateNext
+		r.from = s.logs.stateNext
 	}
 	r.logBytes, r.live = r.logBytes+w.Bytes(), max(r.live, live)
 	if done {
@@ -166,7 +160,7 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 	if len(w.Chunks) == 0 && !rewritten {
 		return
 	}
-	topic := output.State.Topic(s.store.id)
+	topic := output.State.Topic(s.logs.id)
 	next.StateLogBytes += s.uncommitted + w.Bytes()
 	if rewritten {
 		next.StateFrom, next.StateLogBytes = s.rewrite.from, s.rewrite.logBytes
@@ -179,11 +173,11 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 	if rewritten && s.keyed.logged {
 		last.Add([]byte(keyedMark), []byte{1})
 	}
-	if rewritten && s.flow.graph.SpilledBytes() > 0 {
+	if rewritten && s.graph.SpilledBytes() > 0 {
 		last.Add([]byte(spilledMark), []byte{1})
 	}
 	if !w.Full && (rewritten || s.uncommitted > 0) {
-		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.store.stateNext)))
+		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.logs.stateNext)))
 	}
 	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))
 	s.memory, s.uncommitted = last.Bytes, 0

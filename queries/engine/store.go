@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -18,14 +19,7 @@ import (
 // store writes the checkpoint of a query and the data that belongs to it. Every write is fenced
 // by the checkpoint before it, so it fails after another owner has claimed the query.
 type store struct {
-	logger *slog.Logger
-	id     string // of the query
-	query  string // its name
-	owner  string // Config.Owner
-	shard  uint64
-	topics Topics
-	docs   Documents
-	clock  Clock
+	storeConfig
 
 	saved     checkpoint.Checkpoint // the last one committed
 	version   uint64                // of its document
@@ -36,7 +30,23 @@ type store struct {
 	entry               uint64           // bus.TxnResult.Entry of saved; 0 if it is not known
 	polite              int              // further commits that are sent one at a time, see politeCommits
 	chunks              chunkQueue
+	confirmed           atomic.Uint64 // a version of the checkpoint that checkOwner has found to have this owner
 }
+
+// storeConfig identifies a query and its owner, and says where it is stored.
+type storeConfig struct {
+	logger *slog.Logger
+	id     string // of the query
+	query  string // its name
+	owner  string // Config.Owner
+	shard  uint64
+	topics Topics
+	docs   Documents
+	clock  Clock
+}
+
+// newStore returns a store that has not loaded its checkpoint.
+func newStore(c storeConfig) *store { return &store{storeConfig: c} }
 
 // load reads the checkpoint. found is false if there is none yet. It first waits for the source topics, so that the
 // job finds all records that the checkpoint counts as read.
@@ -90,7 +100,12 @@ func (s *store) followState(txn bus.Txn, bases []log.Offset) error {
 	return nil
 }
 
-func (s *store) findStateEnd() error {
+// findStateEnd waits until all transactions of earlier owners have been applied or refused, and finds the end of the
+// state log.
+func (s *store) findStateEnd(ctx context.Context) error {
+	if err := s.barrier(ctx); err != nil {
+		return err
+	}
 	p, err := s.topics.Partition(output.State.Topic(s.id), 0)
 	if err != nil {
 		return fmt.Errorf("look at the state log: %w", err)
@@ -133,4 +148,43 @@ func (s *store) retry(ctx context.Context, try func() error) error {
 		}
 		backoff = min(2*backoff, maxBackoff)
 	}
+}
+
+// beginKeyedLog creates the keyed log if it does not exist, and finds its end.
+func (s *store) beginKeyedLog(ctx context.Context) error {
+	topic := output.Keyed.Topic(s.id)
+	if err := output.Open(ctx, s.topics, topic, s.shard); err != nil {
+		return err
+	}
+	if err := s.barrier(ctx, topic); err != nil {
+		return err
+	}
+	p, err := s.topics.Partition(topic, 0)
+	if err != nil {
+		return fmt.Errorf("look at the log of the keyed state: %w", err)
+	}
+	s.keyedEnd, s.keyedNext = p.Next, p.Next
+	return nil
+}
+
+// checkOwner returns the fault "fenced" if another owner has claimed the query. It is safe for concurrent use.
+func (s *store) checkOwner() error {
+	doc, err := s.docs.Doc(s.shard, checkpoint.Key(s.id))
+	if err != nil {
+		return fmt.Errorf("look at the checkpoint: %w", err)
+	}
+	if doc.Version == 0 || doc.Version == s.confirmed.Load() {
+		return nil
+	}
+	stored, err := bus.DecodeDoc[struct {
+		Owner string `json:"owner"`
+	}](doc)
+	if err != nil {
+		return err
+	}
+	if stored.Owner != s.owner {
+		return fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.query)
+	}
+	s.confirmed.Store(doc.Version)
+	return nil
 }

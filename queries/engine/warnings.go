@@ -87,3 +87,20 @@ func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) sp
 	}
 	return all
 }
+
+// withLimitWarnings replaces the warnings about the limits of the state by those that apply now.
+func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
+	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
+		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
+	}
+	for _, text := range j.limits.warnings() {
+		all = withWarning(all, text)
+	}
+	return all
+}
+
+// owesLimitWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
+func (j *Job) owesLimitWarning() bool {
+	saved := j.store.saved.Warnings
+	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
+}

@@ -19,10 +19,10 @@ func NewJob(c Config) *Job {
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock, feeds: c.Feeds,
 		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission,
 		finder: cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
-		store: store{
+		store: newStore(storeConfig{
 			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
 			owner: c.Owner, logger: c.Options.Logger,
-		},
+		}),
 		deferral: deferral{stopped: func() error { return nil }},
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
@@ -36,10 +36,27 @@ func NewJob(c Config) *Job {
 		j.meter.report, meter = c.Meter, j.meter.set
 	}
 	j.account = newAccount(c.Plan.Name, c.Budget, c.Yields, meter)
+	j.makeState(&c)
 	j.connectProcessing(&c)
 	j.connectState(&c)
 	j.connectEpochs(&c)
 	return j
+}
+
+// makeState creates the state of the operators, to which most other parts refer.
+func (j *Job) makeState(c *Config) {
+	hold := c.HoldCopy
+	j.state = newState(stateConfig{
+		plan: c.Plan, topics: c.Topics, logs: j.store, account: j.account, version: c.Version, transient: c.Transient,
+		isBehind: func() bool { return j.drainer.active || j.flow.sources.hasBacklog() },
+		holdCopy: func() Copy {
+			if hold == nil {
+				return nil
+			}
+			return hold()
+		},
+	})
+	j.keyed, j.limits = &j.state.keyed, &j.state.limits
 }
 
 // connectProcessing connects the parts that read the sources and drive the operators.
@@ -53,35 +70,27 @@ func (j *Job) connectProcessing(c *Config) {
 		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.cuts.clockOf(s) },
 	})
 	j.watermarks.watermarksEnv = watermarksEnv{
-		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: &j.limits, deferral: &j.deferral,
+		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: j.limits, deferral: &j.deferral,
 		ceiling: j.recomputation.watermarkCeiling, drainer: &j.drainer,
 	}
 	j.drainer.drainEnv = drainEnv{
-		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, limits: &j.limits, deferral: &j.deferral, pace: &j.pace,
+		flow: &j.flow, epoch: &j.epoch, keyed: j.keyed, limits: j.limits, deferral: &j.deferral, pace: &j.pace,
 		commits: &j.commits, recomputation: &j.recomputation, workspace: &j.workspace, pause: j.pause,
 	}
 	j.workspace.workspaceEnv = workspaceEnv{
-		flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, commits: &j.commits, deferral: &j.deferral,
+		flow: &j.flow, epoch: &j.epoch, keyed: j.keyed, commits: &j.commits, deferral: &j.deferral,
 		recomputation: &j.recomputation, freeBuffers: j.freeBuffers, report: j.status.report,
 	}
 }
 
 // connectState connects the parts that save, limit and restore the state.
 func (j *Job) connectState(c *Config) {
-	j.keyed.keyedEnv = keyedEnv{
-		flow: &j.flow, logs: &j.store, holdCopy: c.HoldCopy, transient: c.Transient, version: c.Version,
-		draining: func() bool { return j.drainer.active },
-	}
-	j.stateLog.stateLogEnv = stateLogEnv{
-		flow: &j.flow, store: &j.store, keyed: &j.keyed, transient: c.Transient,
-	}
-	j.limits.limitsEnv = limitsEnv{flow: &j.flow, keyed: &j.keyed, saved: &j.store.saved, transient: c.Transient}
 	j.deferral.deferralEnv = deferralEnv{
 		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.commits.latest, changedBytes: j.changedBytes,
 		origin: c.Origin, transient: c.Transient,
 	}
 	j.claimer.claimEnv = claimEnv{
-		plan: c.Plan, topics: c.Topics, store: &j.store, growth: &j.growth, eventTime: j.eventTime,
+		plan: c.Plan, topics: c.Topics, store: j.store, growth: &j.growth, eventTime: j.eventTime,
 		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, cutScope: j.presentScope,
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
@@ -92,12 +101,12 @@ func (j *Job) connectState(c *Config) {
 
 // connectEpochs connects the parts that end epochs and report them.
 func (j *Job) connectEpochs(c *Config) {
-	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: &j.keyed, deferral: &j.deferral}
+	j.pace.pacerEnv = pacerEnv{flow: &j.flow, epoch: &j.epoch, keyed: j.keyed, deferral: &j.deferral}
 	j.turn = turn{turns: c.Turns, clock: c.Clock, flow: &j.flow, pace: &j.pace}
 	j.warnings.flow = &j.flow
 	j.commits.commitEnv = commitEnv{
-		store: &j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
-		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.stateLog.snapshot,
+		store: j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
+		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.state.snapshot,
 		applyMarkers: func() { j.flow.sources.applyIdleMarkers() },
 		isBehind:     func() bool { return j.drainer.active || j.flow.hasBacklog() },
 		help:         func(done <-chan struct{}) { j.aheads.help(done) },

@@ -161,7 +161,7 @@ func (w *workspace) queue(ctx context.Context, work admission.Work, suspended in
 // has room for them. No commit may be pending.
 func (j *Job) shrinkBuffers() {
 	j.aheads.shrink()
-	j.store.chunks.spare = nil
+	j.store.freeBuffers()
 	j.epoch.shrink()
 	if !j.flow.lease.Keep(j.bufferBytes()) {
 		j.freeBuffers()
@@ -171,7 +171,7 @@ func (j *Job) shrinkBuffers() {
 // bufferBytes estimates the memory that freeBuffers frees.
 func (j *Job) bufferBytes() int64 {
 	e, o := &j.epoch, &j.drainer.output
-	bytes := capacityOf(e.results, e.late, e.dead, o.results, o.late, o.dead, j.keyed.block) + cap(j.stateLog.memory)
+	bytes := capacityOf(e.results, e.late, e.dead, o.results, o.late, o.dead) + j.state.bufferBytes()
 	for _, blocks := range e.committed {
 		bytes += capacityOf(blocks[:]...)
 	}
@@ -206,5 +206,6 @@ func (j *Job) freeBuffers() {
 	}
 	j.drainer.output.free()
 	j.epoch.free()
-	j.store.chunks.spare, j.stateLog.memory, j.keyed.block = nil, nil, log.Block{}
+	j.store.freeBuffers()
+	j.state.freeBuffers()
 }
