@@ -2,7 +2,9 @@ package engine
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
+	"time"
 
 	"leat/dataflow"
 	"leat/log"
@@ -70,6 +72,92 @@ func (r rejectedRow) compare(other rejectedRow) int {
 	}
 	return r.row - other.row
 }
+
+// bufferConfig is what the buffers of a job have in common.
+type bufferConfig struct {
+	plan      *plan.Plan
+	origins   map[string]plan.Origin // see plan.Pipeline
+	readers   []*partitionReader
+	clock     Clock
+	fullBytes int  // output at which an epoch should be committed
+	branches  bool // see plan.Plan.Branches
+}
+
+// newBuffer returns an empty buffer for the output of a graph.
+func newBuffer(c bufferConfig, of *dataflow.Graph) outputBuffer {
+	routed := map[output.Log]bool{}
+	for _, s := range c.plan.Sinks {
+		routed[s.Log] = true
+	}
+	var origins []plan.Origin
+	for _, step := range of.Steps() {
+		origins = append(origins, c.origins[step.Name])
+	}
+	steps := newStepWork(len(origins))
+	return outputBuffer{
+		steps: steps, timer: stepClock{clock: c.clock, busy: steps.busy}, atOnce: 1,
+		passed: make([]passedRows, len(steps.passed)),
+		full:   c.fullBytes, routed: routed, branches: c.branches, origins: origins,
+		encoder: rejectEncoder{readers: c.readers, once: c.plan.IsOnce()},
+	}
+}
+
+// setRoom sets the bytes that the epoch has already, and the total at which Full returns true.
+func (o *outputBuffer) setRoom(used, full int) { o.before, o.full = used, full }
+
+// setConcurrency says how many buffers are filled at the same time. The epoch divides their busy time by n.
+func (o *outputBuffer) setConcurrency(n int) { o.atOnce = n }
+
+// divideTime divides the busy time that has been measured so far by n.
+func (o *outputBuffer) divideTime(n int) {
+	for step := range o.steps.busy {
+		o.steps.busy[step] /= time.Duration(n)
+	}
+}
+
+// rowsIn returns the number of input rows of the operations that have ended.
+func (o *outputBuffer) rowsIn() int { return int(o.rows.In) }
+
+// fanOut returns the number of records of the current operation, and of the rows that unnest has made of them.
+func (o *outputBuffer) fanOut() (records, rows int) { return o.records, int(o.pending.In) }
+
+// hasResults reports whether the current operation has written a result.
+func (o *outputBuffer) hasResults() bool { return o.pending.Out > 0 }
+
+// hasRejects reports whether the current operation has a late row or a dead letter.
+func (o *outputBuffer) hasRejects() bool { return len(o.rejects) > 0 }
+
+// firstDeadLetter describes the place and the cause of the current operation's first dead letter, if it has one.
+func (o *outputBuffer) firstDeadLetter() (text string, found bool) {
+	for i := range o.rejects {
+		if r := &o.rejects[i]; !r.late {
+			place := "a grouped row"
+			if r.source >= 0 {
+				place = fmt.Sprintf("%s, offset %d", o.encoder.readers[r.source], r.offset)
+			}
+			return fmt.Sprintf("%s: %s: %s", place, r.operator, output.Truncate(r.reason, output.MaxReasonBytes)), true
+		}
+	}
+	return "", false
+}
+
+// resultBlock returns the results in the buffer. The caller must not change them.
+func (o *outputBuffer) resultBlock() log.Block { return o.results }
+
+// dropResults removes the first n results. No operation may be in progress.
+func (o *outputBuffer) dropResults(n int) {
+	rest, _ := o.results.After(n) // the block was encoded just now
+	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
+}
+
+// dropRejects removes the late rows and the dead letters of the operations that have ended. They stay in the counts.
+func (o *outputBuffer) dropRejects() {
+	o.late.Reset()
+	o.dead.Reset()
+}
+
+// capacity returns the memory of the record buffers, in bytes.
+func (o *outputBuffer) capacity() int { return capacityOf(o.results, o.late, o.dead) }
 
 func (o *outputBuffer) bytes() int {
 	return len(o.results.Bytes) + len(o.late.Bytes) + len(o.dead.Bytes)
@@ -171,6 +259,13 @@ func (o *outputBuffer) reset() {
 	}
 	o.rows = checkpoint.RowCounts{}
 	o.begin(0)
+}
+
+// discard drops the output and the measurements of all operations, even of one that has panicked.
+func (o *outputBuffer) discard() {
+	o.reset()
+	o.steps.reset()
+	o.timer.step = 0
 }
 
 // free frees the memory of a buffer that has no records.

@@ -119,7 +119,7 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 	}
 	c.epoch.next(c.store.numPending())
 	c.pace.lastCommit = clock.Now()
-	c.epoch.steps.busy[len(c.epoch.steps.busy)-1] += c.pace.lastCommit.Sub(began) // time of the results step
+	c.epoch.addCommitTime(c.pace.lastCommit.Sub(began))
 	return nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/dataflow"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/activity"
@@ -116,7 +117,7 @@ func withCommitter(t *testing.T, test func(r *commitRig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &commitRig{t: t, bus: fakebus.New()}
-		s, epoch := newTestStore(t, r.bus), &epochOutput{steps: newStepWork(1)}
+		s, epoch := newTestStore(t, r.bus), new(newEpochOutput(checkpoint.RowCounts{}, make([]dataflow.Step, 1), false))
 		r.commitEnv = commitEnv{
 			store: s, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
 			deferral: &deferral{deferralEnv: deferralEnv{

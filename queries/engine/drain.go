@@ -56,7 +56,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 				return err
 			}
 		}
-		d.output.before, d.output.full = d.epoch.bytes(), d.workspace.outputLimit()
+		d.output.setRoom(d.epoch.bytes(), d.workspace.outputLimit())
 		d.output.begin(0)
 		changed := d.keyed.changedBytes()
 		done, moved, err := emit(&d.output)
@@ -69,8 +69,8 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 		if err != nil {
 			return err
 		}
-		progress := moved || len(d.output.rejects) > 0 || d.output.pending.Out > 0 || d.keyed.changedBytes() != changed
-		d.deferral.owed = d.deferral.owed || len(d.output.rejects) > 0 // their order depends on the epochs
+		progress := moved || d.output.hasRejects() || d.output.hasResults() || d.keyed.changedBytes() != changed
+		d.deferral.owed = d.deferral.owed || d.output.hasRejects() // their order depends on the epochs
 		d.output.end()
 		d.recomputation.takeOutput(&d.output)
 		switch {

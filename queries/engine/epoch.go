@@ -32,6 +32,32 @@ type epochOutput struct {
 	summed []dataflow.Step
 }
 
+// newEpochOutput returns the empty first epoch of a graph with the given steps. rows are the query's totals so far. If
+// once is true, the work of the steps is summed over all epochs, see stepTotals.
+func newEpochOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) epochOutput {
+	e := epochOutput{rows: rows, steps: newStepWork(len(steps))}
+	if once {
+		e.summed = steps
+	}
+	return e
+}
+
+// capacity returns the memory of the record buffers of this epoch and earlier ones, in bytes.
+func (e *epochOutput) capacity() int {
+	bytes := capacityOf(e.results, e.late, e.dead)
+	for _, blocks := range e.committed {
+		bytes += capacityOf(blocks[:]...)
+	}
+	return bytes
+}
+
+func capacityOf(blocks ...log.Block) (bytes int) {
+	for _, b := range blocks {
+		bytes += cap(b.Bytes)
+	}
+	return bytes
+}
+
 func (e *epochOutput) bytes() int {
 	return len(e.results.Bytes) + len(e.late.Bytes) + len(e.dead.Bytes)
 }

@@ -15,7 +15,6 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/plan"
-	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 
@@ -135,21 +134,10 @@ func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 }
 
 func (f *flow) newOutputBuffer(of *dataflow.Graph) outputBuffer {
-	routed := map[output.Log]bool{}
-	for _, s := range f.plan.Sinks {
-		routed[s.Log] = true
-	}
-	var origins []plan.Origin
-	for _, step := range of.Steps() {
-		origins = append(origins, f.origins[step.Name])
-	}
-	steps := newStepWork(len(origins))
-	return outputBuffer{
-		steps: steps, timer: stepClock{clock: f.clock, busy: steps.busy}, atOnce: 1,
-		passed: make([]passedRows, len(steps.passed)),
-		full:   f.options.EpochBytes, routed: routed, branches: f.branches, origins: origins,
-		encoder: rejectEncoder{readers: f.sources.readers, once: f.plan.IsOnce()},
-	}
+	return newBuffer(bufferConfig{
+		plan: f.plan, origins: f.origins, readers: f.sources.readers, clock: f.clock, fullBytes: f.options.EpochBytes,
+		branches: f.branches,
+	}, of)
 }
 
 // stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
@@ -158,15 +146,8 @@ func (f *flow) stopOnError(o *outputBuffer) error {
 	if !f.plan.StopOnError {
 		return nil
 	}
-	for i := range o.rejects {
-		if r := &o.rejects[i]; !r.late {
-			place := "a grouped row"
-			if r.source >= 0 {
-				place = fmt.Sprintf("%s, offset %d", f.sources.readers[r.source], r.offset)
-			}
-			return fault.New(fault.Unprocessable, "row_failed", `stopped at %s: %s: %s; "on_error" is "stop"`,
-				place, r.operator, output.Truncate(r.reason, output.MaxReasonBytes))
-		}
+	if text, found := o.firstDeadLetter(); found {
+		return fault.New(fault.Unprocessable, "row_failed", `stopped at %s; "on_error" is "stop"`, text)
 	}
 	return nil
 }

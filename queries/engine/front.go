@@ -2,7 +2,6 @@ package engine
 
 import (
 	"context"
-	"time"
 
 	"leat/codecs"
 	"leat/dataflow"
@@ -96,9 +95,7 @@ func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 		}
 	}()
 	o := &f.output
-	o.reset()
-	o.steps.reset()
-	o.timer.step = 0
+	o.discard()
 	o.Enter(of.graph.EntryStep(f.source))
 	if !f.decode(ctx, a) {
 		return
@@ -108,9 +105,7 @@ func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 	o.begin(len(f.values))
 	err := f.graph.Prepare(f.ofSource(f.source, operators.MaxElements), o)
 	o.Enter(0)
-	for step := range o.steps.busy {
-		o.steps.busy[step] /= time.Duration(of.crew.Len())
-	}
+	o.divideTime(of.crew.Len())
 	f.usable = err == nil && ctx.Err() == nil // expressions may have been stopped, and their rows are no dead letters
 }
 

@@ -80,11 +80,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.catchUp.setReaders(j.flow.sources.readers)
 	j.schedule = newScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
 	j.eventTime.open(j.flow.sources, j.flow.graph)
-	steps := j.flow.graph.Steps()
-	j.epoch = epochOutput{rows: saved.Rows, steps: newStepWork(len(steps))}
-	if j.plan.IsOnce() {
-		j.epoch.summed = steps
-	}
+	j.epoch = newEpochOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
 	j.changes.pending = true

@@ -136,7 +136,8 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	var others sync.WaitGroup
 	for i, source := range sources {
 		w := j.workers[i]
-		w.source, w.share, w.output.atOnce = source, share, len(sources)
+		w.source, w.share = source, share
+		w.output.setConcurrency(len(sources))
 		if i > 0 {
 			others.Go(func() { w.run(ctx) })
 		}

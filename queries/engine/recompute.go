@@ -7,7 +7,6 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/log"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 )
@@ -62,9 +61,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 		r.ceiling = dataflow.Time(*target.Advanced)
 	}
 	r.deferral.owed = true
-	for i, step := range r.flow.graph.Steps() { // the steps count these rows a second time
-		r.epoch.steps.passed[i] = passedBetween(target.Steps[step.Name], target.Deferred.Steps[step.Name])
-	}
+	r.epoch.rewindSteps(r.flow.graph.Steps(), &target) // the steps count these rows a second time
 	if err := r.readAgainTo(ctx, &target); err != nil {
 		return err
 	}
@@ -128,7 +125,7 @@ func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.
 	waiting := r.epoch.rows.Waiting
 	r.epoch.rows, r.dropped = target.Rows, r.dropped+r.missing()
 	r.epoch.rows.Waiting = waiting
-	r.epoch.steps.reset()
+	r.epoch.resetSteps()
 	return nil
 }
 
@@ -151,16 +148,15 @@ func (r *recomputation) takeOutput(o *outputBuffer) {
 		r.epoch.take(o)
 		return
 	}
-	drop := o.results.Count
+	results := o.resultBlock()
+	drop := results.Count
 	if r.reading {
-		o.late.Reset()
-		o.dead.Reset()
+		o.dropRejects()
 	} else {
 		drop = int(min(int64(drop), r.missing()))
 	}
-	r.checksum, r.dropped = addValues(r.checksum, o.results, drop), r.dropped+int64(drop)
-	rest, _ := o.results.After(drop) // the block was encoded just now
-	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
+	r.checksum, r.dropped = addValues(r.checksum, results, drop), r.dropped+int64(drop)
+	o.dropResults(drop)
 	r.epoch.take(o)
 	if !r.reading && r.missing() <= 0 {
 		r.end()

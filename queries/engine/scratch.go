@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"time"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -27,6 +28,12 @@ type Output struct {
 	// Steps, if not nil, gets the work of the steps by their names when a result of Plan.Once has run, also after an
 	// error.
 	Steps func(map[string]StepTotal)
+}
+
+// StepTotal is the work of a step in a whole run. Time in which several workers have run it counts once.
+type StepTotal struct {
+	In, Out int64
+	Busy    time.Duration
 }
 
 func (o *Output) of(topic string) func([]byte) error {
@@ -76,7 +83,9 @@ func runRecovered(ctx context.Context, c Config, steps func(map[string]StepTotal
 	j := NewJob(c)
 	err = j.Run(ctx)
 	if steps != nil {
-		steps(j.epoch.steps.totals(j.epoch.summed))
+		totals := map[string]StepTotal{}
+		j.epoch.stepTotals(func(name string, in, out int64, busy time.Duration) { totals[name] = StepTotal{in, out, busy} })
+		steps(totals)
 	}
 	return err
 }

@@ -76,7 +76,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	}
 	now := j.clock.Now()
 	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
-		addSteps(&next, j.flow.sources.steps(j.flow.graph), &j.epoch.steps, now.Sub(j.measured), now)
+		j.epoch.recordSteps(&next, j.flow.sources.steps(j.flow.graph), now.Sub(j.measured), now)
 	}
 	j.measured = now
 	if err := j.flow.sources.record(&next, j.topics, j.holdsOutput()); err != nil {

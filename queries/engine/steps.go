@@ -64,19 +64,24 @@ func (w *stepWork) changesUnmatched() bool {
 	return slices.ContainsFunc(w.passed, func(p passedRows) bool { return p.unmatched != [2]int64{} })
 }
 
-// StepTotal is the work of a step in a whole run. Time in which several workers have run it counts once.
-type StepTotal struct {
-	In, Out int64
-	Busy    time.Duration
+// stepTotals calls add with the total work of each step of a plan that runs once.
+func (e *epochOutput) stepTotals(add func(name string, in, out int64, busy time.Duration)) {
+	for i := 1; i < len(e.summed); i++ {
+		add(e.summed[i].Name, e.steps.passed[i].In, e.steps.passed[i].Out, e.steps.busy[i])
+	}
 }
 
-// totals returns the work by the names of the steps.
-func (w *stepWork) totals(steps []dataflow.Step) map[string]StepTotal {
-	totals := map[string]StepTotal{}
-	for i := 1; i < len(steps); i++ {
-		totals[steps[i].Name] = StepTotal{w.passed[i].In, w.passed[i].Out, w.busy[i]}
+// addCommitTime counts the duration of a commit as work of the last step, which writes the results.
+func (e *epochOutput) addCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)-1] += d }
+
+// resetSteps forgets the work of the steps in this epoch.
+func (e *epochOutput) resetSteps() { e.steps.reset() }
+
+// rewindSteps subtracts the rows that the steps have counted between the saved state and the checkpoint c.
+func (e *epochOutput) rewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
+	for i, step := range steps {
+		e.steps.passed[i] = passedBetween(c.Steps[step.Name], c.Deferred.Steps[step.Name])
 	}
-	return totals
 }
 
 // stepClock measures the time of each step while a graph runs.
@@ -97,9 +102,9 @@ func (c *stepClock) enter(step int) (before int) {
 	return before
 }
 
-// addSteps sets the progress of the steps, which have done some work in the span before now.
-func addSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, work *stepWork, span time.Duration, now time.Time) {
-	old := checkpoint.Fading(span)
+// recordSteps sets the progress of the steps, which have done some work in the span before now.
+func (e *epochOutput) recordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, span time.Duration, now time.Time) {
+	work, old := &e.steps, checkpoint.Fading(span)
 	if c.Steps = maps.Clone(c.Steps); c.Steps == nil {
 		c.Steps = map[string]checkpoint.StepProgress{}
 	}

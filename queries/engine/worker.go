@@ -79,7 +79,7 @@ func (w *worker) process(ctx context.Context) error {
 	w.retries, r.alone = r.alone, false
 	defer w.output.Enter(w.output.Enter(w.flow.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
-	for r.next < r.bound() && int(w.output.rows.In) < w.share.rows && read < w.share.bytes {
+	for r.next < r.bound() && w.output.rowsIn() < w.share.rows && read < w.share.bytes {
 		if f := w.usableFront(r); f != nil {
 			if w.output.bytes() > 0 { // the epoch has room for the output of one batch
 				return nil
@@ -108,7 +108,7 @@ func (w *worker) process(ctx context.Context) error {
 		}
 		if w.records.bytes > bytes && !w.share.alone {
 			r.putBack(&w.records)
-			r.alone = w.output.rows.In == 0
+			r.alone = w.output.rowsIn() == 0
 			return nil
 		}
 		if d := w.flow.decoders[w.source]; d != nil && !w.records.batch.Decoded {
@@ -155,7 +155,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		return most, false, nil
 	case large:
 		return most, false, w.rejectRecord(r, "the values that are computed for its rows take too much memory")
-	case full && w.output.rows.In > 0:
+	case full && w.output.rowsIn() > 0:
 		r.putBack(&w.records)
 		return most, true, nil
 	case full && n > 1:
@@ -304,7 +304,7 @@ func (w *worker) operate(o *outputBuffer, process func() error) error {
 		return err
 	}
 	if w.flow.plan.Unnests {
-		w.flow.lanes[w.source].noteFanOut(o.records, int(o.pending.In))
+		w.flow.lanes[w.source].noteFanOut(o.fanOut())
 	}
 	o.end()
 	return nil

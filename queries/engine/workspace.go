@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"leat/dataflow"
-	"leat/log"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
 )
@@ -170,27 +169,16 @@ func (j *Job) shrinkBuffers() {
 
 // bufferBytes estimates the memory that freeBuffers frees.
 func (j *Job) bufferBytes() int64 {
-	e, o := &j.epoch, &j.drainer.output
-	bytes := capacityOf(e.results, e.late, e.dead, o.results, o.late, o.dead) + j.state.bufferBytes()
-	for _, blocks := range e.committed {
-		bytes += capacityOf(blocks[:]...)
-	}
+	bytes := j.epoch.capacity() + j.drainer.output.capacity() + j.state.bufferBytes()
 	for _, r := range j.flow.sources.readers {
 		bytes += r.bufferBytes()
 	}
 	for _, w := range j.workers {
 		rows := cap(w.records.batch.Times)
 		bytes += rows * (recordOverhead + len(w.records.batch.Columns.Cols)*dataflow.CellBytes)
-		bytes += capacityOf(w.output.results, w.output.late, w.output.dead)
+		bytes += w.output.capacity()
 	}
 	return int64(bytes) + j.aheads.queuedBytes()
-}
-
-func capacityOf(blocks ...log.Block) (bytes int) {
-	for _, b := range blocks {
-		bytes += cap(b.Bytes)
-	}
-	return bytes
 }
 
 // freeBuffers frees the memory that the job reuses from step to step. Records that have been read and not processed are

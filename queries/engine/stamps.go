@@ -1,0 +1,41 @@
+package engine
+
+import (
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/results/output"
+)
+
+// usualStampBytes is roughly what a stamp adds to the record of a row.
+const usualStampBytes = 12
+
+// stamper writes the final rows of a query with their stamps.
+type stamper struct {
+	key, stamp []byte
+	headers    log.Headers
+}
+
+// add adds the rows of a batch that has event times to the results. partition is as for output.AppendRoute.
+func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
+	if len(b.Keys) > 0 {
+		for _, row := range b.Selected {
+			s.key = append(output.AppendRoute(s.key[:0], -1), b.Keys[row]...)
+			s.stamp = output.AppendStamp(s.stamp[:0], b, int(row), false)
+			s.headers = append(output.StampHeaders(s.headers[:0], s.stamp), b.HeadersAt(row)...)
+			results.AddWithHeaders(s.headers, s.key, b.Values[row])
+		}
+		return
+	}
+	s.key = output.AppendStampRoute(s.key[:0], partition)
+	route := len(s.key)
+	stamped := int32(-1) // the row whose stamp is in s.key, if further rows can use it
+	for _, row := range b.Selected {
+		if stamped < 0 || !output.HaveSameStamp(b, row, stamped) {
+			s.key = output.AppendStamp(s.key[:route], b, int(row), results.Count == 0)
+			if results.Count > 0 {
+				stamped = row
+			}
+		}
+		results.AddWithHeaders(b.HeadersAt(row), s.key, b.Values[row])
+	}
+}
