@@ -8,6 +8,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/operators"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 )
 
@@ -50,8 +51,8 @@ type ahead struct {
 	rows   int          // most records in a batch
 	fanOut atomic.Int64 // see lane
 
-	reader  *prefetcher // is after the last front; belongs to the worker that has set reading
-	current *readBuffer // of reader
+	reader  *input.Prefetcher // is after the last front; belongs to the worker that has set reading
+	current *readBuffer       // of reader
 	reading bool
 	ended   bool       // no front follows
 	queue   []*front   // in the order of the log
@@ -101,8 +102,8 @@ func (s *aheads) start() {
 			least = max(1, least/8)
 		}
 		// A reader with a shared chunk still has records of it, which would be read again.
-		if r.ahead == nil && r.backlog() >= least && r.next >= r.aloneUntil && r.fitting == 0 &&
-			!r.usesFeed() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
+		if r.ahead == nil && r.Backlog() >= least && r.Next >= r.aloneUntil && r.fitting == 0 &&
+			!r.UsesFeed() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
 			s.add(source, r)
 		}
 	}
@@ -110,7 +111,7 @@ func (s *aheads) start() {
 
 func (s *aheads) hasTooManyPartitions() bool {
 	readers := s.flow.lanes
-	isMirrored := func(r *lane) bool { return r.source.Mirrored() }
+	isMirrored := func(r *lane) bool { return r.Source.Mirrored() }
 	return len(readers) > maxAheadPartitions || len(readers) > maxAheadMirrored && slices.ContainsFunc(readers, isMirrored)
 }
 
@@ -161,11 +162,11 @@ func (s *aheads) resign() {
 }
 
 func (s *aheads) add(source int, r *lane) {
-	times, reader := s.flow.sources.times[source], r.prefetch()
+	times, reader := s.flow.sources.Times[source], r.Prefetch()
 	a := &ahead{
-		of: s, source: source, input: r.input, rows: min(s.flow.options.BatchRows, max(1, s.state.rowsOfWideState()/2)),
+		of: s, source: source, input: r.Input, rows: min(s.flow.options.BatchRows, max(1, s.state.rowsOfWideState()/2)),
 		rule: s.flow.timeRule(source), last: timeRelayOf(times.Progress(source)),
-		from: r.source, reader: reader, current: &readBuffer{buf: reader.buffer(), refs: 1},
+		from: r.Source, reader: reader, current: &readBuffer{buf: reader.Buffer(), refs: 1},
 	}
 	a.fanOut.Store(int64(r.fanOut))
 	r.ahead = a
@@ -237,8 +238,8 @@ func (s *aheads) read(a *ahead, f *front) *front {
 		}
 	}
 	newBuffer := func() []byte { return s.nextBuffer(a) }
-	ok := a.reader.read(&f.recordBatch, s.flow.topics, o.ReadBytes, a.batchRows(), o.BatchBytes, newBuffer)
-	a.current.buf = a.reader.buffer()
+	ok := a.reader.Read(&f.Batch, s.flow.topics, o.ReadBytes, a.batchRows(), o.BatchBytes, newBuffer)
+	a.current.buf = a.reader.Buffer()
 	if !ok {
 		return nil
 	}
@@ -253,7 +254,7 @@ func (a *ahead) batchRows() int {
 
 // newFront returns nil if the plan cannot be built.
 func (s *aheads) newFront() *front {
-	built, err := s.flow.plan.Build(s.flow.sources.partitions, s.flow.values)
+	built, err := s.flow.plan.Build(s.flow.sources.Partitions, s.flow.values)
 	if err != nil {
 		return nil
 	}
@@ -301,7 +302,7 @@ func (s *aheads) enqueue(a *ahead, f *front) {
 	f.memory, f.source, f.rule, f.prepared = a.current, a.source, a.rule, make(chan struct{})
 	f.taken, f.timed, f.usable, f.misfits = 0, false, false, f.misfits[:0]
 	f.before, f.after = a.last, newTimeRelay()
-	a.queue, a.last, a.ended = append(a.queue, f), f.after, a.ended || a.reader.finished()
+	a.queue, a.last, a.ended = append(a.queue, f), f.after, a.ended || a.reader.Finished()
 }
 
 // head returns the first front of a partition once it is prepared, or nil if the partition is no longer read ahead.
@@ -362,7 +363,7 @@ func (r *lane) pass(records int) {
 	a.fanOut.Store(int64(r.fanOut))
 	s.mu.Lock()
 	f := a.queue[0]
-	if f.taken += records; f.taken == len(f.values) {
+	if f.taken += records; f.taken == len(f.Values) {
 		s.release(f.memory)
 		a.queue, s.free, s.queued = slices.Delete(a.queue, 0, 1), append(s.free, f), s.queued-1
 	}
@@ -391,7 +392,7 @@ func (s *aheads) remove(r *lane) {
 	defer s.mu.Unlock()
 	a := r.ahead
 	s.active = slices.DeleteFunc(s.active, func(other *ahead) bool { return other == a })
-	r.resume(a.reader)
+	r.Resume(a.reader)
 	r.ahead = nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/feeds"
+	"leat/queries/engine/input"
 	"leat/queries/querytest"
 )
 
@@ -34,12 +35,12 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 	topic, _ := b.Topic("in")
 	r, next, parts, shared := j.flow.lanes[0], 0, 0, 0
 	join := func() *feeds.Reader {
-		return c.Feeds.Join(feeds.Partition{Log: b, Source: r.source, TopicID: topic.ID, Next: r.next, MinReaders: 2, Slots: 2})
+		return c.Feeds.Join(feeds.Partition{Log: b, Source: r.Source, TopicID: topic.ID, Next: r.Next, MinReaders: 2, Slots: 2})
 	}
 	other := join()
-	var got recordBatch
+	var got input.Batch
 	for next < len(rows) {
-		if _, err := r.hasRows(b); err != nil {
+		if _, err := r.Refresh(b); err != nil {
 			t.Fatal(err)
 		}
 		switch leaves := random.IntN(20) == 0; {
@@ -54,19 +55,19 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 		} else if err := r.readBatch(&got, b, j.options.ReadBytes, rows, bytes); err != nil {
 			t.Fatal(err)
 		}
-		if r.ahead != nil && len(got.values) < len(r.head().values) {
+		if r.ahead != nil && len(got.Values) < len(r.head().Values) {
 			parts++
 		}
 		if random.IntN(4) == 0 {
 			r.putBack(&got)
 			continue
 		}
-		if len(got.values) == 0 {
+		if len(got.Values) == 0 {
 			t.Fatalf("nothing to read at %d", next)
 		}
-		for i, v := range got.values {
-			if got.offsets[i] != log.Offset(next) || string(v) != rows[next] {
-				t.Fatalf("offset %d, %s, not %s", got.offsets[i], v, rows[next])
+		for i, v := range got.Values {
+			if got.Offsets[i] != log.Offset(next) || string(v) != rows[next] {
+				t.Fatalf("offset %d, %s, not %s", got.Offsets[i], v, rows[next])
 			}
 			next++
 		}
@@ -107,12 +108,12 @@ func TestFrontsAreUsed(t *testing.T) {
 	t.Parallel()
 	for name, spec := range map[string]string{"windows": sharedSpec, "sessions": sessionSpec, "none": statelessSpec} {
 		j, r := readingAhead(t, spec, randomRows(testenv.Rand(t), 500))
-		for !r.finished() {
+		for !r.Finished() {
 			if err := j.step(t.Context(), []int{0}); err != nil {
 				t.Fatal(err)
 			}
-			if read := j.workers[0].records.batch.Rows; read > 0 {
-				t.Fatalf("%s: the job has processed %d records itself, before offset %d", name, read, r.next)
+			if read := j.workers[0].records.Rows.Rows; read > 0 {
+				t.Fatalf("%s: the job has processed %d records itself, before offset %d", name, read, r.Next)
 			}
 		}
 		if j.epoch.rows.In != 500 {
@@ -131,13 +132,13 @@ func TestFrontsOfUnnest(t *testing.T) {
 			rows[i] = fmt.Sprintf(`{"t":%d,"k":"a","l":[%s]}`, i, strings.TrimSuffix(strings.Repeat("1,", elements), ","))
 		}
 		j, r := readingAhead(t, spec, rows)
-		for steps := 0; !r.finished(); steps++ {
+		for steps := 0; !r.Finished(); steps++ {
 			if err := j.step(t.Context(), []int{0}); err != nil {
 				t.Fatal(err)
 			}
-			own := &j.workers[0].records.batch
+			own := &j.workers[0].records.Rows
 			if steps > 0 && own.Rows > 0 {
-				t.Fatalf("%d elements: the job has processed %d records itself, before offset %d", elements, own.Rows, r.next)
+				t.Fatalf("%d elements: the job has processed %d records itself, before offset %d", elements, own.Rows, r.Next)
 			}
 			own.Rows = 0
 		}
@@ -215,8 +216,8 @@ func TestFrontWithOldMarker(t *testing.T) {
 	j.aheads.start()
 	for j.aheads.work() {
 	}
-	j.flow.sources.times[0].SetMark(0, 60)
-	for !r.finished() {
+	j.flow.sources.Times[0].SetMark(0, 60)
+	for !r.Finished() {
 		if err := j.process(t.Context(), []int{0}); err != nil {
 			t.Fatal(err)
 		}
@@ -232,7 +233,7 @@ func TestStoppedFrontIsNotUsed(t *testing.T) {
 	spec := strings.Replace(sharedSpec, `"group_by"`, `"filter":"len(repeat(k, 500000)) > 0","group_by"`, 1)
 	j, r := readingAhead(t, spec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 20)))
 	j.aheads.cancel()
-	for !r.finished() {
+	for !r.Finished() {
 		if err := j.process(t.Context(), []int{0}); err != nil {
 			t.Fatal(err)
 		}

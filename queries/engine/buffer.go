@@ -10,6 +10,7 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -77,7 +78,7 @@ func (r rejectedRow) compare(other rejectedRow) int {
 type bufferConfig struct {
 	plan      *plan.Plan
 	origins   map[string]plan.Origin // see plan.Pipeline
-	readers   []*partitionReader
+	readers   []*input.Reader
 	clock     Clock
 	fullBytes int  // output at which an epoch should be committed
 	branches  bool // see plan.Plan.Branches
@@ -250,7 +251,7 @@ func (o *outputBuffer) partition(source int) int {
 	if source < 0 {
 		return -1
 	}
-	return int(o.encoder.readers[source].partition)
+	return int(o.encoder.readers[source].Partition)
 }
 
 func (o *outputBuffer) reset() {

@@ -7,6 +7,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 )
 
@@ -34,8 +35,8 @@ import (
 // catchUp is what a job knows about the passes in which it reads.
 type catchUp struct {
 	topics  Topics
-	readers []*partitionReader // of all source partitions
-	cuts    *cuts              // nil if the job follows none
+	readers []*input.Reader // of all source partitions
+	cuts    *cuts           // nil if the job follows none
 
 	checkpoint.CatchUp
 	active    bool         // the checkpoint has to have a CatchUp
@@ -84,13 +85,13 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scop
 }
 
 // setReaders passes in the readers of all source partitions, once they exist.
-func (c *catchUp) setReaders(readers []*partitionReader) { c.readers = readers }
+func (c *catchUp) setReaders(readers []*input.Reader) { c.readers = readers }
 
 // follow makes all passes end at cuts, and begins the first one again. hasRound is that of the checkpoint.
 func (c *catchUp) follow(ctx context.Context, cuts *cuts, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
-		if _, err := r.hasRows(c.topics); err != nil {
+		if _, err := r.Refresh(c.topics); err != nil {
 			return err
 		}
 	}
@@ -151,14 +152,14 @@ func (c *catchUp) takeEnds() (gains bool, err error) {
 	before := c.backlog
 	c.backlog = 0
 	for i, r := range c.readers {
-		if _, err := r.hasRows(c.topics); err != nil {
+		if _, err := r.Refresh(c.topics); err != nil {
 			return false, err
 		}
-		c.ends[i] = r.end
-		if r.stop >= 0 {
-			c.ends[i] = min(r.end, r.stop)
+		c.ends[i] = r.End
+		if r.Stop >= 0 {
+			c.ends[i] = min(r.End, r.Stop)
 		}
-		c.backlog += max(0, int64(c.ends[i]-r.next))
+		c.backlog += max(0, int64(c.ends[i]-r.Next))
 	}
 	return c.backlog > 0 && c.backlog < before, nil
 }
@@ -176,8 +177,8 @@ func (c *catchUp) beginPass(ctx context.Context) error {
 // leftIn returns the number of records that the current pass has yet to read.
 func (c *catchUp) leftIn() (records int64) {
 	for i, r := range c.readers {
-		if c.starting || r.limit >= 0 {
-			records += max(0, int64(c.ends[i]-r.next))
+		if c.starting || r.Limit >= 0 {
+			records += max(0, int64(c.ends[i]-r.Next))
 		}
 	}
 	return records
@@ -192,7 +193,7 @@ func (c *catchUp) holdsBack(reader int) bool {
 		return false
 	}
 	m := c.cuts.byReader[reader]
-	return m != nil && m.next >= m.limit && (c.inPass() || c.cuts.holdsBack(m))
+	return m != nil && m.Next >= m.Limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
 // cutChanges is cuts.changes for a job that has nothing to read.

@@ -7,6 +7,7 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/querytest"
@@ -14,9 +15,9 @@ import (
 )
 
 // startSources returns the first checkpoint of a plan, and its readers without any operators.
-func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkpoint, *sources) {
+func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkpoint, *input.Sources) {
 	t.Helper()
-	saved, err := firstCheckpoint(topics, p, p.Sources[0].Cuts)
+	saved, err := input.FirstCheckpoint(topics, p, p.Sources[0].Cuts)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -25,14 +26,14 @@ func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkp
 		n += len(s.Partitions)
 	}
 	times := operators.NewEventTime(operators.EventTimeConfig{Partitions: n})
-	return &saved, newSources(p, slices.Repeat([]*operators.EventTime{times}, n), &saved)
+	return &saved, input.NewSources(p, slices.Repeat([]*operators.EventTime{times}, n), &saved)
 }
 
 // passRig has a catchUp whose readers the test moves by hand.
 type passRig struct {
 	catchUp
 	t        *testing.T
-	readers  []*partitionReader
+	readers  []*input.Reader
 	follower *cuts
 }
 
@@ -44,23 +45,23 @@ func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoi
 	saved.CatchUp = earlier
 	scope := cutScope{some: p.Sources[0].Cuts}
 	c, err := beginCatchUp(p, b, saved, scope)
-	c.setReaders(s.readers)
+	c.setReaders(s.Readers)
 	var all *cuts
 	if err == nil && scope.some {
-		all = newFollower(followerConfig{topics: b, docs: b, finder: &moments.Finder{Topics: b, Docs: b}}, scope, s.readers, saved)
+		all = newFollower(followerConfig{topics: b, docs: b, finder: &moments.Finder{Topics: b, Docs: b}}, scope, s.Readers, saved)
 		err = c.follow(t.Context(), all, false)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	return &passRig{c, t, s.readers, all}
+	return &passRig{c, t, s.Readers, all}
 }
 
 // readTo moves the readers to offsets, and checks whether the job has become consistent by that.
 func (r *passRig) readTo(consistent bool, offsets ...log.Offset) {
 	r.t.Helper()
 	for i, offset := range offsets {
-		r.readers[i].next = offset
+		r.readers[i].Next = offset
 	}
 	if reached, err := r.update(r.t.Context()); err != nil || reached != consistent || r.isConsistent() != consistent {
 		r.t.Fatalf("at %v: reached %v, consistent %v, error %v", offsets, reached, r.isConsistent(), err)

@@ -12,6 +12,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -34,7 +35,7 @@ type claimEnv struct {
 	plan      *plan.Plan
 	topics    Topics
 	store     *store
-	growth    *growth
+	growth    *input.TopicWatch
 	eventTime *tracker
 
 	origin    json.RawMessage                // Config.Origin
@@ -73,18 +74,18 @@ func (c *claimer) try(ctx context.Context) error {
 		if now, err = c.eventTime.fixedNow(ctx); err != nil {
 			return err
 		}
-		c.store.saved, err = firstCheckpoint(c.topics, c.plan, !c.transient)
+		c.store.saved, err = input.FirstCheckpoint(c.topics, c.plan, !c.transient)
 		c.store.saved.Now = now
 		c.eventTime.guide(ctx, &c.store.saved)
 	}
 	if err != nil || c.store.saved.Completed {
 		return err
 	}
-	if err := cmp.Or(c.growth.checkTopics(), c.checkOrigin()); err != nil {
+	if err := cmp.Or(c.growth.CheckTopics(), c.checkOrigin()); err != nil {
 		return err
 	}
 	next := c.store.saved
-	if next.Sources, err = c.growth.withNewPartitions(); err != nil {
+	if next.Sources, err = c.growth.WithNewPartitions(); err != nil {
 		return err
 	}
 	if c.skips {
@@ -92,7 +93,7 @@ func (c *claimer) try(ctx context.Context) error {
 			return err
 		}
 	}
-	if c.deletions, err = readAgain(&next, c.plan, c.topics); err != nil {
+	if c.deletions, err = input.PlanRereads(&next, c.plan, c.topics); err != nil {
 		return err
 	}
 	if !c.once && (!found || readsAgain(&next)) {

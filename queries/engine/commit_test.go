@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -72,7 +73,7 @@ func TestShortestEpoch(t *testing.T) {
 		{1 << 20, 900 * ms, 2000 * ms},
 		{100, 900 * ms, 0},
 	} {
-		behind := &sources{readers: []*partitionReader{{end: c.backlog, stop: -1, limit: -1}}}
+		behind := &input.Sources{Readers: []*input.Reader{{End: c.backlog, Stop: -1, Limit: -1}}}
 		p := pacer{snapshotTime: c.snapshot}
 		p.flow = &flow{options: new(Options{}.withDefaults(1)), sources: behind}
 		if got := p.shortestEpoch(); got != c.want {

@@ -10,6 +10,7 @@ import (
 	"leat/log"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/moments"
 	"leat/queries/plan"
 )
@@ -50,23 +51,23 @@ type cuts struct {
 
 // cutMember is a reader that follows cuts. A topic may have several.
 type cutMember struct {
-	*partitionReader
-	number  int // in sources.readers
+	*input.Reader
+	number  int // in Sources.Readers
 	topicID uint64
 	of      *sourceCut // nil unless it reads the table of a source
 	table   describedTable
 }
 
 // add makes a reader follow the cuts. It reads nothing until one has been taken.
-func (c *cuts) add(r *partitionReader, number int, topicID uint64) *cutMember {
-	m := &cutMember{partitionReader: r, number: number, topicID: topicID}
-	r.limit, c.members = r.next, append(c.members, m)
-	if r.source.Cuts && r.source.Writer == nil {
-		m.of = c.sourceOf(r.topic)
+func (c *cuts) add(r *input.Reader, number int, topicID uint64) *cutMember {
+	m := &cutMember{Reader: r, number: number, topicID: topicID}
+	r.Limit, c.members = r.Next, append(c.members, m)
+	if r.Source.Cuts && r.Source.Writer == nil {
+		m.of = c.sourceOf(r.Topic)
 		m.of.members = append(m.of.members, m)
 	}
-	if topics := &c.chooser.seeker.Topics; !slices.Contains(*topics, r.topic) {
-		*topics = append(*topics, r.topic)
+	if topics := &c.chooser.seeker.Topics; !slices.Contains(*topics, r.Topic) {
+		*topics = append(*topics, r.Topic)
 	}
 	return m
 }
@@ -82,15 +83,15 @@ type followerConfig struct {
 }
 
 // newFollower makes the readers in scope follow cuts. from is the checkpoint from which the readers were created.
-func newFollower(c followerConfig, scope cutScope, readers []*partitionReader, from *checkpoint.Checkpoint) *cuts {
+func newFollower(c followerConfig, scope cutScope, readers []*input.Reader, from *checkpoint.Checkpoint) *cuts {
 	all := &cuts{topics: c.topics, docs: c.docs, stream: scope.stream, byReader: make([]*cutMember, len(readers))}
 	all.chooser = chooser{seeker: moments.Seeker{Finder: c.finder, Clock: c.clock}, stream: scope.stream, pinned: c.pinned}
 	for number, r := range readers {
-		if scope.has(r.source) {
-			all.byReader[number] = all.add(r, number, from.Sources[r.input].TopicID)
+		if scope.has(r.Source) {
+			all.byReader[number] = all.add(r, number, from.Sources[r.Input].TopicID)
 		}
 	}
-	isAlone := len(all.chooser.seeker.Topics) == 1 && all.members[0].source.Writer != nil
+	isAlone := len(all.chooser.seeker.Topics) == 1 && all.members[0].Source.Writer != nil
 	all.chooser.aligns = scope.aligned && !isAlone
 	return all
 }
@@ -98,7 +99,7 @@ func newFollower(c followerConfig, scope cutScope, readers []*partitionReader, f
 // skipPinsBeforeTrims is for a job that has not ended a round. The rows that a view has kept of trimmed results lack
 // those that were replaced before the trim, so they do not lead to the moments that are pinned already.
 func (c *cuts) skipPinsBeforeTrims() {
-	isTrimmed := func(m *cutMember) bool { return m.source.Writer != nil && m.source.Table && m.first != 0 }
+	isTrimmed := func(m *cutMember) bool { return m.Source.Writer != nil && m.Source.Table && m.First != 0 }
 	if pending := c.chooser.pending(); pending != nil && slices.ContainsFunc(c.members, isTrimmed) {
 		c.chooser.doneMs = slices.Max(pending)
 	}
@@ -130,7 +131,7 @@ func (c *cuts) takeBacklog(ends []log.Offset, most int) bool {
 	}
 	left := 0
 	for _, m := range c.members {
-		left += int(m.end - m.next)
+		left += int(m.End - m.Next)
 	}
 	if left <= most || c.chooser.pending() != nil || c.momentMs() != 0 && !c.areReached() {
 		return false
@@ -142,9 +143,9 @@ func (c *cuts) takeBacklog(ends []log.Offset, most int) bool {
 
 func (c *cuts) storeLimits(ends []log.Offset) {
 	for _, m := range c.members {
-		ends[m.number] = m.limit
-		if m.finished() {
-			ends[m.number] = m.next
+		ends[m.number] = m.Limit
+		if m.Finished() {
+			ends[m.number] = m.Next
 		}
 	}
 }
@@ -154,8 +155,8 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 	if m.of != nil {
 		return cut.Sources[m.of.name].Topics[m.topicID].End, true
 	}
-	if ends := cut.Offsets[m.topic]; int(m.partition) < len(ends) {
-		return ends[m.partition], true
+	if ends := cut.Offsets[m.Topic]; int(m.Partition) < len(ends) {
+		return ends[m.Partition], true
 	}
 	return 0, false
 }
@@ -168,10 +169,10 @@ func (c *cuts) canTake(cut *moments.Cut) bool {
 	}
 	waits := false
 	for _, m := range c.members {
-		if end, _ := m.endIn(cut); !c.stream || cut.Ms != 0 || end > m.next {
+		if end, _ := m.endIn(cut); !c.stream || cut.Ms != 0 || end > m.Next {
 			return true
 		}
-		waits = waits || m.source.Writer != nil && m.end > m.next
+		waits = waits || m.Source.Writer != nil && m.End > m.Next
 	}
 	return !waits
 }
@@ -182,7 +183,7 @@ func (c *cuts) canTake(cut *moments.Cut) bool {
 func (c *cuts) canReach(cut *moments.Cut) bool {
 	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		end, ok := m.endIn(cut)
-		return !m.finished() && (!ok || end < m.next && (cut.Ms != 0 || m.source.Writer != nil))
+		return !m.Finished() && (!ok || end < m.Next && (cut.Ms != 0 || m.Source.Writer != nil))
 	})
 }
 
@@ -196,11 +197,11 @@ func (c *cuts) moveTo(cut *moments.Cut) error {
 	}
 	for _, m := range c.members {
 		end, _ := m.endIn(cut)
-		m.limit, m.gap = max(end, m.next), false
+		m.Limit, m.Gap = max(end, m.Next), false
 		if m.of != nil {
-			m.limit = m.of.limitOf(m)
+			m.Limit = m.of.limitOf(m)
 		}
-		if cut.Ms != 0 && !m.finished() {
+		if cut.Ms != 0 && !m.Finished() {
 			if err := c.checkCompaction(m); err != nil {
 				return err
 			}
@@ -213,14 +214,14 @@ func (c *cuts) moveTo(cut *moments.Cut) error {
 func (c *cuts) moveToEnds() {
 	c.taken = nil
 	for _, m := range c.members {
-		m.limit = max(m.limit, m.end)
+		m.Limit = max(m.Limit, m.End)
 	}
 }
 
 // checkGaps finds out whether compaction may have caused the gaps that the readers have passed.
 func (c *cuts) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
-		if m := c.members[i]; m.gap && m.of == nil {
+		if m := c.members[i]; m.Gap && m.of == nil {
 			if err := c.checkCompaction(m); err != nil {
 				return err
 			}
@@ -232,11 +233,11 @@ func (c *cuts) checkGaps() error {
 // checkCompaction sets m.gap to whether records from the limit of a reader on may have replaced earlier ones. Otherwise
 // its gaps are aborted records, or those that were replaced before the cut.
 func (c *cuts) checkCompaction(m *cutMember) error {
-	p, err := c.topics.Partition(m.topic, m.partition)
+	p, err := c.topics.Partition(m.Topic, m.Partition)
 	if err != nil {
 		return fmt.Errorf("look at %s: %w", m, err)
 	}
-	m.gap = p.CompactedTo > m.limit
+	m.Gap = p.CompactedTo > m.Limit
 	return nil
 }
 
@@ -250,10 +251,10 @@ func haveReached(members []*cutMember) bool {
 }
 
 func (m *cutMember) hasReached() bool {
-	if m.finished() {
+	if m.Finished() {
 		return true
 	}
-	return m.next == m.limit && !m.gap && m.again == 0 && (m.of == nil || m.of.isWhole(m))
+	return m.Next == m.Limit && !m.Gap && m.RereadUntil == 0 && (m.of == nil || m.of.isWhole(m))
 }
 
 // momentMs returns the moment of the cut that the job has taken, or 0 if that has none.
@@ -273,8 +274,8 @@ func (c *cuts) endBounded() {
 		return
 	}
 	for _, m := range c.members {
-		if m.source.UntilEnd && m.stop < 0 {
-			m.stopHere()
+		if m.Source.UntilEnd && m.Stop < 0 {
+			m.StopHere()
 		}
 	}
 }
@@ -282,20 +283,20 @@ func (c *cuts) endBounded() {
 // holdsBack reports whether only a newer cut can let a reader go on, and no further record would announce that.
 func (c *cuts) holdsBack(m *cutMember) bool {
 	switch {
-	case m.next < m.limit || m.end <= m.next:
+	case m.Next < m.Limit || m.End <= m.Next:
 		return false
 	case c.chooser.lacking != nil:
 		return true
 	case m.of != nil:
 		return m.of.version == 0 || m.table.held || m.of.cut.Topics[m.topicID].Whole
 	}
-	return m.source.Writer != nil && c.taken != nil
+	return m.Source.Writer != nil && c.taken != nil
 }
 
 // wantsCut reports whether the job has something to do that only a newer cut allows.
 func (c *cuts) wantsCut() bool {
 	return c.taken == nil || slices.ContainsFunc(c.members, func(m *cutMember) bool {
-		return !m.finished() && (!m.hasReached() || m.end > m.next)
+		return !m.Finished() && (!m.hasReached() || m.End > m.Next)
 	})
 }
 
@@ -307,7 +308,7 @@ func (c *cuts) changes(ctx context.Context) (list []<-chan struct{}, most time.D
 		c.chooser.seeker.Done()
 		return nil, 0, false, nil
 	}
-	if c.chooser.isImpatient() && slices.ContainsFunc(c.members, func(m *cutMember) bool { return m.end > m.limit }) {
+	if c.chooser.isImpatient() && slices.ContainsFunc(c.members, func(m *cutMember) bool { return m.End > m.Limit }) {
 		return nil, 0, true, nil
 	}
 	return c.chooser.await(ctx)
@@ -327,7 +328,7 @@ func (c *cuts) wait() (partial activity.CutWait) {
 		return c.chooser.wait()
 	}
 	for _, m := range c.members {
-		if m.of != nil && !m.finished() && (m.next > m.limit || c.holdsBack(m)) {
+		if m.of != nil && !m.Finished() && (m.Next > m.Limit || c.holdsBack(m)) {
 			partial = m.of.partWait(m)
 		}
 	}

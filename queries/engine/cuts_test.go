@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/feeds"
+	"leat/queries/engine/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	tablestore "leat/queries/source/store"
@@ -480,20 +481,20 @@ func (r *bankRig) transact(random *rand.Rand, changes int) {
 func TestWhenCutsAreReached(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		source  func(r *bankRig)         // before the cut is taken
-		reader  func(b *partitionReader) // after it has read to its limit
-		limit   log.Offset               // of the reader of b
+		source  func(r *bankRig)      // before the cut is taken
+		reader  func(b *input.Reader) // after it has read to its limit
+		limit   log.Offset            // of the reader of b
 		reached bool
 	}{
 		"at the cut":              {limit: 2, reached: true},
 		"a part of a transaction": {source: func(r *bankRig) { r.put(r.b, 0, 1); r.mark() }, limit: 2, reached: true},
 		"a table is being copied": {source: func(r *bankRig) { r.describe(tablestore.Copying, r.b); r.put(r.b, 0, 1); r.commit() }, limit: 3},
 		"a table has stopped":     {source: func(r *bankRig) { r.describe(tablestore.Stopped, r.b); r.commit() }, limit: 2},
-		"before the cut":          {reader: func(b *partitionReader) { b.next = 1 }, limit: 2},
-		"after the cut":           {reader: func(b *partitionReader) { b.next = 3 }, limit: 2},
-		"after a gap":             {reader: func(b *partitionReader) { b.next = 1; b.skipTo(2) }, limit: 2},
-		"it is being read again":  {reader: func(b *partitionReader) { b.again = 3 }, limit: 2},
-		"its bounded run is over": {reader: func(b *partitionReader) { b.next, b.stop = 1, 1 }, limit: 2, reached: true},
+		"before the cut":          {reader: func(b *input.Reader) { b.Next = 1 }, limit: 2},
+		"after the cut":           {reader: func(b *input.Reader) { b.Next = 3 }, limit: 2},
+		"after a gap":             {reader: func(b *input.Reader) { b.Next, b.Gap = 2, true }, limit: 2},
+		"it is being read again":  {reader: func(b *input.Reader) { b.RereadUntil = 3 }, limit: 2},
+		"its bounded run is over": {reader: func(b *input.Reader) { b.Next, b.Stop = 1, 1 }, limit: 2, reached: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			withBank(t, func(r *bankRig) {
@@ -504,7 +505,7 @@ func TestWhenCutsAreReached(t *testing.T) {
 				}
 				p := startPasses(r.t, r.Bus, bankSums, nil)
 				for _, reader := range p.readers {
-					reader.next = reader.limit
+					reader.Next = reader.Limit
 				}
 				b, clock := p.readers[1], int64(0)
 				if c.reader != nil {
@@ -513,8 +514,8 @@ func TestWhenCutsAreReached(t *testing.T) {
 				if c.reached {
 					clock = 77
 				}
-				if b.limit != c.limit || p.follower.areReached() != c.reached || p.follower.clockOf(b.source) != clock {
-					r.t.Errorf("limit %d, reached %v, clock %d", b.limit, p.follower.areReached(), p.follower.clockOf(b.source))
+				if b.Limit != c.limit || p.follower.areReached() != c.reached || p.follower.clockOf(b.Source) != clock {
+					r.t.Errorf("limit %d, reached %v, clock %d", b.Limit, p.follower.areReached(), p.follower.clockOf(b.Source))
 				}
 			})
 		})

@@ -10,6 +10,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 )
 
 // During a backlog, most of the state that an epoch would write is gone or replaced a few seconds later. So a job with
@@ -95,17 +96,17 @@ func (d *deferral) isAllowed() bool {
 		return false
 	}
 	from := d.flow.sources
-	return (d.flow.hasBacklog() || from.bounded()) && !slices.ContainsFunc(from.readers, d.cannotReplay)
+	return (d.flow.hasBacklog() || from.Bounded()) && !slices.ContainsFunc(from.Readers, d.cannotReplay)
 }
 
 // cannotReplay reports whether a later job could not read the same records of a partition since the last save.
 // Compaction removes other records on each replica. A deletion may have been decided before the state was deferred.
-func (d *deferral) cannotReplay(r *partitionReader) bool {
+func (d *deferral) cannotReplay(r *input.Reader) bool {
 	saved := d.latest().Sources
 	if d.isActive() {
 		saved = d.latest().Deferred.Sources
 	}
-	return r.compacted || r.first > saved[r.input].Partitions[r.partition].Offset
+	return r.Compacted || r.First > saved[r.Input].Partitions[r.Partition].Offset
 }
 
 // applies reports whether the commit of the current epoch should leave out the state.

@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine/admission"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -34,7 +35,7 @@ type flow struct {
 
 	graph    *dataflow.Graph
 	crew     *crew.Crew
-	sources  *sources
+	sources  *input.Sources
 	lanes    []*lane                // by reader
 	decoders []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
 	endless  []int                  // nodes whose state no watermark releases
@@ -77,20 +78,20 @@ func (f *flow) takeRescanned() (rescanned bool) {
 	return rescanned
 }
 
-// setSources replaces the readers by ones that continue from a checkpoint. deletions is the result of readAgain.
+// setSources replaces the readers by ones that continue from a checkpoint. deletions is the result of PlanRereads.
 func (f *flow) setSources(
 	built *plan.Pipeline, saved *checkpoint.Checkpoint, deletions []log.Offset, shared *feeds.Cache,
 ) {
-	f.sources.leave()
-	f.sources = newSources(f.plan, built.Times, saved)
-	f.sources.resumeTables(built, deletions)
+	f.sources.LeaveFeeds()
+	f.sources = input.NewSources(f.plan, built.Times, saved)
+	f.sources.ResumeTables(built, deletions)
 	o := f.options
-	f.sources.join(f.topics, saved, sharing{
-		feeds: shared, minBacklog: o.SharedBacklog, readBytes: o.ReadBytes, workers: o.Workers, logger: o.Logger,
+	f.sources.JoinFeeds(f.topics, saved, input.Sharing{
+		Feeds: shared, MinBacklog: o.SharedBacklog, ReadBytes: o.ReadBytes, Workers: o.Workers, Logger: o.Logger,
 	})
 	f.lanes = nil
-	for _, r := range f.sources.readers {
-		f.lanes = append(f.lanes, &lane{partitionReader: r})
+	for _, r := range f.sources.Readers {
+		f.lanes = append(f.lanes, &lane{Reader: r})
 	}
 }
 
@@ -110,8 +111,8 @@ func (f *flow) isLarge() bool { return f.releasableBytes() > f.options.LeadBytes
 
 // hasBacklog reports whether any partition has at least Options.Backlog unread records.
 func (f *flow) hasBacklog() bool {
-	isBehind := func(r *partitionReader) bool { return r.backlog() >= f.options.Backlog }
-	return slices.ContainsFunc(f.sources.readers, isBehind)
+	isBehind := func(r *input.Reader) bool { return r.Backlog() >= f.options.Backlog }
+	return slices.ContainsFunc(f.sources.Readers, isBehind)
 }
 
 // hasUnstableDeadLetters reports whether a record might be a dead letter in one run and not in another, because its
@@ -135,7 +136,7 @@ func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 
 func (f *flow) newOutputBuffer(of *dataflow.Graph) outputBuffer {
 	return newBuffer(bufferConfig{
-		plan: f.plan, origins: f.origins, readers: f.sources.readers, clock: f.clock, fullBytes: f.options.EpochBytes,
+		plan: f.plan, origins: f.origins, readers: f.sources.Readers, clock: f.clock, fullBytes: f.options.EpochBytes,
 		branches: f.branches,
 	}, of)
 }

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
+	"leat/queries/engine/input"
 )
 
 // front is a batch that has been read ahead, with the memory in which a worker prepares it: see dataflow.Front. It
@@ -15,7 +16,7 @@ import (
 // The job does not have to use what has been prepared. If that has failed, or has been done with another idle marker,
 // it processes the records itself, and so reports an error if it recurs.
 type front struct {
-	recordBatch
+	input.Batch
 	memory   *readBuffer // has the records
 	source   int
 	prepared chan struct{}
@@ -45,7 +46,7 @@ type timeRule struct {
 }
 
 func (f *flow) timeRule(source int) timeRule {
-	return timeRule{f.sources.times[source].Mark(source), f.sources.readers[source].guided}
+	return timeRule{f.sources.Times[source].Mark(source), f.sources.Readers[source].Guided}
 }
 
 // timeRelay passes the progress of event time in a partition from one batch to the next. A batch waits only for the one
@@ -102,8 +103,8 @@ func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 	}
 	f.eventTimes[f.source].SetMark(f.source, f.rule.mark)
 	f.eventTimes[f.source].SetGuided(f.rule.guided)
-	o.begin(len(f.values))
-	err := f.graph.Prepare(f.ofSource(f.source, operators.MaxElements), o)
+	o.begin(len(f.Values))
+	err := f.graph.Prepare(f.ForOperators(f.source, operators.MaxElements), o)
 	o.Enter(0)
 	o.divideTime(of.crew.Len())
 	f.usable = err == nil && ctx.Err() == nil // expressions may have been stopped, and their rows are no dead letters
@@ -117,13 +118,13 @@ func (f *front) decode(ctx context.Context, a *ahead) bool {
 	}
 	if a.from.DecodesRecords() {
 		// The copy of the graph decodes them. It cannot load schemas, so records that may need one are left to the job.
-		f.batch.Bad, f.batch.Decoded = nil, false
+		f.Rows.Bad, f.Rows.Decoded = nil, false
 		return d.framed == nil
 	}
-	if d.framed != nil && d.framed.Prepare(ctx, f.values) != nil {
+	if d.framed != nil && d.framed.Prepare(ctx, f.Values) != nil {
 		return false
 	}
-	f.batch.Bad, f.batch.Decoded = d.Decode(f.values, &f.batch.Columns), true
+	f.Rows.Bad, f.Rows.Decoded = d.Decode(f.Values, &f.Rows.Columns), true
 	if d.framed != nil {
 		f.misfits = append(f.misfits, d.framed.Misfits()...)
 	}

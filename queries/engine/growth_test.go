@@ -156,8 +156,8 @@ func TestGrowthEndsReadingAhead(t *testing.T) {
 	if err := b.Grow("in", 2); err != nil {
 		t.Fatal(err)
 	}
-	if err := j.grow(t.Context()); err != nil || len(j.flow.sources.readers) != 2 {
-		t.Fatalf("%v, %d readers", err, len(j.flow.sources.readers))
+	if err := j.grow(t.Context()); err != nil || len(j.flow.sources.Readers) != 2 {
+		t.Fatalf("%v, %d readers", err, len(j.flow.sources.Readers))
 	}
 	if _, ended := before.ahead.first(); !ended {
 		t.Error("the first reader still reads ahead")

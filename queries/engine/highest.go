@@ -6,6 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -30,26 +31,26 @@ func HighestBefore(
 	if err != nil {
 		return 0, err
 	}
-	r := newReader(source, partition, from)
-	r.stop = bounds.Next
+	r := input.NewReader(source, partition, from)
+	r.Stop = bounds.Next
 	highest := func() dataflow.Time { return built.Times[partition].Highest(int(partition)) }
-	var b recordBatch
-	for left := min(1+(bounds.Next-from)/100, maxProbes); left > 0 && !r.finished(); r.advance(&b) {
+	var b input.Batch
+	for left := min(1+(bounds.Next-from)/100, maxProbes); left > 0 && !r.Finished(); r.Advance(&b) {
 		if ctx.Err() != nil {
 			return 0, context.Cause(ctx)
 		}
-		if err := r.read(&b, topics, output.ReadBytes, 1, output.ReadBytes); err != nil {
+		if err := r.Read(&b, topics, output.ReadBytes, 1, output.ReadBytes); err != nil {
 			return 0, err
 		}
-		if len(b.values) == 0 {
+		if len(b.Values) == 0 {
 			break
 		}
 		if d := built.Decoders[partition]; d != nil {
-			if err := d.Prepare(ctx, b.values); err != nil {
+			if err := d.Prepare(ctx, b.Values); err != nil {
 				return 0, err
 			}
 		}
-		if err := built.Graph.Process(b.ofSource(int(partition), operators.MaxElements), noOutput{}); err != nil {
+		if err := built.Graph.Process(b.ForOperators(int(partition), operators.MaxElements), noOutput{}); err != nil {
 			return 0, err
 		}
 		if highest() != dataflow.MinTime {

@@ -50,7 +50,7 @@ type idleDetector struct {
 // mayIdle reports whether a partition may be ignored. A bounded run reads all partitions to their
 // ends anyway.
 func (d *idleDetector) mayIdle(r *timedPartition) bool {
-	return r.source.IdleTimeout > 0 && r.stop < 0 && d.stateful && !r.source.Apart
+	return r.Source.IdleTimeout > 0 && r.Stop < 0 && d.stateful && !r.Source.Apart
 }
 
 // check finds partitions that have become idle, and schedules the next check for when another one
@@ -61,24 +61,24 @@ func (d *idleDetector) check(ctx context.Context) error {
 	}
 	soonest := maxIdleCheck.Milliseconds()
 	for _, r := range d.timed {
-		if !d.mayIdle(r) || r.quietAt == r.next {
+		if !d.mayIdle(r) || r.quietAt == r.Next {
 			continue
 		}
-		soonest = min(soonest, r.source.IdleTimeout)
+		soonest = min(soonest, r.Source.IdleTimeout)
 		if end, err := d.atEnd(r); err != nil {
 			return err
 		} else if !end {
 			continue
 		}
-		left, end, err := d.topics.Quiet(ctx, r.topic, r.partition, r.source.IdleTimeout)
+		left, end, err := d.topics.Quiet(ctx, r.Topic, r.Partition, r.Source.IdleTimeout)
 		switch {
 		case err != nil && fault.Retryable(err) && ctx.Err() == nil:
 			// It is unknown whether the partition is quiet, so treat it as active.
 		case err != nil:
 			return fmt.Errorf("ask since when %s is quiet: %w", r, err)
-		case end != r.next:
+		case end != r.Next:
 		case left <= 0:
-			r.quietAt = r.next
+			r.quietAt = r.Next
 		default:
 			soonest = min(soonest, left)
 		}
@@ -90,11 +90,11 @@ func (d *idleDetector) check(ctx context.Context) error {
 // atEnd reports whether a partition has been read to its end, as far as this node knows. That includes the
 // records behind an open transaction, which would be late if the partition were ignored meanwhile.
 func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
-	p, err := d.topics.Partition(r.topic, r.partition)
+	p, err := d.topics.Partition(r.Topic, r.Partition)
 	if err != nil {
 		return false, fmt.Errorf("look at %s: %w", r, err)
 	}
-	return p.End() == r.next, nil
+	return p.End() == r.Next, nil
 }
 
 // newMarkers returns the markers to commit with the next epoch, by source; nil for sources
@@ -110,7 +110,7 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 	w, active := dataflow.MaxTime, false
 	idle := make([]bool, len(d.timed))
 	for i, r := range d.timed {
-		if r.finished() || r.source.Apart {
+		if r.Finished() || r.Source.Apart {
 			continue
 		}
 		end, err := d.atEnd(r)
@@ -121,8 +121,8 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 			r.quietAt = neverQuiet
 		}
 		d.reconfirm(r)
-		if idle[i] = r.quietAt == r.next; !idle[i] {
-			w, active = min(w, d.times[i].Watermark(i)), true
+		if idle[i] = r.quietAt == r.Next; !idle[i] {
+			w, active = min(w, d.Times[i].Watermark(i)), true
 		}
 	}
 	if active {
@@ -131,17 +131,17 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 		if w, err = d.silence.watermark(ctx, d); err != nil {
 			return nil, err
 		}
-		w = max(w, d.highestWatermark())
+		w = max(w, d.HighestWatermark())
 	}
 	d.allIdle = !active
 	var markers []*checkpoint.IdleMarker
 	asOfMs := d.asOfMs()
 	for i, r := range d.timed {
-		if w := r.confirmed.limit(w, asOfMs); idle[i] && d.times[i].Watermark(i) < w {
+		if w := r.confirmed.limit(w, asOfMs); idle[i] && d.Times[i].Watermark(i) < w {
 			if markers == nil {
 				markers = make([]*checkpoint.IdleMarker, len(d.timed))
 			}
-			markers[i] = &checkpoint.IdleMarker{Offset: r.next, Watermark: w}
+			markers[i] = &checkpoint.IdleMarker{Offset: r.Next, Watermark: w}
 		}
 	}
 	return markers, nil
@@ -153,7 +153,7 @@ func (d *idleDetector) timer() <-chan time.Time {
 		return d.clock.After(wait)
 	}
 	for _, r := range d.timed {
-		if d.mayIdle(r) && r.quietAt != r.next {
+		if d.mayIdle(r) && r.quietAt != r.Next {
 			return d.clock.After(max(0, d.nextCheck.Sub(d.clock.Now())))
 		}
 	}

@@ -21,9 +21,9 @@ type confirmedIdle struct {
 
 // reconfirm ends the idleness of a partition after an interruption, or if it has records that this node has yet to see.
 func (d *idleDetector) reconfirm(r *timedPartition) {
-	if r.quietAt == r.next {
-		c, needed := d.mirrors.Confirmed(r.topic, r.partition)
-		if needed && c.End <= r.next && c.UntilIdleMs(r.source.IdleTimeout) <= 0 {
+	if r.quietAt == r.Next {
+		c, needed := d.mirrors.Confirmed(r.Topic, r.Partition)
+		if needed && c.End <= r.Next && c.UntilIdleMs(r.Source.IdleTimeout) <= 0 {
 			r.confirmed.atMs = c.AtMs
 			return
 		} else if needed {
@@ -46,11 +46,11 @@ func (d *idleDetector) asOfMs() int64 {
 	ms := d.openedMs
 	for _, r := range d.timed {
 		switch {
-		case r.source.Apart:
-		case r.marker != nil && r.marker.Offset == r.next && (r.source.FollowsLogTime() || r.promise != nil):
+		case r.Source.Apart:
+		case r.Marker != nil && r.Marker.Offset == r.Next && (r.Source.FollowsLogTime() || r.promise != nil):
 			return d.clock.Now().UnixMilli()
 		default:
-			ms = max(ms, r.appendedMs)
+			ms = max(ms, r.AppendedMs)
 		}
 	}
 	return min(ms, d.clock.Now().UnixMilli())

@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/feeds"
+	"leat/queries/engine/input"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -94,11 +95,11 @@ type Job struct {
 	// Reading the sources.
 	flow     flow
 	random   *rand.Rand // nil: partitions are read by watermark
-	schedule scheduler
+	schedule input.Scheduler
 	parallel int       // maximum number of sources in a step
 	workers  []*worker // as many as the largest step so far had sources
 	aheads   *aheads
-	growth   growth
+	growth   input.TopicWatch
 	watch    tableWatch
 
 	// Deciding when the operators emit.
@@ -174,7 +175,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	defer j.flow.lease.Close()
 	defer j.account.release()
 	defer j.keyed.close()
-	defer func() { j.flow.sources.leave() }()
+	defer func() { j.flow.sources.LeaveFeeds() }()
 	defer func() { j.cuts.close() }()
 	defer j.stopWorkers()
 	defer func() { _ = j.store.finish() }() // the run has an error already, or nothing is pending
@@ -217,7 +218,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.stopIfAsked(ctx); err != nil {
 			return err
 		}
-		if j.growth.found() || j.gainsMoments(ctx) {
+		if j.growth.HasNewPartitions() || j.gainsMoments(ctx) {
 			if err := j.grow(ctx); err != nil || j.store.saved.Completed { // see Retire
 				return err
 			}
@@ -250,7 +251,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			err = j.step(ctx, sources)
 		case j.watermarks.hasPostponed():
 			err = j.watermarks.advanceAll(ctx)
-		case j.flow.sources.finished():
+		case j.flow.sources.Finished():
 			return j.finish(ctx)
 		case j.deferral.isActive():
 			err = j.commits.commitState(ctx)
@@ -386,7 +387,7 @@ func (j *Job) explainLoss(err error) error {
 	if f == nil || f.Kind != fault.NotFound {
 		return err
 	}
-	if gone := j.growth.checkTopics(); gone != nil {
+	if gone := j.growth.CheckTopics(); gone != nil {
 		return gone
 	}
 	if f.Code == spec.CodeUnknownTopic {

@@ -17,6 +17,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -324,7 +325,7 @@ func TestSelfJoinBegins(t *testing.T) {
 	for _, member := range []string{`"until":"end"`, `"start":"latest"`} {
 		source := `{"topic":"in",` + member + `}`
 		p := querytest.Plan(t, b, `{"name":"q","join":{"on":[["k","k"]],"window":{"tumbling":10},"left":`+source+`,"right":`+source+`}}`)
-		first, err := firstCheckpoint(busyTopics{b}, p, false)
+		first, err := input.FirstCheckpoint(busyTopics{b}, p, false)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -360,10 +361,10 @@ func TestReadingIsFair(t *testing.T) {
 		}
 	}
 	var read [3]int
-	for i, reader := range j.flow.sources.readers {
-		read[i] = int(reader.next)
+	for i, reader := range j.flow.sources.Readers {
+		read[i] = int(reader.Next)
 	}
-	if read[0] < 400 || read[1] < steps/(maxSkipped+1) || read[2] != 0 {
+	if read[0] < 400 || read[1] < steps/(input.MaxSkipped+1) || read[2] != 0 {
 		t.Errorf("rows by partition: %v", read)
 	}
 }

@@ -6,12 +6,13 @@ import (
 
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/input"
 )
 
 // lane is a source partition as the workers see it. Its records come from the read-ahead queue while it has one, and
 // otherwise from its reader. Workers must use the methods of the lane to get and consume batches.
 type lane struct {
-	*partitionReader
+	*input.Reader
 
 	ahead      *ahead     // nil unless the partition is being read ahead
 	aloneUntil log.Offset // it is not read ahead before this offset
@@ -21,37 +22,37 @@ type lane struct {
 }
 
 // readBatch fills b with at most rows records and, after the first record, at most bytes bytes.
-func (r *lane) readBatch(b *recordBatch, topics Topics, readBytes, rows, bytes int) error {
+func (r *lane) readBatch(b *input.Batch, topics Topics, readBytes, rows, bytes int) error {
 	if f := r.head(); f != nil {
-		b.copyPart(&f.recordBatch, f.taken, rows, bytes)
+		b.CopyPart(&f.Batch, f.taken, rows, bytes)
 		return nil
 	}
-	return r.read(b, topics, readBytes, rows, bytes)
+	return r.Read(b, topics, readBytes, rows, bytes)
 }
 
 // readSharedBatch is like readBatch, but takes the records from a feed. It returns false if there is none to use.
-func (r *lane) readSharedBatch(ctx context.Context, b *recordBatch, rows, bytes int) bool {
+func (r *lane) readSharedBatch(ctx context.Context, b *input.Batch, rows, bytes int) bool {
 	if r.ahead != nil {
-		r.reportPosition()
+		r.ReportPosition()
 		return false
 	}
-	return r.readShared(ctx, b, rows, bytes)
+	return r.ReadShared(ctx, b, rows, bytes)
 }
 
 // putBack returns the records of a batch that was not processed, so that they are read again.
-func (r *lane) putBack(b *recordBatch) {
+func (r *lane) putBack(b *input.Batch) {
 	if r.ahead != nil {
-		b.reset()
+		b.Reset()
 	} else {
-		r.unread(b)
+		r.Unread(b)
 	}
 }
 
 // consume moves past the records of a batch that has been processed.
-func (r *lane) consume(b *recordBatch) {
-	r.advance(b)
+func (r *lane) consume(b *input.Batch) {
+	r.Advance(b)
 	if r.ahead != nil {
-		r.pass(len(b.values))
+		r.pass(len(b.Values))
 	}
 }
 
@@ -66,5 +67,5 @@ func (r *lane) explain(err error) error {
 	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == codeStateLimit {
 		return err
 	}
-	return fmt.Errorf("process %s at offset %d: %w", r, r.next, err)
+	return fmt.Errorf("process %s at offset %d: %w", r, r.Next, err)
 }

@@ -86,9 +86,9 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	}
 	s := f.sources
 	for i, r := range s.timed {
-		if p := f.promises[i]; f.lags(i, due) && p.watermark >= due && r.next >= p.from {
-			r.marker = &checkpoint.IdleMarker{Offset: r.next, Watermark: min(p.watermark, ceiling)}
-			s.times[i].SetMark(i, r.marker.Watermark)
+		if p := f.promises[i]; f.lags(i, due) && p.watermark >= due && r.Next >= p.from {
+			r.Marker = &checkpoint.IdleMarker{Offset: r.Next, Watermark: min(p.watermark, ceiling)}
+			s.Times[i].SetMark(i, r.Marker.Watermark)
 			moved = true
 		}
 	}
@@ -101,11 +101,11 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	s := f.sources
 	due, err := f.operators.NextWatermark()
 	for i, r := range s.timed {
-		if r.heldBack {
-			due = min(due, s.times[i].Watermark(i))
+		if r.HeldBack {
+			due = min(due, s.Times[i].Watermark(i))
 		}
 	}
-	return max(due, s.watermark().Plus(1)), err
+	return max(due, s.Watermark().Plus(1)), err
 }
 
 // ceiling returns the highest marker that the other sources allow, or MinTime if they keep the watermark below due
@@ -115,15 +115,15 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
 	for i, r := range s.timed {
-		if f.inputs[r.input] != nil || r.source.Apart || r.finished() {
+		if f.inputs[r.Input] != nil || r.Source.Apart || r.Finished() {
 			continue
 		}
-		w := s.times[i].Watermark(i)
-		if w < due && r.source.IdleTimeout == 0 {
+		w := s.Times[i].Watermark(i)
+		if w < due && r.Source.IdleTimeout == 0 {
 			return dataflow.MinTime
 		}
-		advances := r.source.IdleAdvance && r.quietAt == r.next
-		highest, mayIdle = max(highest, w), mayIdle || r.source.IdleTimeout > 0 && !advances
+		advances := r.Source.IdleAdvance && r.quietAt == r.Next
+		highest, mayIdle = max(highest, w), mayIdle || r.Source.IdleTimeout > 0 && !advances
 	}
 	if mayIdle {
 		return highest
@@ -135,15 +135,15 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
 	s := f.sources
 	r := s.timed[reader]
-	return f.inputs[r.input] != nil && !r.finished() && s.times[reader].Watermark(reader) < due
+	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < due
 }
 
 // askIfDue gets new promises if the present ones do not reach due, and schedules the next question.
 func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
 	var lacking []int // sources of the plan
 	for i, r := range f.sources.timed {
-		if f.lags(i, due) && f.promises[i].watermark < due && !slices.Contains(lacking, r.input) {
-			lacking = append(lacking, r.input)
+		if f.lags(i, due) && f.promises[i].watermark < due && !slices.Contains(lacking, r.Input) {
+			lacking = append(lacking, r.Input)
 		}
 	}
 	if lacking == nil {
@@ -158,7 +158,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	}
 	clock := dataflow.MaxTime
 	answered, err := askSources(ctx, func(ctx context.Context) error {
-		at := f.sources.positions()
+		at := f.sources.Positions()
 		for _, input := range lacking {
 			list, own, err := f.inputs[input].promises(ctx, at[input], due)
 			if err != nil {
@@ -183,8 +183,8 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 // keep stores new promises for the partitions of a source, except where the present one reaches due.
 func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
 	for i, r := range f.sources.timed {
-		if r.input == input && list != nil && f.promises[i].watermark < due {
-			f.promises[i] = list[r.partition]
+		if r.Input == input && list != nil && f.promises[i].watermark < due {
+			f.promises[i] = list[r.Partition]
 		}
 	}
 }
@@ -199,8 +199,8 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 
 // progress returns Checkpoint.LogTime for a job that has readers.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
-	needsRecords := func(r *timedPartition) bool { return f.inputs[r.input] == nil && !r.finished() }
-	if f.inputs == nil || f.sources.finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {
+	needsRecords := func(r *timedPartition) bool { return f.inputs[r.Input] == nil && !r.Finished() }
+	if f.inputs == nil || f.sources.Finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {
 		return p, nil
 	}
 	due, err := f.operators.NextWatermark()

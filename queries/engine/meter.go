@@ -35,11 +35,11 @@ func (j *Job) meterInput() error {
 		return nil
 	}
 	var allocated, forecast, batch int64
-	for _, r := range j.flow.sources.readers {
-		rows := int64(max(0, r.stop-r.next))
-		allocated += int64(r.bufferBytes())
+	for _, r := range j.flow.sources.Readers {
+		rows := int64(max(0, r.Stop-r.Next))
+		allocated += int64(r.BufferBytes())
 		forecast += min(rows*meteredRecordBytes, int64(j.options.ReadBytes))
-		rowBytes := int64(meteredRecordBytes + meteredCellBytes*len(r.source.Paths))
+		rowBytes := int64(meteredRecordBytes + meteredCellBytes*len(r.Source.Paths))
 		batch = max(batch, min(rows, int64(j.options.BatchRows))*rowBytes)
 	}
 	bytes := max(allocated, min(forecast, maxForecastBytes)) + batch

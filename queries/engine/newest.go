@@ -3,6 +3,7 @@ package engine
 import (
 	"leat/internal/fault"
 	"leat/log"
+	"leat/queries/engine/input"
 	"leat/queries/moments"
 	"leat/queries/plan"
 )
@@ -15,7 +16,7 @@ func newestEnds(
 	c := cuts{topics: topics, docs: docs}
 	for i := range p.Sources {
 		if topic, ok := topics.Topic(p.Sources[i].Topic); ok && p.Sources[i].Cuts {
-			c.add(newReader(&p.Sources[i], 0, 0), i, topic.ID)
+			c.add(input.NewReader(&p.Sources[i], 0, 0), i, topic.ID)
 		}
 	}
 	cut, err := (&moments.Finder{Topics: topics, Docs: docs}).Newest(c.chooser.seeker.Topics)
@@ -31,10 +32,10 @@ func newestEnds(
 		case m.of != nil && m.of.wait.Change != "":
 			return nil, nil, fault.New(fault.Unavailable, "not_ready", "a table has just changed, so try again: %s",
 				m.of.wait.Change)
-		case m.of != nil && m.of.isWhole(m), m.of == nil && !cut.Lacks(m.source.Writer.ID):
-			ends[m.topic] = m.limit
+		case m.of != nil && m.of.isWhole(m), m.of == nil && !cut.Lacks(m.Source.Writer.ID):
+			ends[m.Topic] = m.Limit
 		default:
-			incomplete = append(incomplete, m.topic)
+			incomplete = append(incomplete, m.Topic)
 		}
 	}
 	return ends, incomplete, nil

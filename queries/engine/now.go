@@ -49,7 +49,7 @@ type timeKeeper struct {
 // The keeper calls noteDue when the operators have changes because rows have become due.
 func (t *tracker) newNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) timeKeeper {
 	c := &t.config
-	env := timeEnv{operators: operators, positions: t.sources.positions, clock: c.clock, noteDue: noteDue}
+	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.clock, noteDue: noteDue}
 	if !hasFixedTime(c.plan, c.transient) {
 		of := timeSourceEnv{
 			topics: c.topics, finder: c.finder, clock: c.clock, writers: c.writers, mirrors: c.mirrors, cutClock: c.cutClock,

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/input"
 	"leat/queries/results/output"
 )
 
@@ -60,7 +61,7 @@ func (j *Job) restore(ctx context.Context) error {
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
 	saved := j.store.saved.SavedEpoch()
-	built, err := j.plan.Build(partitionsOf(saved), j.flow.values)
+	built, err := j.plan.Build(input.PartitionsOf(saved), j.flow.values)
 	if err != nil {
 		return err
 	}
@@ -73,12 +74,12 @@ func (j *Job) build(ctx context.Context) error {
 	j.flow.setOperators(ctx, &built, j.aheads)
 	j.state.open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
-	j.parallel = min(j.options.Workers, len(j.flow.sources.readers))
+	j.parallel = min(j.options.Workers, len(j.flow.sources.Readers))
 	if j.flow.graph.Shares() {
 		j.parallel = 1
 	}
-	j.catchUp.setReaders(j.flow.sources.readers)
-	j.schedule = newScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
+	j.catchUp.setReaders(j.flow.sources.Readers)
+	j.schedule = input.NewScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
 	j.eventTime.open(j.flow.sources, j.flow.graph)
 	j.epoch = newEpochOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
@@ -113,7 +114,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 		j.flow.gathers = 0
 	}
 	config := followerConfig{topics: j.topics, docs: j.store.docs, finder: j.finder, clock: j.clock, pinned: pinned}
-	j.cuts = newFollower(config, j.scope, j.flow.sources.readers, saved)
+	j.cuts = newFollower(config, j.scope, j.flow.sources.Readers, saved)
 	return j.catchUp.follow(ctx, j.cuts, saved.HasRound())
 }
 

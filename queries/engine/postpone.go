@@ -24,13 +24,13 @@ func (m *watermarks) postponesResults() bool {
 	most := m.flow.options.EpochBytes
 	return !m.deferral.enabled && m.epoch.bytes() >= most/postponeShare && m.flow.graph.ActsAfterHolders() &&
 		m.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && m.flow.hasBacklog() && m.limits.hasRoom() &&
-		m.flow.sources.watermark() < dataflow.MaxTime && m.flow.sources.watermarkApart() <= m.advancedApart
+		m.flow.sources.Watermark() < dataflow.MaxTime && m.flow.sources.WatermarkApart() <= m.advancedApart
 }
 
 // advanceJoins passes the watermark to the operators up to the last join.
 func (m *watermarks) advanceJoins(ctx context.Context) error {
 	m.gathered = gatheredSteps{}
-	for w := m.flow.sources.watermark(); w > max(m.joined, m.advanced); w = m.flow.sources.watermark() {
+	for w := m.flow.sources.Watermark(); w > max(m.joined, m.advanced); w = m.flow.sources.Watermark() {
 		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.AdvanceHolders(w, sink)
 			m.changes.pending = m.changes.pending || moved && !done

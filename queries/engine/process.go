@@ -24,9 +24,9 @@ func (j *Job) pick() ([]int, error) {
 	if len(j.aheads.active) > 0 {
 		most = 1
 	}
-	sources, err := j.schedule.pick(most, large)
+	sources, err := j.schedule.Pick(most, large)
 	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.limits.hasRoom() {
-		return j.schedule.pick(most, false)
+		return j.schedule.Pick(most, false)
 	}
 	return sources, err
 }
@@ -42,7 +42,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if interrupted, err := j.workspace.beforeStep(ctx); interrupted {
 		return err
 	}
-	if j.growth.found() { // the job may have waited since its last check, and these rows would move the watermark
+	if j.growth.HasNewPartitions() { // the job may have waited since its last check, and these rows would move the watermark
 		return nil
 	}
 	before := j.epoch.rows.In
@@ -94,7 +94,7 @@ func (j *Job) process(ctx context.Context, sources []int) error {
 // readNext processes some batches of one source, and leaves the watermark and the end of the epoch to the caller. It
 // returns false if there is nothing to read.
 func (j *Job) readNext(ctx context.Context) (more bool, err error) {
-	sources, err := j.schedule.pick(1, false)
+	sources, err := j.schedule.Pick(1, false)
 	if more = len(sources) > 0; more && err == nil {
 		err = j.process(ctx, sources)
 	}
@@ -115,7 +115,7 @@ func (j *Job) shareOf(n int) share {
 	}
 	s.batch.rows, s.batch.bytes = max(1, j.options.BatchRows/parts), max(1, j.options.BatchBytes/parts)
 	s.rows = max(1, min(batchesPerStep*j.options.BatchRows, (j.options.EpochRows-j.epoch.read)/n))
-	if j.schedule.waiting {
+	if j.schedule.Waiting {
 		s.rows = 1
 	}
 	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
@@ -167,13 +167,13 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 	}
 	j.changes.pending = j.changes.pending || o.mayHaveUsedRows()
 	j.recomputation.takeOutput(o)
-	if j.flow.sources.cover(source) { // perhaps past hidden records only
+	if j.flow.sources.Cover(source) { // perhaps past hidden records only
 		j.epoch.counted = true
 		j.catchUp.noteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
-		j.changes.pending = j.changes.pending || j.flow.sources.readers[source].gap && j.store.saved.Inputs != nil
+		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.saved.Inputs != nil
 	}
-	ended, err := j.flow.sources.endReadAgain(source)
+	ended, err := j.flow.sources.EndReread(source)
 	j.changes.pending = ended || j.changes.pending
 	return err
 }

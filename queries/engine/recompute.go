@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 )
 
 // A job whose checkpoint is ahead of the saved state brings the operators up to that checkpoint before it commits
@@ -88,12 +89,12 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 
 // readAgainTo is phase 1.
 func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
-	readers := r.flow.sources.readers
+	readers := r.flow.sources.Readers
 	for _, p := range readers {
-		p.until = new(target.Sources[p.input].Partitions[p.partition].Offset)
+		p.Until = new(target.Sources[p.Input].Partitions[p.Partition].Offset)
 	}
 	// If there is nothing to read, it does not advance: the saved state may be partway through a higher watermark.
-	isBehind := func(p *partitionReader) bool { return p.next < *p.until }
+	isBehind := func(p *input.Reader) bool { return p.Next < *p.Until }
 	for more := slices.ContainsFunc(readers, isBehind); more; {
 		if err := r.advance(ctx); err != nil {
 			return err
@@ -105,9 +106,9 @@ func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Chec
 	}
 	for _, p := range readers {
 		if isBehind(p) {
-			return fault.New(fault.Unavailable, "not_ready", "%s ends at offset %d, before the checkpoint", p, p.next)
+			return fault.New(fault.Unavailable, "not_ready", "%s ends at offset %d, before the checkpoint", p, p.Next)
 		}
-		p.until = nil
+		p.Until = nil
 	}
 	return nil
 }
@@ -115,8 +116,8 @@ func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Chec
 // skipToWatermark completes phase 1 if records are missing. It takes the event times and the counters from the
 // checkpoint, because they cannot be computed.
 func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
-	for source, p := range r.flow.sources.readers {
-		r.flow.sources.setTimes(source, &target.Sources[p.input].Partitions[p.partition])
+	for source, p := range r.flow.sources.Readers {
+		r.flow.sources.SetTimes(source, &target.Sources[p.Input].Partitions[p.Partition])
 	}
 	r.ceiling = dataflow.MaxTime
 	if err := r.advance(ctx); err != nil {

@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/results/output"
 )
@@ -20,8 +21,8 @@ import (
 // For a dead grouped or joined row, partition and offset are null, and the value is the JSON of the row. That of a
 // joined row has the fields that the query uses, by their paths.
 type rejectEncoder struct {
-	readers []*partitionReader // by source: only topic, partition and source are used
-	once    bool               // the dead letters name the table that has read their record
+	readers []*input.Reader // by source: only topic, partition and source are used
+	once    bool            // the dead letters name the table that has read their record
 	buf     []byte
 	row     []byte
 }
@@ -39,8 +40,8 @@ func (e *rejectEncoder) late(b *dataflow.Batch, row int, in plan.Origin, start, 
 func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operator, reason string) []byte {
 	e.head(b, row)
 	e.stage(in.Stage)
-	if e.once && b.Source >= 0 && e.readers[b.Source].source.TableName() != "" {
-		e.buf = codecs.AppendJSONString(append(e.buf, `,"table":`...), e.readers[b.Source].source.TableName())
+	if e.once && b.Source >= 0 && e.readers[b.Source].Source.TableName() != "" {
+		e.buf = codecs.AppendJSONString(append(e.buf, `,"table":`...), e.readers[b.Source].Source.TableName())
 	}
 	e.buf = append(e.buf, `,"operator":`...)
 	e.buf = codecs.AppendJSONString(e.buf, operator)
@@ -57,15 +58,15 @@ func (e *rejectEncoder) head(b *dataflow.Batch, row int) {
 	if b.Source < 0 {
 		topic := "" // a query over constants has none
 		if len(e.readers) > 0 {
-			topic = e.readers[0].topic
+			topic = e.readers[0].Topic
 		}
 		e.buf = codecs.AppendJSONString(e.buf, topic)
 		e.buf = append(e.buf, `,"partition":null,"offset":null`...)
 		return
 	}
 	from := e.readers[b.Source]
-	e.buf = codecs.AppendJSONString(e.buf, from.topic)
-	e.number(`,"partition":`, int64(from.partition))
+	e.buf = codecs.AppendJSONString(e.buf, from.Topic)
+	e.number(`,"partition":`, int64(from.Partition))
 	e.number(`,"offset":`, int64(b.Offsets[row]))
 }
 

@@ -80,7 +80,7 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.limits.check(); err != nil { // windows may have closed since the last step
 		return err
 	}
-	if err := j.growth.checkTopics(); err != nil {
+	if err := j.growth.CheckTopics(); err != nil {
 		return err
 	}
 	if err := j.checkTables(); err != nil { // an enum may get another order although no row changes
@@ -136,12 +136,12 @@ func (j *Job) news(ctx context.Context) (list []<-chan struct{}, check <-chan ti
 // appendGrown appends a channel for each partition whose next record the job would read. It is closed when that record
 // is there.
 func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
-	list = slices.Grow(list, len(j.flow.sources.readers))
-	for i, r := range j.flow.sources.readers {
-		if r.finished() || r.heldBack || j.catchUp.holdsBack(i) {
+	list = slices.Grow(list, len(j.flow.sources.Readers))
+	for i, r := range j.flow.sources.Readers {
+		if r.Finished() || r.HeldBack || j.catchUp.holdsBack(i) {
 			continue
 		}
-		grown, err := j.topics.Wait(r.topic, r.partition, r.next)
+		grown, err := j.topics.Wait(r.Topic, r.Partition, r.Next)
 		if err != nil {
 			return nil, fmt.Errorf("wait for %s: %w", r, err)
 		}

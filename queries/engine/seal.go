@@ -21,14 +21,14 @@ func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, erro
 }
 
 // checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.
-func (j *Job) checkInputs() error { return cmp.Or(j.growth.checkReplaced(), j.checkTables()) }
+func (j *Job) checkInputs() error { return cmp.Or(j.growth.CheckReplaced(), j.checkTables()) }
 
 // seal makes the operators flush their caches, and returns the checkpoint to commit with the epoch. It lacks only the
 // position of the state.
 func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next checkpoint.Checkpoint, err error) {
 	for i, marker := range markers {
 		if marker != nil {
-			j.flow.sources.readers[i].marker = marker
+			j.flow.sources.Readers[i].Marker = marker
 		}
 	}
 	if err := j.flow.graph.Flush(); err != nil {
@@ -76,10 +76,10 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	}
 	now := j.clock.Now()
 	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
-		j.epoch.recordSteps(&next, j.flow.sources.steps(j.flow.graph), now.Sub(j.measured), now)
+		j.epoch.recordSteps(&next, j.flow.sources.Steps(j.flow.graph), now.Sub(j.measured), now)
 	}
 	j.measured = now
-	if err := j.flow.sources.record(&next, j.topics, j.holdsOutput()); err != nil {
+	if err := j.flow.sources.Record(&next, j.topics, j.holdsOutput()); err != nil {
 		return next, err
 	}
 	waits, _ := j.plan.Waits()

@@ -191,33 +191,3 @@ func TestPanicKeepsNoTurn(t *testing.T) {
 		t.Error(err)
 	}
 }
-
-// TestFinishedKeepsNoChunk: a reader that has reached the end of its bounded run gives back the chunk, although that has
-// more records.
-func TestFinishedKeepsNoChunk(t *testing.T) {
-	t.Parallel()
-	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})
-	c := trialConfig(b, querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`), Options{Workers: 1})
-	c.Feeds = feeds.New(1<<20, nil, nil)
-	j := NewJob(c)
-	j.options = j.options.withDefaults(1)
-	if err := j.open(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	defer func() { j.flow.sources.leave() }()
-	r := j.flow.sources.readers[0]
-	topic, _ := b.Topic("in")
-	near := c.Feeds.Join(feeds.Partition{Log: b, Source: r.source, TopicID: topic.ID, MinReaders: 2, Slots: 1})
-	defer near.Leave()
-	querytest.Append(t, b, 0, `{"v":3}`)
-	var got recordBatch
-	if !r.readShared(t.Context(), &got, 1, 100) || len(r.chunk.Values) != 3 {
-		t.Fatalf("the records are not shared: %+v", r.chunk)
-	}
-	for r.advance(&got); r.chunk != nil && !r.finished(); r.advance(&got) {
-		r.readShared(t.Context(), &got, 1, 100)
-	}
-	if !r.finished() || r.chunk != nil {
-		t.Errorf("at offset %d, with a chunk: %t", r.next, r.chunk != nil)
-	}
-}

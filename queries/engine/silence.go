@@ -26,7 +26,7 @@ func (s *silence) forget() { s.ms, s.next = 0, time.Time{} }
 // applies reports whether silence moves the watermark of the sources.
 func (s *silence) applies(d *idleDetector) bool {
 	return d.stateful && !slices.ContainsFunc(d.timed, func(r *timedPartition) bool {
-		return !r.source.IdleAdvance && !r.source.Apart
+		return !r.Source.IdleAdvance && !r.Source.Apart
 	})
 }
 
@@ -41,8 +41,8 @@ func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time
 		}
 	}
 	w := dataflow.MinTime
-	for i, times := range d.times {
-		if !d.timed[i].source.Apart {
+	for i, times := range d.Times {
+		if !d.timed[i].Source.Apart {
 			w = max(w, times.Reached(i))
 		}
 	}
@@ -57,20 +57,20 @@ func (s *silence) measure(ctx context.Context, d *idleDetector, now time.Time) e
 	silent, wait := int64(math.MaxInt64), minIdleCheck.Milliseconds()
 	step := wait
 	for _, r := range d.timed {
-		step = max(step, r.source.IdleTimeout)
+		step = max(step, r.Source.IdleTimeout)
 	}
 	for _, r := range d.timed {
-		if r.source.Apart {
+		if r.Source.Apart {
 			continue
 		}
-		left, end, err := d.topics.Quiet(ctx, r.topic, r.partition, s.ms+step)
+		left, end, err := d.topics.Quiet(ctx, r.Topic, r.Partition, s.ms+step)
 		switch {
 		case err != nil && fault.Retryable(err) && ctx.Err() == nil:
 			s.next = now.Add(time.Second)
 			return nil
 		case err != nil:
 			return fmt.Errorf("ask since when %s is quiet: %w", r, err)
-		case end != r.next:
+		case end != r.Next:
 			left = step
 		}
 		silent, wait = min(silent, s.ms+step-left), max(wait, left)

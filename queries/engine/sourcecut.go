@@ -59,7 +59,7 @@ func (c *cuts) load(s *sourceCut, next moments.SourceCut) error {
 // leaveOutPendingColumns takes the tables out of the job's cut of which it reads a pending column, see bus.TopicCut.
 func (s *sourceCut) leaveOutPendingColumns() {
 	for _, m := range s.members {
-		if at := s.cut.Topics[m.topicID]; m.source.ReadsAny(at.PendingColumns) {
+		if at := s.cut.Topics[m.topicID]; m.Source.ReadsAny(at.PendingColumns) {
 			at.Whole = false
 			s.cut.Topics = maps.Clone(s.cut.Topics) // other jobs share it
 			s.cut.Topics[m.topicID] = at
@@ -70,10 +70,10 @@ func (s *sourceCut) leaveOutPendingColumns() {
 // findWait sets s.wait to a table that is not whole. It prefers one that has stopped, which needs help.
 func (c *cuts) findWait(s *sourceCut) error {
 	for _, m := range s.members {
-		if m.finished() || s.cut.Topics[m.topicID].Whole {
+		if m.Finished() || s.cut.Topics[m.topicID].Whole {
 			continue
 		}
-		table, _, err := tablestore.LoadTable(c.docs, s.shard, bus.Topic{ID: m.topicID, Name: m.topic, Owned: true})
+		table, _, err := tablestore.LoadTable(c.docs, s.shard, bus.Topic{ID: m.topicID, Name: m.Topic, Owned: true})
 		if err != nil {
 			return fmt.Errorf("read the state of the table of %s: %w", m, err)
 		}
@@ -83,7 +83,7 @@ func (c *cuts) findWait(s *sourceCut) error {
 		}
 		if s.wait.Source == "" || table.State == tablestore.Stopped && s.wait.State != tablestore.Stopped {
 			s.wait = activity.CutWait{
-				Source: s.name, Topic: m.topic, Table: table.Name, State: table.State, Reason: table.Reason,
+				Source: s.name, Topic: m.Topic, Table: table.Name, State: table.State, Reason: table.Reason,
 				PendingColumns: pending,
 			}
 		}
@@ -95,9 +95,9 @@ func (c *cuts) findWait(s *sourceCut) error {
 func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	switch at := s.cut.Topics[m.topicID]; {
 	case m.table.held:
-		return m.next
+		return m.Next
 	case !at.Whole && s.version > 0:
-		return m.end // the partition had these records before the cut was loaded
+		return m.End // the partition had these records before the cut was loaded
 	default:
 		return at.End
 	}
@@ -108,5 +108,5 @@ func (s *sourceCut) isWhole(m *cutMember) bool { return s.cut.Topics[m.topicID].
 
 // partWait describes a reader whose topic has a part of a transaction.
 func (s *sourceCut) partWait(m *cutMember) activity.CutWait {
-	return activity.CutWait{Source: s.name, Topic: m.topic, State: tablestore.Following, End: m.limit}
+	return activity.CutWait{Source: s.name, Topic: m.Topic, State: tablestore.Following, End: m.Limit}
 }

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/plan"
 )
 
@@ -68,17 +69,17 @@ func (s *status) reportChange(change string) {
 
 // lull returns the lull of a job that has nothing to read.
 func (s *status) lull() activity.Lull {
-	w := s.flow.sources.lowestByEvents()
+	w := s.flow.sources.LowestByEvents()
 	waits, span := s.plan.Waits()
 	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.advancesWhenIdle() ||
 		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
 		return activity.Lull{}
 	}
-	if slices.ContainsFunc(s.flow.sources.readers, func(r *partitionReader) bool { return r.withheld }) {
+	if slices.ContainsFunc(s.flow.sources.Readers, func(r *input.Reader) bool { return r.Withheld }) {
 		return activity.Lull{}
 	}
 	return activity.Lull{
-		Waits: true, Watermark: w, Due: s.flow.sources.highestWatermark().Plus(span), Idle: s.eventTime.allIdle(),
+		Waits: true, Watermark: w, Due: s.flow.sources.HighestWatermark().Plus(span), Idle: s.eventTime.allIdle(),
 		NoRows: s.rows.Out == 0,
 	}
 }
@@ -86,26 +87,26 @@ func (s *status) lull() activity.Lull {
 // hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
 // no idle timeout, is at least a window behind, and keeps results from being written.
 func (s *status) hold() (h activity.Hold) {
-	lowest, highest := s.flow.sources.lowestByEvents(), dataflow.MinTime
-	for i, r := range s.flow.sources.readers {
-		if r.source.Apart {
+	lowest, highest := s.flow.sources.LowestByEvents(), dataflow.MinTime
+	for i, r := range s.flow.sources.Readers {
+		if r.Source.Apart {
 			continue
 		}
-		w, idleMs := s.flow.sources.times[i].Watermark(i), r.source.IdleTimeout
-		highest = max(highest, w, s.flow.sources.times[i].Reached(i))
-		idle := s.eventTime.isIdle(i) || r.source.FollowsLogTime()
-		lacks := !r.ready && !r.withheld && !r.finished() // the status reports open transactions by itself
+		w, idleMs := s.flow.sources.Times[i].Watermark(i), r.Source.IdleTimeout
+		highest = max(highest, w, s.flow.sources.Times[i].Reached(i))
+		idle := s.eventTime.isIdle(i) || r.Source.FollowsLogTime()
+		lacks := !r.Ready && !r.Withheld && !r.Finished() // the status reports open transactions by itself
 		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && idleMs == 0) {
-			h = activity.Hold{Topic: r.topic, Partition: r.partition, Watermark: w, IdleMs: idleMs, Guided: r.guided}
-			if r.source.Writer != nil {
-				h.Query = r.source.Writer.Name
+			h = activity.Hold{Topic: r.Topic, Partition: r.Partition, Watermark: w, IdleMs: idleMs, Guided: r.Guided}
+			if r.Source.Writer != nil {
+				h.Query = r.Source.Writer.Name
 			}
 		}
 	}
 	if h.Topic == "" {
 		return h
 	}
-	h.Stops = slices.ContainsFunc(s.flow.sources.readers, func(r *partitionReader) bool { return r.heldBack })
+	h.Stops = slices.ContainsFunc(s.flow.sources.Readers, func(r *input.Reader) bool { return r.HeldBack })
 	span := minHoldMs
 	if w := s.plan.Window; w != nil {
 		span = max(span, w.LongestMs(), w.TTLMs)

@@ -21,20 +21,20 @@ func TestWhatTheStatusWaitsFor(t *testing.T) {
 	}{
 		"a partition is behind":         {phase: activity.Working, hold: true},
 		"it is behind at rest":          {phase: activity.Resting, hold: true},
-		"it has records":                {phase: activity.Working, change: func(s *status) { s.flow.sources.readers[1].ready = true }},
-		"it will become idle":           {phase: activity.Working, change: func(s *status) { s.flow.sources.readers[1].source.IdleTimeout = 5 }},
+		"it has records":                {phase: activity.Working, change: func(s *status) { s.flow.sources.Readers[1].Ready = true }},
+		"it will become idle":           {phase: activity.Working, change: func(s *status) { s.flow.sources.Readers[1].Source.IdleTimeout = 5 }},
 		"no rows wait":                  {phase: activity.Resting, change: func(s *status) { s.releasableBytes = func() int64 { return 0 } }},
 		"results need no watermark":     {phase: activity.Resting, change: func(s *status) { s.emitsEarly = func() bool { return true } }},
 		"all records have been read":    {phase: activity.Resting, other: hour, lull: true},
 		"the job is still working":      {phase: activity.Working, other: hour},
-		"a transaction holds back rows": {phase: activity.Resting, other: hour, change: func(s *status) { s.flow.sources.readers[1].withheld = true }},
+		"a transaction holds back rows": {phase: activity.Resting, other: hour, change: func(s *status) { s.flow.sources.Readers[1].Withheld = true }},
 		"there are no readers yet":      {phase: activity.Restoring, change: func(s *status) { s.flow.sources = nil }},
 	} {
 		b := querytest.Bus(t, nil, nil)
 		p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","event_time":"t"},"window":{"tumbling":10},"aggregate":{"n":"count()"}}`)
 		saved, from := startSources(t, b, p)
-		from.times[0].SetHighest(0, hour)
-		from.times[1].SetHighest(1, c.other)
+		from.Times[0].SetHighest(0, hour)
+		from.Times[1].SetHighest(1, c.other)
 		times := newTracker(trackerConfig{plan: p, clock: querytest.Clock{}, hasReader: func() bool { return false }, readerWaits: func() bool { return false }})
 		times.open(from, &dataflow.Graph{})
 		var got activity.Activity

@@ -32,7 +32,7 @@ func (c *cuts) checkTables(s *sourceCut) error {
 	s.unsure = false
 	for _, m := range s.members {
 		m.table.held = false
-		if m.finished() {
+		if m.Finished() {
 			continue
 		}
 		if err := c.describe(s, m); err != nil {
@@ -43,8 +43,8 @@ func (c *cuts) checkTables(s *sourceCut) error {
 		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
 		m.table.held, s.unsure = unsure || m.table.changed, unsure || s.unsure
 		if m.table.changed && !m.table.stopped {
-			change.Compare(m.source.Expects(), m.table.present)
-			s.wait = activity.CutWait{Source: s.name, Topic: m.topic, Table: m.table.present.Name, Change: change.String()}
+			change.Compare(m.Source.Expects(), m.table.present)
+			s.wait = activity.CutWait{Source: s.name, Topic: m.Topic, Table: m.table.present.Name, Change: change.String()}
 		}
 	}
 	return nil
@@ -63,10 +63,10 @@ func (c *cuts) describe(s *sourceCut, m *cutMember) error {
 	}
 	m.table = describedTable{
 		version: doc.Version, schemaVersion: t.SchemaVersion, stopped: t.State == tablestore.Stopped,
-		present: sourcetable.Describe(m.topic, &t),
+		present: sourcetable.Describe(m.Topic, &t),
 	}
 	var change tablechange.Change
-	change.Compare(m.source.Expects(), m.table.present)
+	change.Compare(m.Source.Expects(), m.table.present)
 	m.table.changed = change.Effect != tablechange.Unaffected
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -40,13 +41,13 @@ type tracker struct {
 
 // timedSources are the source partitions with the tracker's state for each.
 type timedSources struct {
-	*sources
+	*input.Sources
 	timed []*timedPartition // by reader
 }
 
 // timedPartition is a source partition with the state from which its idle markers are computed.
 type timedPartition struct {
-	*partitionReader
+	*input.Reader
 	quietAt   log.Offset // the end offset at which the partition was found idle, or neverQuiet
 	promise   *promise   // from the query that writes the topic; nil if there is none
 	confirmed confirmedIdle
@@ -62,11 +63,11 @@ type waitingOperators interface {
 func newTracker(c trackerConfig) *tracker { return &tracker{config: c} }
 
 // open starts to track new readers and operators, and forgets the previous ones.
-func (t *tracker) open(from *sources, operators waitingOperators) {
+func (t *tracker) open(from *input.Sources, operators waitingOperators) {
 	c, stateful := &t.config, operators.Stateful()
-	t.sources = &timedSources{sources: from}
-	for _, r := range from.readers {
-		t.sources.timed = append(t.sources.timed, &timedPartition{partitionReader: r, quietAt: neverQuiet})
+	t.sources = &timedSources{Sources: from}
+	for _, r := range from.Readers {
+		t.sources.timed = append(t.sources.timed, &timedPartition{Reader: r, quietAt: neverQuiet})
 	}
 	t.idle = idleDetector{
 		timedSources: t.sources, topics: c.topics, clock: c.clock, stateful: stateful || c.hasReader(),
@@ -123,7 +124,7 @@ func (t *tracker) timers() (idle, logTime, writers <-chan time.Time) {
 // isIdle reports whether the partition of a reader has reached its "idle_timeout".
 func (t *tracker) isIdle(reader int) bool {
 	r := t.sources.timed[reader]
-	return r.source.IdleTimeout > 0 && r.quietAt == r.next
+	return r.Source.IdleTimeout > 0 && r.quietAt == r.Next
 }
 
 // allIdle reports whether all partitions were idle at the last call of newMarkers.

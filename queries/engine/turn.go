@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"leat/queries/engine/input"
 )
 
 // Turns says when a job that has caught up may read again, see package turns.
@@ -33,11 +35,11 @@ type turn struct {
 
 // reserve begins the wait for the next turn, if an epoch has ended and the job has caught up.
 func (t *turn) reserve() {
-	isBehind := func(r *partitionReader) bool {
-		beyondCut := r.limit >= 0 && int(r.end-r.next) >= t.flow.options.Backlog
-		return (r.backlog() > 0 || beyondCut) && !r.heldBack
+	isBehind := func(r *input.Reader) bool {
+		beyondCut := r.Limit >= 0 && int(r.End-r.Next) >= t.flow.options.Backlog
+		return (r.Backlog() > 0 || beyondCut) && !r.HeldBack
 	}
-	if t.turns == nil || !t.owed || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.readers, isBehind) {
+	if t.turns == nil || !t.owed || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.Readers, isBehind) {
 		return
 	}
 	t.owed = false

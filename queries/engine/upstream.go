@@ -120,7 +120,7 @@ func (t *tracker) guide(ctx context.Context, first *checkpoint.Checkpoint) {
 func (c *trackerConfig) newUpstream(of *timedSources) upstream {
 	u := upstream{timedSources: of, writers: c.writers, topics: c.topics, clock: c.clock, read: -1}
 	from := 0
-	for i, s := range of.partitions {
+	for i, s := range of.Partitions {
 		l := link{source: i, from: from, to: from + s.Count}
 		from = l.to
 		if c.follows(i) {
@@ -135,14 +135,14 @@ func (c *trackerConfig) newUpstream(of *timedSources) upstream {
 // release lets the rows of a source move its watermark.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
-		u.timed[i].guided = false
-		u.times[i].SetGuided(false)
+		u.timed[i].Guided = false
+		u.Times[i].SetGuided(false)
 	}
 }
 
 func (u *upstream) position() (sum log.Offset) {
 	for _, r := range u.timed {
-		sum += r.next
+		sum += r.Next
 	}
 	return sum
 }
@@ -165,7 +165,7 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 	}
 	for i := range u.links {
 		l := &u.links[i]
-		if u.timed[l.from].guided && large() {
+		if u.timed[l.from].Guided && large() {
 			u.release(l)
 		}
 		if err := u.follow(ctx, l); err != nil {
@@ -179,9 +179,9 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 func (u *upstream) follow(ctx context.Context, l *link) error {
 	seen := dataflow.MinTime
 	for i := l.from; i < l.to; i++ {
-		seen = max(seen, u.times[i].Reached(i))
+		seen = max(seen, u.Times[i].Reached(i))
 	}
-	if u.timed[l.from].source.Writer != nil { // the watermark of the results counts, whatever rows there are
+	if u.timed[l.from].Source.Writer != nil { // the watermark of the results counts, whatever rows there are
 		seen = dataflow.MaxTime
 	}
 	if !u.gains(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
@@ -203,7 +203,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	defer stop()
 	if l.bounds == nil {
 		bounds, err := w.Earliest(ctx, l.to-l.from, seen)
-		if from := u.timed[l.from].source; from.Writer != nil && bounds != nil {
+		if from := u.timed[l.from].Source; from.Writer != nil && bounds != nil {
 			bounds[0] = bounds[0].Minus(from.WatermarkDelay())
 		}
 		if err != nil || !u.gains(l, bounds) {
@@ -223,7 +223,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 // gains reports whether bounds would raise the watermark of a partition of a source.
 func (u *upstream) gains(l *link, bounds []dataflow.Time) bool {
 	for p, bound := range bounds {
-		if i := l.from + p; !u.timed[i].finished() && bound > u.times[i].Watermark(i) {
+		if i := l.from + p; !u.timed[i].Finished() && bound > u.Times[i].Watermark(i) {
 			return true
 		}
 	}
@@ -235,10 +235,10 @@ func (u *upstream) gains(l *link, bounds []dataflow.Time) bool {
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
 		r := u.timed[l.from+p]
-		if r.promise != nil && r.next < r.promise.from {
+		if r.promise != nil && r.Next < r.promise.from {
 			continue
 		}
-		at, err := u.topics.Partition(r.topic, r.partition)
+		at, err := u.topics.Partition(r.Topic, r.Partition)
 		if err != nil {
 			return err
 		}
@@ -252,20 +252,20 @@ func (u *upstream) noteEnds(l *link) error {
 // none unless it is guided, because a worker may already have judged these records by the marker before.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.timed {
-		if r.promise == nil || r.next < r.promise.from || r.promise.watermark <= u.times[i].Watermark(i) {
+		if r.promise == nil || r.Next < r.promise.from || r.promise.watermark <= u.Times[i].Watermark(i) {
 			continue
 		}
-		at, err := u.topics.Partition(r.topic, r.partition)
+		at, err := u.topics.Partition(r.Topic, r.Partition)
 		if err != nil {
 			return nil, err
 		}
-		if at.End() > r.next && !r.guided {
+		if at.End() > r.Next && !r.Guided {
 			continue
 		}
 		if markers == nil {
 			markers = make([]*checkpoint.IdleMarker, len(u.timed))
 		}
-		markers[i] = &checkpoint.IdleMarker{Offset: r.next, Watermark: r.promise.watermark}
+		markers[i] = &checkpoint.IdleMarker{Offset: r.Next, Watermark: r.promise.watermark}
 	}
 	return markers, nil
 }

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -41,7 +42,7 @@ type upstreamRig struct {
 	u      upstream
 	writer Writer
 	large  bool
-	sparse *partitionReader // of partition 1
+	sparse *input.Reader // of partition 1
 }
 
 func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)) {
@@ -49,10 +50,10 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 	synctest.Test(t, func(t *testing.T) {
 		r := &upstreamRig{t: t, bus: querytest.Bus(t, nil, nil), writer: w}
 		_, s := startSources(t, r.bus, querytest.Plan(t, r.bus, liveSpec))
-		s.times[0].SetHighest(0, 1000)
-		s.times[0].SetGuided(guided)
-		s.readers[0].guided, s.readers[1].guided, r.sparse = guided, guided, s.readers[1]
-		timed := &timedSources{sources: s, timed: []*timedPartition{{partitionReader: s.readers[0]}, {partitionReader: s.readers[1]}}}
+		s.Times[0].SetHighest(0, 1000)
+		s.Times[0].SetGuided(guided)
+		s.Readers[0].Guided, s.Readers[1].Guided, r.sparse = guided, guided, s.Readers[1]
+		timed := &timedSources{Sources: s, timed: []*timedPartition{{Reader: s.Readers[0]}, {Reader: s.Readers[1]}}}
 		r.u = upstream{timedSources: timed, writers: r, topics: r.bus, clock: bubbleClock{}, links: []link{{to: 2}}}
 		test(r)
 	})
@@ -69,7 +70,7 @@ func (r *upstreamRig) want(want checkpoint.IdleMarker) {
 	markers, err := r.u.addMarkers(nil)
 	if markers != nil && markers[1] != nil {
 		got = *markers[1]
-		r.u.times[1].SetMark(1, got.Watermark)
+		r.u.Times[1].SetMark(1, got.Watermark)
 	}
 	if err != nil || got != want {
 		r.t.Errorf("marker %+v, want %+v; error %v", got, want, err)
@@ -84,7 +85,7 @@ func TestMarkerFollowsTheRowsOfTheWriter(t *testing.T) {
 		w.earliest, w.computed, w.written = 600, 3, 2
 		querytest.Append(r.t, r.bus, 1, "{}", "{}")
 		r.want(checkpoint.IdleMarker{}) // the job has not read them
-		r.sparse.next = 2
+		r.sparse.Next = 2
 		r.want(checkpoint.IdleMarker{Offset: 2, Watermark: 500})
 		r.want(checkpoint.IdleMarker{})
 		w.written = 3
@@ -104,7 +105,7 @@ func TestMarkerOfAGrowingPartition(t *testing.T) {
 				r.want(checkpoint.IdleMarker{})
 				w.earliest += 100
 			}
-			r.sparse.next = 1
+			r.sparse.Next = 1
 			if markers, err := r.u.addMarkers(make([]*checkpoint.IdleMarker, 2)); err != nil || (markers[1] != nil) != guided || guided && *markers[1] != want {
 				r.t.Errorf("guided %v: marker %+v, want %+v; error %v", guided, markers[1], want, err)
 			}
@@ -129,11 +130,11 @@ func TestGuidanceEnds(t *testing.T) {
 	} {
 		withUpstream(t, &fakeWriter{computed: 1}, true, func(r *upstreamRig) {
 			r.want(checkpoint.IdleMarker{})
-			before := r.u.highestWatermark()
+			before := r.u.HighestWatermark()
 			change(r)
 			r.want(checkpoint.IdleMarker{})
-			if before != dataflow.MinTime || r.u.highestWatermark() != 1000 || r.sparse.guided {
-				r.t.Errorf("%s: the watermark has moved from %d to %d", name, before, r.u.highestWatermark())
+			if before != dataflow.MinTime || r.u.HighestWatermark() != 1000 || r.sparse.Guided {
+				r.t.Errorf("%s: the watermark has moved from %d to %d", name, before, r.u.HighestWatermark())
 			}
 		})
 	}

@@ -47,7 +47,7 @@ func (w *warnings) withPending(
 	last *checkpoint.Checkpoint, lasting spec.Warnings, pending []string,
 ) (all, added spec.Warnings) {
 	all = lasting
-	behind := w.flow.sources.hasBacklog()
+	behind := w.flow.sources.HasUnread()
 	for _, text := range pending {
 		text = output.Truncate(text, maxWarningBytes)
 		if !slices.Contains(lasting, text) && (!behind || slices.Contains(last.Pending, text)) {
@@ -72,17 +72,17 @@ func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) sp
 			continue
 		}
 		for _, m := range d.Misfits() {
-			add(sample.Misfit(w.flow.plan.Subject(), w.flow.sources.readers[i].topic, m))
+			add(sample.Misfit(w.flow.plan.Subject(), w.flow.sources.Readers[i].Topic, m))
 		}
 	}
-	for _, r := range w.flow.sources.readers {
-		for _, m := range r.misfits {
-			add(sample.Misfit(w.flow.plan.Subject(), r.topic, m))
+	for _, r := range w.flow.sources.Readers {
+		for _, m := range r.Misfits {
+			add(sample.Misfit(w.flow.plan.Subject(), r.Topic, m))
 		}
 	}
-	for i, times := range w.flow.sources.times {
+	for i, times := range w.flow.sources.Times {
 		if as, seems := times.Misread(i); seems != codecs.UnstatedUnit {
-			add(sample.MisreadTimes(w.flow.plan.Subject(), w.flow.sources.readers[i].topic, as, seems))
+			add(sample.MisreadTimes(w.flow.plan.Subject(), w.flow.sources.Readers[i].Topic, as, seems))
 		}
 	}
 	return all

@@ -59,8 +59,8 @@ func (m *watermarks) advance(ctx context.Context) error {
 func (m *watermarks) advanceAll(ctx context.Context) error {
 	m.gathered = gatheredSteps{}
 	for {
-		w := min(m.flow.sources.watermark(), m.ceiling())
-		apart := max(m.advancedApart, m.flow.sources.watermarkApart())
+		w := min(m.flow.sources.Watermark(), m.ceiling())
+		apart := max(m.advancedApart, m.flow.sources.WatermarkApart())
 		if w <= m.advanced && apart == m.advancedApart && !m.owesPairs {
 			break
 		}
@@ -94,7 +94,7 @@ func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
 // logTimeProgress returns Checkpoint.LogTime. Only the readers of the results need it. It is known only when the
 // operators have acted on the present watermark.
 func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
-	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.watermark() {
+	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.Watermark() {
 		return checkpoint.LogTimeProgress{}, nil
 	}
 	return j.eventTime.logTimeProgress()

@@ -6,6 +6,7 @@ import (
 
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
 	"leat/queries/moments"
 	"leat/queries/plan"
 )
@@ -27,7 +28,7 @@ func NewJob(c Config) *Job {
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
-	j.growth = growth{plan: c.Plan, topics: c.Topics, saved: &j.store.saved}
+	j.growth = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.saved}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}
@@ -48,7 +49,7 @@ func (j *Job) makeState(c *Config) {
 	hold := c.HoldCopy
 	j.state = newState(stateConfig{
 		plan: c.Plan, topics: c.Topics, logs: j.store, account: j.account, version: c.Version, transient: c.Transient,
-		isBehind: func() bool { return j.drainer.active || j.flow.sources.hasBacklog() },
+		isBehind: func() bool { return j.drainer.active || j.flow.sources.HasUnread() },
 		holdCopy: func() Copy {
 			if hold == nil {
 				return nil
@@ -107,7 +108,7 @@ func (j *Job) connectEpochs(c *Config) {
 	j.commits.commitEnv = commitEnv{
 		store: j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
 		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.state.snapshot,
-		applyMarkers: func() { j.flow.sources.applyIdleMarkers() },
+		applyMarkers: func() { j.flow.sources.ApplyIdleMarkers() },
 		isBehind:     func() bool { return j.drainer.active || j.flow.hasBacklog() },
 		help:         func(done <-chan struct{}) { j.aheads.help(done) },
 		report:       j.status.report,

@@ -12,6 +12,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/engine/input"
 )
 
 // worker processes one source during a step: it reads, decodes and processes some batches, and
@@ -22,7 +23,7 @@ type worker struct {
 	source  int
 	share   share
 	retries bool // the source has asked for a step of its own, because its next record needs all the room
-	records recordBatch
+	records input.Batch
 	output  outputBuffer
 
 	err   error
@@ -76,15 +77,15 @@ func (w *worker) run(ctx context.Context) {
 // rows, or the buffer is full.
 func (w *worker) process(ctx context.Context) error {
 	r := w.flow.lanes[w.source]
-	w.retries, r.alone = r.alone, false
+	w.retries, r.Alone = r.Alone, false
 	defer w.output.Enter(w.output.Enter(w.flow.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
-	for r.next < r.bound() && w.output.rowsIn() < w.share.rows && read < w.share.bytes {
+	for r.Next < r.Bound() && w.output.rowsIn() < w.share.rows && read < w.share.bytes {
 		if f := w.usableFront(r); f != nil {
 			if w.output.bytes() > 0 { // the epoch has room for the output of one batch
 				return nil
 			}
-			read += f.bytes
+			read += f.Bytes
 			if err := w.finishFront(ctx, r, f); err != nil || w.flow.account.endsStep() {
 				return err
 			}
@@ -102,26 +103,26 @@ func (w *worker) process(ctx context.Context) error {
 				return err
 			}
 		}
-		n := len(w.records.values)
+		n := len(w.records.Values)
 		if n == 0 {
 			return nil
 		}
-		if w.records.bytes > bytes && !w.share.alone {
+		if w.records.Bytes > bytes && !w.share.alone {
 			r.putBack(&w.records)
-			r.alone = w.output.rowsIn() == 0
+			r.Alone = w.output.rowsIn() == 0
 			return nil
 		}
-		if d := w.flow.decoders[w.source]; d != nil && !w.records.batch.Decoded {
-			if err := d.Prepare(ctx, w.records.values); err != nil {
-				return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.next, err)
+		if d := w.flow.decoders[w.source]; d != nil && !w.records.Rows.Decoded {
+			if err := d.Prepare(ctx, w.records.Values); err != nil {
+				return fmt.Errorf("prepare to decode %s from offset %d: %w", r, r.Next, err)
 			}
 		}
 		if err := w.refreshValues(ctx); err != nil {
 			return err
 		}
-		err := r.inSlot(ctx, w.processBatch)
+		err := r.InSlot(ctx, w.processBatch)
 		if err == nil {
-			read += w.records.bytes
+			read += w.records.Bytes
 		}
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -137,7 +138,7 @@ func (w *worker) process(ctx context.Context) error {
 // conclude moves the reader past a batch, or back before it, depending on the result of processing it. It returns the
 // most records of the next batch, and whether the worker's part of the step ends.
 func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) (int, bool, error) {
-	n := len(w.records.values)
+	n := len(w.records.Values)
 	large, full := errors.Is(result, dataflow.ErrLargeBatch), errors.Is(result, dataflow.ErrFull)
 	switch {
 	case result == nil:
@@ -163,7 +164,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		return n / 2, false, nil
 	case errors.Is(result, dataflow.ErrManyRows) && !w.retries:
 		r.putBack(&w.records)
-		r.alone = true
+		r.Alone = true
 		return most, true, nil
 	case errors.Is(result, dataflow.ErrManyRows):
 		return most, false, w.rejectRecord(r, fmt.Sprintf("its nested arrays give more than %d rows, or too many copies "+
@@ -197,13 +198,13 @@ func (w *worker) usableFront(r *lane) *front {
 	if f == nil || f.taken > 0 {
 		return nil
 	}
-	r.noteMisfits(f.misfits)
-	r.reportPosition()
-	times := w.flow.sources.times[w.source]
+	r.NoteMisfits(f.misfits)
+	r.ReportPosition()
+	times := w.flow.sources.Times[w.source]
 	switch {
-	case !f.usable || len(f.values) > w.share.wide || f.timed && f.before.progress != times.Progress(w.source):
+	case !f.usable || len(f.Values) > w.share.wide || f.timed && f.before.progress != times.Progress(w.source):
 		r.ahead.end()
-		r.aloneUntil = r.next + log.Offset(retryAfterRows/max(1, r.fanOut))
+		r.aloneUntil = r.Next + log.Offset(retryAfterRows/max(1, r.fanOut))
 		return nil
 	case f.timed && f.rule != w.flow.timeRule(w.source):
 		return nil
@@ -230,10 +231,10 @@ func (w *worker) finishFront(ctx context.Context, r *lane, f *front) error {
 		return r.explain(err)
 	}
 	if f.timed {
-		w.flow.sources.times[w.source].SetProgress(w.source, f.after.progress)
+		w.flow.sources.Times[w.source].SetProgress(w.source, f.after.progress)
 	}
 	w.output.takeOver(&f.output)
-	r.consume(&f.recordBatch)
+	r.consume(&f.Batch)
 	runtime.Gosched() // the epoch before is being committed
 	return nil
 }
@@ -270,20 +271,20 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 // processBatch passes the records that have been read to the operators. After ErrFull nothing has
 // changed, and they can be read again.
 func (w *worker) processBatch() error {
-	w.output.begin(len(w.records.values))
+	w.output.begin(len(w.records.Values))
 	maxRows := w.share.batch.rows
 	if w.share.alone {
 		maxRows = operators.MaxElements
 	}
 	return w.operate(&w.output, func() error {
-		return w.flow.graph.Process(w.records.ofSource(w.source, maxRows), &w.output)
+		return w.flow.graph.Process(w.records.ForOperators(w.source, maxRows), &w.output)
 	})
 }
 
 // operate calls process, which passes a batch to the operators, and ends the operation of its output. After ErrFull the
 // operation has been undone.
 func (w *worker) operate(o *outputBuffer, process func() error) error {
-	times := w.flow.sources.times[w.source]
+	times := w.flow.sources.Times[w.source]
 	before := times.Progress(w.source)
 	err := process()
 	if err == nil && !w.flow.stateful && o.overflows() {
@@ -313,7 +314,7 @@ func (w *worker) operate(o *outputBuffer, process func() error) error {
 // rejectRecord turns the only record of the batch into a dead letter, because unnest makes too much of it.
 func (w *worker) rejectRecord(r *lane, reason string) error {
 	w.output.begin(1)
-	w.output.Dead(w.records.ofSource(w.source, 1), 0, "unnest", reason)
+	w.output.Dead(w.records.ForOperators(w.source, 1), 0, "unnest", reason)
 	if err := w.flow.stopOnError(&w.output); err != nil {
 		return err
 	}

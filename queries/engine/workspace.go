@@ -6,6 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/input"
 )
 
 // A job needs a lease for all but small work: to read a backlog, to emit much output, to spill, and to restore a large
@@ -46,7 +47,7 @@ type workspace struct {
 }
 
 func (w *workspace) bytes() int64 {
-	return workspaceBytes + int64(len(w.flow.sources.readers)*w.flow.options.ReadBytes)
+	return workspaceBytes + int64(len(w.flow.sources.Readers)*w.flow.options.ReadBytes)
 }
 
 // beforeRestore acquires the lease unless the state is small.
@@ -78,8 +79,8 @@ func (w *workspace) beforeStep(ctx context.Context) (interrupted bool, err error
 		return false, nil
 	}
 	var unread int64
-	for _, r := range w.flow.sources.readers {
-		unread += r.unreadBytes()
+	for _, r := range w.flow.sources.Readers {
+		unread += r.UnreadBytes()
 	}
 	work := admission.WorkFor(unread)
 	if !lease.IsHeld() && (work == admission.Small || lease.TryAcquire(work, w.bytes())) {
@@ -170,12 +171,12 @@ func (j *Job) shrinkBuffers() {
 // bufferBytes estimates the memory that freeBuffers frees.
 func (j *Job) bufferBytes() int64 {
 	bytes := j.epoch.capacity() + j.drainer.output.capacity() + j.state.bufferBytes()
-	for _, r := range j.flow.sources.readers {
-		bytes += r.bufferBytes()
+	for _, r := range j.flow.sources.Readers {
+		bytes += r.BufferBytes()
 	}
 	for _, w := range j.workers {
-		rows := cap(w.records.batch.Times)
-		bytes += rows * (recordOverhead + len(w.records.batch.Columns.Cols)*dataflow.CellBytes)
+		rows := cap(w.records.Rows.Times)
+		bytes += rows * (input.RecordOverhead + len(w.records.Rows.Columns.Cols)*dataflow.CellBytes)
 		bytes += w.output.capacity()
 	}
 	return int64(bytes) + j.aheads.queuedBytes()
@@ -185,11 +186,11 @@ func (j *Job) bufferBytes() int64 {
 // read again. No commit may be pending.
 func (j *Job) freeBuffers() {
 	j.aheads.discard()
-	for _, r := range j.flow.sources.readers {
-		r.freeBuffers()
+	for _, r := range j.flow.sources.Readers {
+		r.FreeBuffers()
 	}
 	for _, w := range j.workers { // the graph has pointers to them
-		w.records = recordBatch{}
+		w.records = input.Batch{}
 		w.output.free()
 	}
 	j.drainer.output.free()

@@ -1,4 +1,4 @@
-package engine
+package input
 
 import (
 	"slices"
@@ -20,9 +20,9 @@ type table interface {
 	EndReadAgain(source int, until int64)
 }
 
-// readAgain makes the next job read partitions again from which deletions may be missing, and those that the last job
+// PlanRereads makes the next job read partitions again from which deletions may be missing, and those that the last job
 // was reading again when it ended. It returns Partition.Deletions of all source partitions.
-func readAgain(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
+func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
 	}
@@ -48,29 +48,29 @@ func readAgain(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletion
 	return deletions, nil
 }
 
-// resumeTables tells the table operators where their readers continue. deletions is the result of readAgain.
-func (s *sources) resumeTables(built *plan.Pipeline, deletions []log.Offset) {
+// ResumeTables tells the table operators where their readers continue. deletions is the result of PlanRereads.
+func (s *Sources) ResumeTables(built *plan.Pipeline, deletions []log.Offset) {
 	for source, t := range built.Tables {
-		r := s.readers[source]
+		r := s.Readers[source]
 		s.tables = append(s.tables, t)
 		if t == nil {
 			continue
 		}
 		r.deletions = deletions[source]
-		t.Resume(source, int64(r.next))
-		if r.again > 0 {
+		t.Resume(source, int64(r.Next))
+		if r.RereadUntil > 0 {
 			t.ReadAgain(source)
 		}
 	}
 }
 
 // checkDeletions returns an error if deletions may have been removed since the last epoch that ended at committed.
-func (r *partitionReader) checkDeletions(topics Topics, committed log.Offset) error {
-	p, err := topics.Partition(r.topic, r.partition)
+func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
+	p, err := topics.Partition(r.Topic, r.Partition)
 	if err != nil {
 		return err
 	}
-	if p.Deletions > r.deletions && p.Deletions > committed && (r.stop < 0 || committed < r.stop) {
+	if p.Deletions > r.deletions && p.Deletions > committed && (r.Stop < 0 || committed < r.Stop) {
 		return fault.New(fault.Unavailable, "deletions_removed", "compaction has removed deletions of %s up to offset %d "+
 			"before the query has read them: it reads the partition again", r, p.Deletions)
 	}
@@ -78,15 +78,15 @@ func (r *partitionReader) checkDeletions(topics Topics, committed log.Offset) er
 	return nil
 }
 
-// endReadAgain reports whether a source that is being read again has come to where it was before. If so, rows may be
+// EndReread reports whether a source that is being read again has come to where it was before. If so, rows may be
 // gone.
-func (s *sources) endReadAgain(source int) (ended bool, err error) {
-	r := s.readers[source]
-	if r.again == 0 || r.next < r.again {
+func (s *Sources) EndReread(source int) (ended bool, err error) {
+	r := s.Readers[source]
+	if r.RereadUntil == 0 || r.Next < r.RereadUntil {
 		return false, nil
 	}
 	defer keyed.Recover(&err)
-	s.tables[source].EndReadAgain(source, int64(r.again))
-	r.again = 0
+	s.tables[source].EndReadAgain(source, int64(r.RereadUntil))
+	r.RereadUntil = 0
 	return true, nil
 }

@@ -1,4 +1,4 @@
-package engine
+package input
 
 import (
 	"fmt"
@@ -10,9 +10,9 @@ import (
 	"leat/queries/spec"
 )
 
-// firstCheckpoint decides where a query begins to read and where a bounded run ends. With atCuts, the end of a source
+// FirstCheckpoint decides where a query begins to read and where a bounded run ends. With atCuts, the end of a source
 // that follows cuts is left open, see cuts.endBounded.
-func firstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
+func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}
 	for i := range p.Sources {

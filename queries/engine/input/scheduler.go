@@ -1,37 +1,37 @@
-package engine
+package input
 
 import (
 	"math/rand/v2"
 	"slices"
 )
 
-// maxSkipped is how many steps a partition with rows may have to wait.
-const maxSkipped = 64
+// MaxSkipped is how many steps a partition with rows may have to wait.
+const MaxSkipped = 64
 
-// scheduler chooses the partitions to read next: those with the lowest watermarks, so that the
+// Scheduler chooses the partitions to read next: those with the lowest watermarks, so that the
 // state stays small, unless another one has waited too long.
-type scheduler struct {
-	sources               *sources
+type Scheduler struct {
+	sources               *Sources
 	topics                Topics
 	random                *rand.Rand // nil: by watermark
 	batchRows, sharedRows int
 	picked                []int
-	// waiting: a source has rows and has not been picked.
-	waiting bool
+	// Waiting: a source has rows and has not been picked.
+	Waiting bool
 	// behind: the last pick found more than a batch of rows, so the next one refreshes without counting first.
 	behind bool
 }
 
-// newScheduler returns a scheduler for some sources. If random is not nil, it picks at random. batchRows is the size of
+// NewScheduler returns a scheduler for some sources. If random is not nil, it picks at random. batchRows is the size of
 // a batch, and sharedRows the backlog from which a step may have several partitions.
-func newScheduler(of *sources, topics Topics, random *rand.Rand, batchRows, sharedRows int) scheduler {
-	return scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
+func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, sharedRows int) Scheduler {
+	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
 }
 
-// pick returns at most most sources for the next step in ascending order; none if there is
+// Pick returns at most most sources for the next step in ascending order; none if there is
 // nothing to read. With onlyLowest, sources ahead of the watermark of the query wait, because
 // their rows would add to the state without closing a window.
-func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
+func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
 	// Live traffic leaves a few records in each of many partitions. Looking at all of them again for each step would
 	// take quadratic time.
 	rows := 0
@@ -53,23 +53,23 @@ func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
 	picked := s.picked[:0]
 	for len(picked) < most {
 		best := s.best()
-		if best < 0 || s.sources.readers[best].alone && len(picked) > 0 {
+		if best < 0 || s.sources.Readers[best].Alone && len(picked) > 0 {
 			break
 		}
 		picked = append(picked, best)
-		s.sources.readers[best].chosen = true
-		if s.sources.readers[best].alone {
+		s.sources.Readers[best].chosen = true
+		if s.sources.Readers[best].Alone {
 			break
 		}
 	}
 	slices.Sort(picked)
-	s.waiting = false
-	for _, r := range s.sources.readers {
-		if r.chosen || !r.ready || r.heldBack {
+	s.Waiting = false
+	for _, r := range s.sources.Readers {
+		if r.chosen || !r.Ready || r.HeldBack {
 			r.skipped = 0
 		} else {
 			r.skipped++
-			s.waiting = true
+			s.Waiting = true
 		}
 		r.chosen = false
 	}
@@ -78,9 +78,9 @@ func (s *scheduler) pick(most int, onlyLowest bool) ([]int, error) {
 }
 
 // refresh looks at the ends of the partitions.
-func (s *scheduler) refresh() (err error) {
-	for _, r := range s.sources.readers {
-		if r.ready, err = r.hasRows(s.topics); err != nil {
+func (s *Scheduler) refresh() (err error) {
+	for _, r := range s.sources.Readers {
+		if r.Ready, err = r.Refresh(s.topics); err != nil {
 			return err
 		}
 	}
@@ -89,23 +89,23 @@ func (s *scheduler) refresh() (err error) {
 
 // findReady finds the partitions that still have rows of the last refresh, and those of them that must wait. It returns
 // the number of rows in the others.
-func (s *scheduler) findReady(onlyLowest bool) (rows int) {
-	lowest := s.sources.watermark()
-	for i, r := range s.sources.readers {
-		r.ready = r.ready && r.backlog() > 0
-		r.heldBack = onlyLowest && r.ready && !r.source.Apart && r.limit < 0 && s.sources.times[i].Watermark(i) > lowest
-		if r.ready && !r.heldBack {
-			rows += r.backlog()
+func (s *Scheduler) findReady(onlyLowest bool) (rows int) {
+	lowest := s.sources.Watermark()
+	for i, r := range s.sources.Readers {
+		r.Ready = r.Ready && r.Backlog() > 0
+		r.HeldBack = onlyLowest && r.Ready && !r.Source.Apart && r.Limit < 0 && s.sources.Times[i].Watermark(i) > lowest
+		if r.Ready && !r.HeldBack {
+			rows += r.Backlog()
 		}
 	}
 	return rows
 }
 
 // best returns the source to read first among those not yet chosen; -1 if there is none.
-func (s *scheduler) best() int {
+func (s *Scheduler) best() int {
 	best, seen := -1, 0
-	for i, r := range s.sources.readers {
-		if !r.ready || r.heldBack || r.chosen {
+	for i, r := range s.sources.Readers {
+		if !r.Ready || r.HeldBack || r.chosen {
 			continue
 		}
 		seen++
@@ -124,10 +124,10 @@ func (s *scheduler) best() int {
 }
 
 // before reports whether to read source a before source b.
-func (s *scheduler) before(a, b int) bool {
-	waited, other := s.sources.readers[a].skipped >= maxSkipped, s.sources.readers[b].skipped >= maxSkipped
+func (s *Scheduler) before(a, b int) bool {
+	waited, other := s.sources.Readers[a].skipped >= MaxSkipped, s.sources.Readers[b].skipped >= MaxSkipped
 	if waited != other {
 		return waited
 	}
-	return s.sources.times[a].Watermark(a) < s.sources.times[b].Watermark(b)
+	return s.sources.Times[a].Watermark(a) < s.sources.Times[b].Watermark(b)
 }

@@ -1,4 +1,4 @@
-package engine
+package input
 
 import (
 	"cmp"
@@ -17,26 +17,26 @@ import (
 // watermark that the query had: so they do not hold back the watermark that the other partitions have reached. A
 // bounded run has decided at its start what it reads.
 
-// growth finds partitions that were added to the sources.
-type growth struct {
-	plan   *plan.Plan
-	topics Topics
-	saved  *checkpoint.Checkpoint // always the last one that is durable
+// TopicWatch finds partitions that were added to the sources.
+type TopicWatch struct {
+	Plan   *plan.Plan
+	Topics Topics
+	Saved  *checkpoint.Checkpoint // always the last one that is durable
 }
 
 // newPartitions returns how many partitions of a source have been added to its topic since the last checkpoint.
-func (g *growth) newPartitions(source int) int {
-	from := &g.plan.Sources[source]
-	topic, ok := g.topics.Topic(from.Topic)
-	if saved := &g.saved.Sources[source]; ok && !from.UntilEnd && topic.ID == saved.TopicID {
+func (g *TopicWatch) newPartitions(source int) int {
+	from := &g.Plan.Sources[source]
+	topic, ok := g.Topics.Topic(from.Topic)
+	if saved := &g.Saved.Sources[source]; ok && !from.UntilEnd && topic.ID == saved.TopicID {
 		return max(int(topic.Partitions)-len(saved.Partitions), 0)
 	}
 	return 0
 }
 
-// found reports whether a source has new partitions.
-func (g *growth) found() bool {
-	for i := range g.saved.Sources {
+// HasNewPartitions reports whether a source has new partitions.
+func (g *TopicWatch) HasNewPartitions() bool {
+	for i := range g.Saved.Sources {
 		if g.newPartitions(i) > 0 {
 			return true
 		}
@@ -44,17 +44,17 @@ func (g *growth) found() bool {
 	return false
 }
 
-// withNewPartitions adds the new partitions to the progress of the sources.
-func (g *growth) withNewPartitions() ([]checkpoint.SourceProgress, error) {
-	all := slices.Clone(g.saved.Sources)
-	if g.saved.Deferred != nil { // the job finds them when it has saved its state
+// WithNewPartitions adds the new partitions to the progress of the sources.
+func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
+	all := slices.Clone(g.Saved.Sources)
+	if g.Saved.Deferred != nil { // the job finds them when it has saved its state
 		return all, nil
 	}
 	for i := range all {
-		s, w := &all[i], watermarkAt(g.saved, g.plan, g.plan.Sources[i].Apart)
+		s, w := &all[i], watermarkAt(g.Saved, g.Plan, g.Plan.Sources[i].Apart)
 		for range g.newPartitions(i) {
 			number := len(s.Partitions)
-			p, err := g.topics.Partition(g.plan.Sources[i].Topic, int32(number))
+			p, err := g.Topics.Partition(g.Plan.Sources[i].Topic, int32(number))
 			if err != nil {
 				return nil, err
 			}
@@ -82,15 +82,15 @@ func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.T
 	return w
 }
 
-// checkTopics returns an error if a source topic does not exist, or is another one.
-func (g *growth) checkTopics() error {
-	p := g.plan
+// CheckTopics returns an error if a source topic does not exist, or is another one.
+func (g *TopicWatch) CheckTopics() error {
+	p := g.Plan
 	for i := range p.Sources {
 		name := p.Sources[i].Topic
-		if _, ok := g.topics.Topic(name); ok {
+		if _, ok := g.Topics.Topic(name); ok {
 			continue
 		}
-		if p.IsOnce() && len(g.saved.Sources) > 0 {
+		if p.IsOnce() && len(g.Saved.Sources) > 0 {
 			return errDeletedMeanwhile(name)
 		}
 		return errNoTopic(name)
@@ -98,21 +98,21 @@ func (g *growth) checkTopics() error {
 	if err := g.checkSourceOrder(); err != nil {
 		return p.Misfit(err)
 	}
-	return g.checkReplaced()
+	return g.CheckReplaced()
 }
 
 // checkSourceOrder returns an error if the checkpoint was made for a plan with other sources, or with the same ones in
 // another order. A topic that is created again gets an ID that no topic had before, so it is not taken for that.
-func (g *growth) checkSourceOrder() error {
-	p := g.plan
-	saved := g.saved.Sources
+func (g *TopicWatch) checkSourceOrder() error {
+	p := g.Plan
+	saved := g.Saved.Sources
 	if len(saved) > 0 && len(saved) != len(p.Sources) {
 		return fmt.Errorf("the state is that of %d sources, and the plan has %d", len(saved), len(p.Sources))
 	}
 	var ids []uint64
 	names := p.Topics()
 	for _, name := range names {
-		topic, _ := g.topics.Topic(name)
+		topic, _ := g.Topics.Topic(name)
 		ids = append(ids, topic.ID)
 	}
 	for i := range saved {
@@ -127,13 +127,13 @@ func errDeletedMeanwhile(topic string) error {
 	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
 }
 
-// checkReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
+// CheckReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
 // name of the topic, so records count only if this has been checked after they were read.
-func (g *growth) checkReplaced() error {
-	p := g.plan
-	for i := range g.saved.Sources { // empty before anything has been read
-		topic, ok := g.topics.Topic(p.Sources[i].Topic)
-		if of := &g.saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
+func (g *TopicWatch) CheckReplaced() error {
+	p := g.Plan
+	for i := range g.Saved.Sources { // empty before anything has been read
+		topic, ok := g.Topics.Topic(p.Sources[i].Topic)
+		if of := &g.Saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
 			if p.IsOnce() {
 				return errDeletedMeanwhile(topic.Name)
 			}

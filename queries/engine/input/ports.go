@@ -1,0 +1,19 @@
+// Package input reads the source partitions of a job in batches, and chooses which partition to read next.
+//
+// It also decides where a new query starts, notices topics that have grown or been replaced, and records the read
+// positions in checkpoints. Sources numbers the partitions of all topics of a plan consecutively. A parameter named
+// source is such a number, whereas Reader.Input is an index in Plan.Sources.
+package input
+
+import (
+	"leat/log"
+	"leat/log/bus"
+)
+
+// Topics is the part of the replicated log that readers need, see engine.Topics.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
+}

@@ -1,0 +1,145 @@
+package input
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+
+	"leat/log"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/feeds"
+)
+
+// maxMinReaders is the number of readers that share chunks even if there are more processors: see feeds.Partition.
+const maxMinReaders = 4
+
+// ReadShared fills a batch from a chunk that is shared with other queries. It returns false if the job has to read by
+// itself.
+func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool {
+	if r.feed == nil {
+		return false
+	}
+	if r.chunk == nil {
+		if r.Backlog() < r.sharesFrom {
+			r.feed.SetPosition(r.Next)
+			return false
+		}
+		if r.chunk = r.feed.Acquire(ctx, r.Next); r.chunk == nil {
+			return false
+		}
+		r.cursor = log.Cursor{}
+		r.NoteMisfits(r.chunk.Misfits())
+	}
+	b.Reset()
+	c := r.chunk
+	from, _ := slices.BinarySearch(c.Offsets, r.Next)
+	to, bound := from, r.Bound()
+	if n := len(c.Values); from == 0 && n <= rows && c.ValueBytes <= bytes && c.Offsets[n-1] < bound {
+		to, b.Bytes = n, c.ValueBytes // most batches are whole chunks
+	}
+	for ; to < len(c.Values) && to-from < rows && c.Offsets[to] < bound; to++ {
+		if to > from && b.Bytes+len(c.Values[to]) > bytes {
+			break
+		}
+		b.Bytes += len(c.Values[to])
+	}
+	if to == from {
+		r.skipTo(bound)
+		return true
+	}
+	b.Values, b.Offsets, b.times, b.shared = c.Values[from:to], c.Offsets[from:to], c.Times[from:to], true
+	if r.headers {
+		b.headers = c.Headers[from:to]
+	}
+	if r.keys {
+		b.keys = c.Keys[from:to]
+	}
+	r.feed.Decoded(ctx, c, from, to, &b.Rows)
+	return true
+}
+
+// isShared reports whether other queries need the same records. Then it is better to decode them once for all.
+func (r *Reader) isShared() bool { return r.feed != nil && r.feed.Shared() }
+
+// UsesFeed reports whether the reader holds a shared chunk, or other queries need the same records.
+func (r *Reader) UsesFeed() bool { return r.chunk != nil || r.isShared() }
+
+// ReportPosition tells the feed, if there is one, how far the job has come without it.
+func (r *Reader) ReportPosition() {
+	if r.feed != nil {
+		r.feed.SetPosition(r.Next)
+	}
+}
+
+// InSlot calls process. If the current batch is from a shared chunk, it first waits for a slot, see package feeds.
+func (r *Reader) InSlot(ctx context.Context, process func() error) error {
+	if r.chunk != nil {
+		r.feed.AcquireSlot(ctx, r.chunk)
+		defer r.feed.ReleaseSlot() // also after a panic: other queries need the slot
+	}
+	return process()
+}
+
+// releaseReadChunk releases the chunk once the reader needs no more of its records.
+func (r *Reader) releaseReadChunk() {
+	if c := r.chunk; c != nil && (r.Finished() || r.Next > c.Offsets[len(c.Offsets)-1]) {
+		r.releaseChunk()
+	}
+}
+
+func (r *Reader) releaseChunk() {
+	if r.chunk != nil {
+		r.feed.Release(r.chunk, r.Next)
+		r.chunk = nil
+	}
+}
+
+// Sharing says how readers share decoded records with other queries.
+type Sharing struct {
+	Feeds      *feeds.Cache // nil if nothing is shared
+	MinBacklog int          // a partition is shared only while it has at least this many unread records
+	ReadBytes  int
+	Workers    int
+	Logger     *slog.Logger
+}
+
+// JoinFeeds lets the readers share chunks with other queries.
+func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Sharing) {
+	if o.Feeds == nil {
+		return
+	}
+	readers := s.Readers
+	for i := range saved.Sources {
+		of := &saved.Sources[i]
+		for _, r := range readers[:len(of.Partitions)] {
+			if r.Source.Writer != nil { // the job changes the decoded columns, see operators.ResultKeys
+				continue
+			}
+			if r.Source.DecodesRecords() {
+				continue
+			}
+			r.sharesFrom = o.MinBacklog
+			r.feed = o.Feeds.Join(feeds.Partition{
+				Log: topics, Source: r.Source, TopicID: of.TopicID, Number: r.Partition, Next: r.Next,
+				ReadBytes: o.ReadBytes, MinReaders: max(2, min(o.Workers, maxMinReaders)),
+				Slots: o.Workers, Logger: o.Logger,
+			})
+		}
+		readers = readers[len(of.Partitions):]
+	}
+}
+
+// LeaveFeeds ends the sharing. The readers must not be used again.
+func (s *Sources) LeaveFeeds() {
+	if s == nil {
+		return
+	}
+	for _, r := range s.Readers {
+		if r.feed == nil {
+			continue
+		}
+		r.releaseChunk()
+		r.feed.Leave()
+		r.feed = nil
+	}
+}
