@@ -18,6 +18,7 @@ import (
 	"leat/queries/directory"
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
+	"leat/queries/engine/statebudget"
 	"leat/queries/engine/supervisor"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
@@ -157,8 +158,8 @@ type Manager struct {
 	writers   *writers.Index
 	moments   *moments.Finder
 	snapshots *snapshot.Reader
-	mirrors   *mirrors.Reader // nil without MirrorSources
-	budget    *engine.Budget  // nil if there is no common limit
+	mirrors   *mirrors.Reader     // nil without MirrorSources
+	budget    *statebudget.Budget // nil if there is no common limit
 	isTrial   bool
 }
 

@@ -14,7 +14,7 @@ import (
 	"leat/queries/change"
 	"leat/queries/cleanup"
 	"leat/queries/directory"
-	"leat/queries/engine"
+	"leat/queries/engine/statebudget"
 	"leat/queries/moments"
 	"leat/queries/preview"
 	"leat/queries/results/fetch"
@@ -34,7 +34,7 @@ func (m *Manager) wireRunning() {
 	m.writers = writers.New(c.Topics, c.Docs, c.Spaces, m.catalogue, m.mirrors)
 	m.moments = &moments.Finder{Log: c.Moments, Topics: c.Topics, Docs: c.Docs}
 	if c.StateBytes > 0 {
-		m.budget = engine.NewBudget(c.StateBytes, c.Memory)
+		m.budget = statebudget.New(c.StateBytes, c.Memory)
 	}
 	m.runner = runner.New(runner.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Spaces: c.Spaces, Nodes: c.Nodes,

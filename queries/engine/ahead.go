@@ -139,7 +139,7 @@ func (s *aheads) roomFor(partitions int, frugal bool) int {
 // admit reports whether the job may read ahead. At most as many jobs of a node do so as there are workers. They keep
 // the processors busy, and the fronts of further jobs would only take memory. It adds the fronts to the lease.
 func (s *aheads) admit() bool {
-	if s.admitted || !s.flow.account.admitReadAhead(s.flow.crew.Len()) {
+	if s.admitted || !s.flow.account.AdmitReadAhead(s.flow.crew.Len()) {
 		return s.admitted
 	}
 	reserve := func(frugal bool) bool {
@@ -156,7 +156,7 @@ func (s *aheads) admit() bool {
 // resign lets another job read ahead. This one still takes the fronts of the partitions that it has begun.
 func (s *aheads) resign() {
 	if s.admitted {
-		s.flow.account.endReadAhead()
+		s.flow.account.EndReadAhead()
 		s.admitted = false
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"leat/log"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
+	"leat/queries/engine/statebudget"
 	"leat/queries/querytest"
 )
 
@@ -86,7 +87,7 @@ func readingAhead(t *testing.T, spec string, rows []string) (*Job, *lane) {
 }
 
 // readingAheadWithin is readingAhead for a job that shares a budget.
-func readingAheadWithin(t *testing.T, budget *Budget, spec string, rows []string) (*Job, *lane) {
+func readingAheadWithin(t *testing.T, budget *statebudget.Budget, spec string, rows []string) (*Job, *lane) {
 	t.Helper()
 	b := querytest.Bus(t, rows)
 	c := trialConfig(b, querytest.Plan(t, b, spec), Options{Workers: 2, Backlog: 1, BatchRows: 10})
@@ -151,7 +152,7 @@ func TestFrontsOfUnnest(t *testing.T) {
 // TestFewJobsReadAhead: the memory of fronts does not grow with the number of queries that have a backlog.
 func TestFewJobsReadAhead(t *testing.T) {
 	t.Parallel()
-	budget, rows := NewBudget(1<<30, nil), randomRows(testenv.Rand(t), 500)
+	budget, rows := statebudget.New(1<<30, nil), randomRows(testenv.Rand(t), 500)
 	begins := func() (*Job, bool) {
 		j, r := readingAheadWithin(t, budget, sharedSpec, rows)
 		j.aheads.start()

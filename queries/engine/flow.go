@@ -15,6 +15,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
+	"leat/queries/engine/statebudget"
 	"leat/queries/plan"
 	"leat/queries/spec"
 )
@@ -30,7 +31,7 @@ type flow struct {
 	topics  Topics
 	values  Values
 	clock   Clock
-	account *stateAccount
+	account *statebudget.Account
 	lease   *admission.Lease // only the goroutine of the job uses it
 
 	graph    *dataflow.Graph

@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/testenv"
+	"leat/queries/engine/statebudget"
 	"leat/queries/querytest"
 )
 
@@ -111,7 +112,7 @@ func TestNoValuesSpillBesideRelease06(t *testing.T) {
 		s := newSpillTrial(t, in, all[name]+hotLimit, Options{BatchRows: 40, EpochRows: 40})
 		s.config.Version = querytest.AtVersion(feature.V06)
 		_, err := RunTrial(t.Context(), s.config, nil)
-		if f := fault.As(err); f == nil || f.Code != codeStateLimit || s.hasKeyedLog() != spills {
+		if f := fault.As(err); f == nil || f.Code != statebudget.CodeStateLimit || s.hasKeyedLog() != spills {
 			t.Fatalf("%s ends with %v; it has a keyed log: %v", name, err, s.hasKeyedLog())
 		}
 		s.config.Owner, s.config.Version = "upgraded", nil

@@ -15,6 +15,7 @@ import (
 	"leat/queries/engine/admission"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
+	"leat/queries/engine/statebudget"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -48,8 +49,8 @@ type Config struct {
 	SkipDeleted bool
 	// Options may be zero.
 	Options Options
-	Budget  *Budget      // memory limit for state, shared with other jobs; nil = none
-	Feeds   *feeds.Cache // decoded records that jobs share; nil = none
+	Budget  *statebudget.Budget // memory limit for state, shared with other jobs; nil = none
+	Feeds   *feeds.Cache        // decoded records that jobs share; nil = none
 	// Admission limits the memory for buffers, shared with other jobs; nil = no limit. It excludes ReadOnce.
 	Admission *admission.Controller
 	// Turns limits how often the job commits once it has caught up; nil = it commits whenever records have come.
@@ -129,7 +130,7 @@ type Job struct {
 	state         *jobState
 	keyed         *keyedState // a part of state
 	deferral      deferral
-	account       *stateAccount
+	account       *statebudget.Account
 	meter         jobMeter
 	limits        *stateLimits // a part of state
 	workspace     workspace
@@ -173,7 +174,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	}
 	j.flow.lease = j.admission.NewLease()
 	defer j.flow.lease.Close()
-	defer j.account.release()
+	defer j.account.Release()
 	defer j.keyed.close()
 	defer func() { j.flow.sources.LeaveFeeds() }()
 	defer func() { j.cuts.close() }()
@@ -204,7 +205,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 }
 
 func (j *Job) run(ctx context.Context) (err error) {
-	defer headroom.Recover(&err, j.account.explainShortage)
+	defer headroom.Recover(&err, j.account.ExplainShortage)
 	if err := j.open(ctx); err != nil {
 		return err
 	}
@@ -333,7 +334,7 @@ func (j *Job) pause(ctx context.Context) error {
 		return err
 	}
 	j.meterOutput()
-	if err := j.account.correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
+	if err := j.account.Correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
 		return err
 	}
 	if err := j.fitState(ctx); err != nil {

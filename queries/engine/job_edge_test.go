@@ -13,11 +13,13 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/input"
+	"leat/queries/engine/statebudget"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -469,14 +471,14 @@ func TestBudgetIsReleased(t *testing.T) {
 	for _, limit := range []int64{0, 1} {
 		b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`, `{"t":2,"k":"b"}`})
 		config := trialConfig(b, querytest.Plan(t, b, liveSpec), Options{StateLimit: limit, EpochRows: 1})
-		config.Budget = NewBudget(1<<20, nil)
+		node := memory.NewBudget(1 << 30)
+		reserved := node.Pool(memory.PinnedState).Used
+		config.Budget = statebudget.New(1<<20, node)
 		ctx, stop := context.WithTimeout(t.Context(), testenv.Patience)
 		defer stop()
 		var most int64
 		b.Interfere(func(int, bus.Txn) fakebus.Outcome {
-			config.Budget.mu.Lock()
-			defer config.Budget.mu.Unlock()
-			if most = max(most, config.Budget.reserved); most > 0 && limit == 0 {
+			if most = max(most, reserved()); most > 0 && limit == 0 {
 				stop() // the other job is ended by its limit
 			}
 			return fakebus.Pass
@@ -484,8 +486,8 @@ func TestBudgetIsReleased(t *testing.T) {
 		if err := NewJob(config).Run(ctx); err == nil || (fault.KindOf(err) == fault.Unprocessable) != (limit > 0) {
 			t.Errorf("limit %d: %v", limit, err)
 		}
-		if limit == 0 && most == 0 || config.Budget.reserved != 0 {
-			t.Errorf("limit %d: %d bytes were reserved, and %d still are", limit, most, config.Budget.reserved)
+		if limit == 0 && most == 0 || reserved() != 0 {
+			t.Errorf("limit %d: %d bytes were reserved, and %d still are", limit, most, reserved())
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/keyedlog"
+	"leat/queries/engine/statebudget"
 	"leat/queries/results/output"
 )
 
@@ -34,8 +35,8 @@ type keyedState struct {
 	logged bool         // the keyed log has it; otherwise the state log does
 	misses int64        // of earlier jobs and stores
 
-	allowance int64   // memory that it may take, see allow
-	ceiling   ceiling // lowers the allowance while the process is short of memory
+	allowance int64               // memory that it may take, see allow
+	ceiling   statebudget.Ceiling // lowers the allowance while the process is short of memory
 
 	rewriting    bool
 	rewriteFrom  log.Offset // where the log will begin

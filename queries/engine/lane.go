@@ -7,6 +7,7 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/queries/engine/input"
+	"leat/queries/engine/statebudget"
 )
 
 // lane is a source partition as the workers see it. Its records come from the read-ahead queue while it has one, and
@@ -64,7 +65,7 @@ func (r *lane) noteFanOut(records, rows int) {
 
 // explain adds the position of the reader to an error of the operators, unless the state is too large.
 func (r *lane) explain(err error) error {
-	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == codeStateLimit {
+	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == statebudget.CodeStateLimit {
 		return err
 	}
 	return fmt.Errorf("process %s at offset %d: %w", r, r.Next, err)

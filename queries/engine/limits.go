@@ -6,6 +6,7 @@ import (
 
 	"leat/internal/fault"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/statebudget"
 )
 
 // A query has two limits. That of its memory makes state continue on disk, see spill.go, and fails the query only if
@@ -24,12 +25,12 @@ type stateLimits struct {
 }
 
 // memoryLimit returns what the state may take, and what to advise if it takes more.
-func (l *stateLimits) memoryLimit() stateLimit {
+func (l *stateLimits) memoryLimit() statebudget.Limit {
 	const (
 		smaller = `rebuild the query with smaller groups or fewer open windows`
 		onNode  = "create the query on a node, where state continues on disk"
 	)
-	a := stateLimit{bytes: l.options.memoryLimit, spills: l.keyed.spills()}
+	a := statebudget.Limit{Bytes: l.options.memoryLimit, Spills: l.keyed.spills()}
 	switch {
 	case !l.transient:
 		query, top, collect := l.plan.Subject(), `groups that "top" keeps`, "collect"
@@ -39,23 +40,23 @@ func (l *stateLimits) memoryLimit() stateLimit {
 		resident := fmt.Sprintf("the values of one group in aggregates such as %s have to fit in memory, as do the list "+
 			"of open windows, the open sessions of one group, and the %s; during a rolling upgrade, windows and joins of "+
 			"streams may not spill at all", collect, top)
-		a.memoryAdvice = "give the node more memory, pause other queries, or rebuild the query with shorter windows, " +
+		a.MemoryAdvice = "give the node more memory, pause other queries, or rebuild the query with shorter windows, " +
 			"fewer groups, or fewer values in aggregates such as " + collect
-		a.limitAdvice = fmt.Sprintf("%s; raise %s with %s, or %s", resident, query.OptionName("max_state_bytes"),
+		a.LimitAdvice = fmt.Sprintf("%s; raise %s with %s, or %s", resident, query.OptionName("max_state_bytes"),
 			query.Edit(), smaller)
-		a.budgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
+		a.BudgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
 			resident, smaller)
 		return a
-	case a.bytes == l.plan.MaxStateBytes:
-		a.limitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
+	case a.Bytes == l.plan.MaxStateBytes:
+		a.LimitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
 	default:
-		a.limitAdvice = "this run keeps all state in memory; give it fewer records"
+		a.LimitAdvice = "this run keeps all state in memory; give it fewer records"
 	}
 	if l.keyed.store != nil {
-		a.limitAdvice += ", or " + onNode
+		a.LimitAdvice += ", or " + onNode
 	}
-	a.memoryAdvice = "this run keeps all state in memory; give it fewer records, or more memory"
-	a.budgetAdvice = "this run keeps all state in memory; start the node with a higher --max-state-bytes"
+	a.MemoryAdvice = "this run keeps all state in memory; give it fewer records, or more memory"
+	a.BudgetAdvice = "this run keeps all state in memory; start the node with a higher --max-state-bytes"
 	return a
 }
 
@@ -99,7 +100,7 @@ func (l *stateLimits) hasRoom() bool {
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
 		return false
 	}
-	return !nearlyFull(l.residentBytes(), a.maxBytes()) && !nearlyFull(l.diskUse()) && a.halfFree()
+	return !nearlyFull(l.residentBytes(), a.MaxBytes()) && !nearlyFull(l.diskUse()) && a.HalfFree()
 }
 
 // check fails if the state takes more memory than the query may use, or than all queries of the node may use
@@ -108,7 +109,7 @@ func (l *stateLimits) check() error {
 	if err := l.checkDisk(); err != nil {
 		return err
 	}
-	return l.account.settle(l.residentBytes())
+	return l.account.Settle(l.residentBytes())
 }
 
 // checkDisk fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
@@ -121,7 +122,7 @@ func (l *stateLimits) checkDisk() error {
 	if !l.transient {
 		how = " with " + query.Edit() + ", and the query continues"
 	}
-	return fault.New(fault.Unprocessable, codeStateLimit,
+	return fault.New(fault.Unprocessable, statebudget.CodeStateLimit,
 		`query %q has %d bytes of state to keep on disk, more than the %d of %s: raise that%s`,
 		l.plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
 }
@@ -139,8 +140,8 @@ func (l *stateLimits) warnings() (all []string) {
 				"fails%s", checkpoint.FullState, fullPercent, most, where, l.raise(setting)))
 		}
 	}
-	most, setting := l.account.maxBytes(), ""
-	if budget := l.account.budgetBytes(); budget < most {
+	most, setting := l.account.MaxBytes(), ""
+	if budget := l.account.BudgetBytes(); budget < most {
 		most, setting = budget, "--max-state-bytes"
 	} else if most == l.plan.MaxStateBytes {
 		setting = "max_state_bytes"

@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/statebudget"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
@@ -128,26 +129,26 @@ func TestStateLimitWithinABatch(t *testing.T) {
 	longArray := []string{`{"t":1,"id":1,"s":"` + strings.Repeat("x", 30_000) + `","a":` + zeros(10_000) + `}`}
 	wantLittleMemory(t, 150<<20, []memoryCase{
 		{name: "state of groups", query: ofStream + `"group_by":[{"g":` + uniqueText + `}],` + countedByDay, records: medium,
-			failure: codeStateLimit},
-		{name: "state of aggregates", records: medium, failure: codeStateLimit,
+			failure: statebudget.CodeStateLimit},
+		{name: "state of aggregates", records: medium, failure: statebudget.CodeStateLimit,
 			query: ofStream + `"group_by":["id"],"window":{"tumbling":"1d"},"aggregate":{"m":"max(repeat(s, w))"}`},
-		{name: "state of sessions", records: medium, failure: codeStateLimit,
+		{name: "state of sessions", records: medium, failure: statebudget.CodeStateLimit,
 			query: ofStream + `"window":{"session":"1m"},"aggregate":{"m":"collect(repeat(s, w))"}`},
-		{name: "state of lag", records: wide, failure: codeStateLimit,
+		{name: "state of lag", records: wide, failure: statebudget.CodeStateLimit,
 			query: ofStream + `"lag":{"by":["id"],"values":{"p":` + longText + `},"within":"1h"}`},
-		{name: "state with a value that is looked up", records: medium[:300], failure: codeStateLimit,
+		{name: "state with a value that is looked up", records: medium[:300], failure: statebudget.CodeStateLimit,
 			query: ofStream + withLookup + `"distinct":{"by":["id"],"within":"1h"},"select":{"has":"v != nil"}`},
-		{name: "state with a record for each element", records: longArray, failure: codeStateLimit,
+		{name: "state with a record for each element", records: longArray, failure: statebudget.CodeStateLimit,
 			query: ofElements + `"distinct":{"by":["e"],"within":"1h"},"select":{"has":"s != nil"}`},
-		{name: "state with the pairs of a join", records: medium[:70], failure: codeStateLimit, query: ofJoin +
+		{name: "state with the pairs of a join", records: medium[:70], failure: statebudget.CodeStateLimit, query: ofJoin +
 			`"on":[["k","k"]]},"window":{"tumbling":"1d"},` +
 			`"aggregate":{"m":"collect(repeat(left.s, left.w))"}`},
-		{name: "state of top", records: wide, failure: codeStateLimit, query: ofStream + `"group_by":["id","s","w"],` +
+		{name: "state of top", records: wide, failure: statebudget.CodeStateLimit, query: ofStream + `"group_by":["id","s","w"],` +
 			countedByDay + `,"select":{"n":"n","p":` + uniqueText + `},"top":{"n":1,"by":"n","per":["p"]}`},
-		{name: "state of top for a table", records: wide, failure: codeStateLimit,
+		{name: "state of top for a table", records: wide, failure: statebudget.CodeStateLimit,
 			query: ofTable + `"group_by":["id","s","w"],"aggregate":{"n":"count()"},` +
 				`"select":{"p":` + uniqueText + `},"top":{"n":1,"by":"p"}`},
-		{name: "state of lookups for a table", records: wide, failure: codeStateLimit,
+		{name: "state of lookups for a table", records: wide, failure: statebudget.CodeStateLimit,
 			query: ofTable + withLookup + `"select":{"id":"id","has":"v != nil"}`},
 	})
 }

@@ -47,7 +47,7 @@ func (j *Job) meterInput() error {
 		bytes += minFronts * batch
 	}
 	m.input = max(m.input, bytes)
-	return j.account.report()
+	return j.account.Report()
 }
 
 // A metered step reads at most 1/meteredStepDivisor of the size of the state, or minMeteredStepBytes if that is more.
@@ -64,7 +64,7 @@ func (j *Job) meteredStepBytes() int {
 	if j.meter.report == nil || !j.flow.stateful {
 		return math.MaxInt
 	}
-	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.settledBytes()/meteredStepDivisor))
+	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.SettledBytes()/meteredStepDivisor))
 }
 
 // meterOutput is called when output may have been added to the epoch.

@@ -12,6 +12,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/engine/statebudget"
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -95,7 +96,7 @@ func TestOnceStoresNoPairs(t *testing.T) {
 		t.Errorf("%d pairs in several epochs: %v", len(rows), err)
 	}
 	_, err = runOnce(t.Context(), b, planOnce(t, b, crossJoin+`,"group_by":["left.v","right.v","third.v"]`), small)
-	if f := fault.As(err); f == nil || f.Code != codeStateLimit {
+	if f := fault.As(err); f == nil || f.Code != statebudget.CodeStateLimit {
 		t.Errorf("a group for each pair gives %v", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"leat/queries/engine/statebudget"
 	"leat/queries/plan"
 )
 
@@ -111,9 +112,9 @@ func setDefault[T int | int64](n *T, value T) {
 	}
 }
 
-// stateLimit returns the memory that the state of a query may take, apart from the budget.
+// Limit returns the memory that the state of a query may take, apart from the budget.
 func (o *Options) stateLimit(of *plan.Plan) int64 {
-	limit := int64(noLimit)
+	limit := int64(statebudget.NoLimit)
 	if of.MaxStateBytes > 0 {
 		limit = min(limit, of.MaxStateBytes)
 	}

@@ -100,7 +100,7 @@ func (j *Job) wait(ctx context.Context) error {
 	idle, logTime, writers := j.eventTime.timers()
 	events := slices.Grow([]any{
 		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.readers.first,
-		j.changes.timer(), j.time.timer(), j.quiet.timer(), j.account.pressed(),
+		j.changes.timer(), j.time.timer(), j.quiet.timer(), j.account.Pressed(),
 	}, len(news))
 	for _, changed := range news {
 		events = append(events, changed)

@@ -71,7 +71,7 @@ func (k *keyedState) restoreEntry() func(key, value []byte, deleted bool) error 
 		if unchecked += len(key) + len(value); unchecked >= checkBytes && k.copy != nil {
 			held := k.store.Usage().Memory
 			unchecked = 0
-			if held > min(k.allowance, k.ceiling.adjust(held)) {
+			if held > min(k.allowance, k.ceiling.Adjust(held)) {
 				return errNoRoom
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"math"
 
 	"leat/internal/feature"
+	"leat/queries/engine/statebudget"
 )
 
 // Keyed state that does not fit in memory is read from a local copy of its log. Entries can leave memory only when the
@@ -59,7 +60,7 @@ func (k *keyedState) stepBytes() int {
 	if !k.spills() {
 		return math.MaxInt
 	}
-	return int(min(max(k.allowance/8, stepGrowth/8), 2*stepGrowth))
+	return int(min(max(k.allowance/8, statebudget.StepGrowth/8), 2*statebudget.StepGrowth))
 }
 
 // rowsOfWideState returns how many records a step may have if each reads an entry from disk. That entry may be far
@@ -79,12 +80,12 @@ func (k *keyedState) rowsOfWideState() int {
 func (k *keyedState) allow(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
-	own := max(0, k.account.maxBytes()-k.graph.ResidentBytes()+spillable)
+	own := max(0, k.account.MaxBytes()-k.graph.ResidentBytes()+spillable)
 	if k.options.keyedMemory > 0 {
 		own = min(own, k.options.keyedMemory)
 	}
-	own = min(own, k.ceiling.adjust(held))
-	k.allowance = min(own, k.account.share(min(own, wanted), held))
+	own = min(own, k.ceiling.Adjust(held))
+	k.allowance = min(own, k.account.Share(min(own, wanted), held))
 }
 
 // room returns the part of the allowance that the Spillers leave to the keyed state. Those that are in the middle of

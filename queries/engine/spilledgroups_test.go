@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/testenv"
+	"leat/queries/engine/statebudget"
 	"leat/queries/querytest"
 )
 
@@ -99,7 +100,7 @@ func TestGroupThatIsReadBackHasToFit(t *testing.T) {
 			s := newSpillTrial(t, in, limited+rest, Options{BatchRows: 50, EpochRows: 50})
 			_, err := RunTrial(t.Context(), s.config, nil)
 			f := fault.As(err)
-			failed := f != nil && f.Code == codeStateLimit && strings.Contains(err.Error(), "such as collect")
+			failed := f != nil && f.Code == statebudget.CodeStateLimit && strings.Contains(err.Error(), "such as collect")
 			if keys == 1 && !failed || keys > 1 && err != nil || s.marks == 0 {
 				t.Errorf("%s with %d keys: %v, after %d spills", rest, keys, err, s.marks)
 			}
@@ -157,7 +158,7 @@ func TestNothingSpillsBesideRelease05(t *testing.T) {
 	s := newSpillTrial(t, in, countsOfKeys+`,"max_state_bytes":100000`, Options{BatchRows: 100, EpochRows: 100})
 	s.config.Version = querytest.AtVersion(feature.V05)
 	_, err := RunTrial(t.Context(), s.config, nil)
-	if f := fault.As(err); f == nil || f.Code != codeStateLimit || !strings.Contains(err.Error(), "100000 it may hold") {
+	if f := fault.As(err); f == nil || f.Code != statebudget.CodeStateLimit || !strings.Contains(err.Error(), "100000 it may hold") {
 		t.Errorf("the query ends with %v", err)
 	}
 	if s.marks > 0 || s.hasKeyedLog() {

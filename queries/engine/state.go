@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/operators/aggregates"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/statebudget"
 	"leat/queries/plan"
 )
 
@@ -18,7 +19,7 @@ type stateConfig struct {
 	plan      *plan.Plan
 	topics    Topics
 	logs      *store
-	account   *stateAccount
+	account   *statebudget.Account
 	version   feature.Source // of the cluster; it decides what may spill
 	holdCopy  func() Copy    // returns the local copy, or nil if all state has to fit in memory
 	isBehind  func() bool    // reports whether the job has unread records, or the operators hold more output
@@ -67,7 +68,7 @@ func (s *jobState) open(built *plan.Pipeline, workers *crew.Crew, o stateOptions
 	s.env.graph, s.env.spilledValues, s.env.crew, s.env.options = built.Graph, built.SpilledValues, workers, o
 	s.keyed.open()
 	s.keyed.followVersion()
-	s.env.account.setLimit(s.limits.memoryLimit())
+	s.env.account.SetLimit(s.limits.memoryLimit())
 }
 
 // restore loads the state of the saved checkpoint into the operators, and opens them. store.findStateEnd must have been

@@ -7,6 +7,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/input"
+	"leat/queries/engine/statebudget"
 	"leat/queries/moments"
 	"leat/queries/plan"
 )
@@ -36,7 +37,7 @@ func NewJob(c Config) *Job {
 	if c.Meter != nil {
 		j.meter.report, meter = c.Meter, j.meter.set
 	}
-	j.account = newAccount(c.Plan.Name, c.Budget, c.Yields, meter)
+	j.account = statebudget.NewAccount(c.Plan.Name, c.Budget, c.Yields, meter)
 	j.makeState(&c)
 	j.connectProcessing(&c)
 	j.connectState(&c)

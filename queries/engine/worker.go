@@ -86,7 +86,7 @@ func (w *worker) process(ctx context.Context) error {
 				return nil
 			}
 			read += f.Bytes
-			if err := w.finishFront(ctx, r, f); err != nil || w.flow.account.endsStep() {
+			if err := w.finishFront(ctx, r, f); err != nil || w.flow.account.EndsStep() {
 				return err
 			}
 			continue
@@ -145,7 +145,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		r.consume(&w.records)
 		runtime.Gosched() // the epoch before is being committed
 		// Batches of large values end the step, so that the state is measured.
-		ends := r.fitting > 0 || w.flow.account.endsStep()
+		ends := r.fitting > 0 || w.flow.account.EndsStep()
 		if r.fitting += (r.fitting + 3) / 4; r.fitting >= w.flow.options.BatchRows {
 			r.fitting = 0
 		}

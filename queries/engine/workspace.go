@@ -90,7 +90,7 @@ func (w *workspace) beforeStep(ctx context.Context) (interrupted bool, err error
 		return true, err
 	}
 	w.owesStep = true
-	return true, w.queue(ctx, work, 0, w.flow.account.pressed()) // state can spill only in a turn
+	return true, w.queue(ctx, work, 0, w.flow.account.Pressed()) // state can spill only in a turn
 }
 
 // beforeDisk acquires the lease before state moves to or from the disk.

@@ -11,6 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/statebudget"
 )
 
 // longCommits makes each transaction take longer than a turn.
@@ -29,7 +30,7 @@ func (s *spillTrial) runInTurns() (got Trial, waits int) {
 		node, inner := memory.NewBudget(1<<30), spillTrial{t: t, bus: s.bus, copy: s.copy, config: s.config}
 		c := &inner.config
 		c.Admission = admission.NewController(node.Pool(memory.QueryBuffers), 1, buffers, bubbleClock{})
-		c.Docs, c.Budget = longCommits{c.Docs}, NewBudget(1<<30, node)
+		c.Docs, c.Budget = longCommits{c.Docs}, statebudget.New(1<<30, node)
 		c.Report = func(a activity.Activity) {
 			if a.Phase == activity.Queued {
 				waits++

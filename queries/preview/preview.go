@@ -18,6 +18,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/statebudget"
 	"leat/queries/engine/supervisor"
 	"leat/queries/monitor"
 	"leat/queries/plan"
@@ -62,8 +63,8 @@ type Config struct {
 	Catalogue  *catalogue.Catalogue
 	Writers    *writers.Index
 	Options    engine.Options
-	Budget     *engine.Budget // shared with the jobs of queries; nil if there is no common limit
-	StateBytes int64          // limit of the state of one job
+	Budget     *statebudget.Budget // shared with the jobs of queries; nil if there is no common limit
+	StateBytes int64               // limit of the state of one job
 	// Values returns the namespaces for lookups, whose reads stop waiting when ctx ends. Its result may be nil.
 	Values func(ctx context.Context) engine.Values
 	// Names returns the environment in which a spec resolves the current queries and tables.

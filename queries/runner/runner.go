@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/statebudget"
 	"leat/queries/engine/supervisor"
 	"leat/queries/engine/turns"
 	"leat/queries/mirrors"
@@ -50,7 +51,7 @@ type Config struct {
 	CommitRate int
 	HoldCopy   func(id string) engine.Copy
 
-	Budget  *engine.Budget // limits the state of all jobs together; nil for no limit
+	Budget  *statebudget.Budget // limits the state of all jobs together; nil for no limit
 	Writers *writers.Index
 	Moments *moments.Finder
 	Mirrors *mirrors.Reader // nil if there are no Kafka sources

@@ -1,4 +1,4 @@
-package engine
+package statebudget
 
 import (
 	"math"
@@ -18,8 +18,8 @@ type claim struct {
 	pressed      chan struct{} // has an element if the job may hold more than its share
 }
 
-// share records the memory that the keyed state wants and holds, and returns what it may hold.
-func (r *reservation) share(wanted, held int64) int64 {
+// Share records the memory that the keyed state wants and holds, and returns what it may hold.
+func (r *reservation) Share(wanted, held int64) int64 {
 	b := r.budget
 	if b == nil {
 		return math.MaxInt64
@@ -68,16 +68,16 @@ func (b *Budget) divide(except *claim) (share int64) {
 	return share
 }
 
-// pressed returns a channel that gets an element when the job should call share again; nil if it has never called it.
-func (r *reservation) pressed() <-chan struct{} {
+// Pressed returns a channel that gets an element when the job should call share again; nil if it has never called it.
+func (r *reservation) Pressed() <-chan struct{} {
 	if r.claim == nil {
 		return nil
 	}
 	return r.claim.pressed
 }
 
-// release returns all memory of the job to the budget.
-func (r *reservation) release() {
+// Release returns all memory of the job to the budget.
+func (r *reservation) Release() {
 	r.resize(0)
 	b := r.budget
 	if r.claim != nil {

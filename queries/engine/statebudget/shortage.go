@@ -1,4 +1,4 @@
-package engine
+package statebudget
 
 import (
 	"leat/internal/fault"
@@ -37,7 +37,7 @@ func (w *growthWatch) due(held int64) (next int64) {
 }
 
 // checkHeadroom fails if state that has to stay in memory grows, and the process has no room for more of it.
-func (a *stateAccount) checkHeadroom(held int64) error {
+func (a *Account) checkHeadroom(held int64) error {
 	grows := held/overdrawnStep > a.watch.held/overdrawnStep
 	next := a.watch.due(held)
 	if grows && a.budget.isOverdrawn() {
@@ -45,26 +45,26 @@ func (a *stateAccount) checkHeadroom(held int64) error {
 	}
 	if next > 0 {
 		if err := headroom.Check(next); err != nil {
-			return a.explainShortage(err)
+			return a.ExplainShortage(err)
 		}
 	}
 	return nil
 }
 
-func (a *stateAccount) explainShortage(cause error) error {
-	return fault.New(fault.Unprocessable, codeStateLimit, "query %q has run out of memory: %v: %s",
-		a.query, cause, a.limit.memoryAdvice)
+func (a *Account) ExplainShortage(cause error) error {
+	return fault.New(fault.Unprocessable, CodeStateLimit, "query %q has run out of memory: %v: %s",
+		a.query, cause, a.limit.MemoryAdvice)
 }
 
-// ceiling limits the memory of keyed state after the process has been short of memory. The zero value is no limit.
-type ceiling struct {
+// Ceiling limits the memory of keyed state after the process has been short of memory. The zero value is no limit.
+type Ceiling struct {
 	bytes int64
 	watch growthWatch
 }
 
-// adjust takes the memory that the keyed state holds now, and returns the most that it may hold. That falls by a third
+// Adjust takes the memory that the keyed state holds now, and returns the most that it may hold. That falls by a third
 // at each shortage, and rises slowly otherwise.
-func (c *ceiling) adjust(held int64) int64 {
+func (c *Ceiling) Adjust(held int64) int64 {
 	switch next := c.watch.due(held); {
 	case next == 0:
 	case headroom.IsTight() || headroom.Check(next+held/3+copyBytes) != nil:
@@ -73,7 +73,7 @@ func (c *ceiling) adjust(held int64) int64 {
 		c.bytes += next / 2
 	}
 	if c.bytes == 0 {
-		return noLimit
+		return NoLimit
 	}
 	return c.bytes
 }

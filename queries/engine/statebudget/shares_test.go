@@ -1,4 +1,4 @@
-package engine
+package statebudget
 
 import (
 	"slices"
@@ -18,14 +18,14 @@ func TestKeyedStateSharesTheBudget(t *testing.T) {
 		{"one of the large ones fits", 0, []int64{20, 80, 4000}, []int64{100, 100, 100}},
 		{"windows come first", 150, []int64{500, 500}, []int64{50, 50}},
 	} {
-		b := NewBudget(300*mib, nil)
+		b := New(300*mib, nil)
 		windows := reservation{budget: b}
 		windows.resize(c.resident * mib)
 		jobs, got := make([]reservation, len(c.wanted)), make([]int64, len(c.wanted))
 		for range 2 { // in the second round each knows of the others
 			for i := range jobs {
 				jobs[i].budget = b
-				got[i] = jobs[i].share(c.wanted[i]*mib, 0) / mib
+				got[i] = jobs[i].Share(c.wanted[i]*mib, 0) / mib
 			}
 		}
 		if !slices.Equal(got, c.shares) {
@@ -38,18 +38,18 @@ func TestRestingJobIsAskedForItsMemory(t *testing.T) {
 	t.Parallel()
 	const mib = 1 << 20
 	for name, grow := range map[string]func(*reservation){
-		"keyed state": func(r *reservation) { r.share(150*mib, 0) },
+		"keyed state": func(r *reservation) { r.Share(150*mib, 0) },
 		"windows":     func(r *reservation) { r.resize(150 * mib) },
 	} {
-		b := NewBudget(300*mib, nil)
+		b := New(300*mib, nil)
 		resting, other := reservation{budget: b}, reservation{budget: b}
-		resting.share(150*mib, 150*mib)
+		resting.Share(150*mib, 150*mib)
 		grow(&other)
-		if len(resting.pressed()) == 0 || resting.share(150*mib, 150*mib) != 100*mib {
+		if len(resting.Pressed()) == 0 || resting.Share(150*mib, 150*mib) != 100*mib {
 			t.Errorf("%s of another job has grown, and the resting one may keep its memory", name)
 		}
-		other.release()
-		if resting.share(150*mib, 100*mib) != 200*mib {
+		other.Release()
+		if resting.Share(150*mib, 100*mib) != 200*mib {
 			t.Errorf("the job with %s has ended, and its memory is not free", name)
 		}
 	}

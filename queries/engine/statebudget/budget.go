@@ -1,4 +1,8 @@
-package engine
+// Package statebudget limits the memory of query state.
+//
+// A Budget is shared by all jobs of a node. Each job has an Account, which its operators charge while they work. State
+// that must stay in memory fails its query at a limit. State that can spill to disk gets a fair share of the rest.
+package statebudget
 
 import (
 	"sync"
@@ -25,8 +29,8 @@ type Budget struct {
 	ahead          int      // jobs that read ahead
 }
 
-// NewBudget returns a budget of at most max bytes within that of a node, which may be nil.
-func NewBudget(max int64, node *memory.Budget) *Budget {
+// New returns a budget of at most max bytes within that of a node, which may be nil.
+func New(max int64, node *memory.Budget) *Budget {
 	b := &Budget{max: max, pinned: node.Pool(memory.PinnedState), spillable: node.Pool(memory.SpillableState)}
 	b.spillable.OnPressure(func(int64) {
 		b.mu.Lock()
@@ -102,8 +106,8 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	return others, true
 }
 
-// halfFree reports whether at least half of the budget is free.
-func (r *reservation) halfFree() bool {
+// HalfFree reports whether at least half of the budget is free.
+func (r *reservation) HalfFree() bool {
 	b := r.budget
 	if b == nil {
 		return true
