@@ -12,6 +12,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epochstore"
 	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/results/output"
@@ -34,7 +35,7 @@ const maxClaims = 3
 type claimEnv struct {
 	plan      *plan.Plan
 	topics    Topics
-	store     *store
+	store     *epochstore.Store
 	growth    *input.TopicWatch
 	eventTime *tracker
 
@@ -56,7 +57,7 @@ type claimer struct {
 // run loads the checkpoint, or makes the first one, and claims the query unless it has completed. The store has that
 // checkpoint afterwards.
 func (c *claimer) run(ctx context.Context) error {
-	if err := c.store.createLogs(ctx); err != nil {
+	if err := c.store.CreateLogs(ctx); err != nil {
 		return err
 	}
 	for tries := 1; ; tries++ {
@@ -68,23 +69,23 @@ func (c *claimer) run(ctx context.Context) error {
 }
 
 func (c *claimer) try(ctx context.Context) error {
-	found, err := c.store.load(ctx, c.plan.Topics()...)
+	found, err := c.store.Load(ctx, c.plan.Topics()...)
 	if err == nil && !found {
 		var now *checkpoint.NowProgress
 		if now, err = c.eventTime.fixedNow(ctx); err != nil {
 			return err
 		}
-		c.store.saved, err = input.FirstCheckpoint(c.topics, c.plan, !c.transient)
-		c.store.saved.Now = now
-		c.eventTime.guide(ctx, &c.store.saved)
+		c.store.Saved, err = input.FirstCheckpoint(c.topics, c.plan, !c.transient)
+		c.store.Saved.Now = now
+		c.eventTime.guide(ctx, &c.store.Saved)
 	}
-	if err != nil || c.store.saved.Completed {
+	if err != nil || c.store.Saved.Completed {
 		return err
 	}
 	if err := cmp.Or(c.growth.CheckTopics(), c.checkOrigin()); err != nil {
 		return err
 	}
-	next := c.store.saved
+	next := c.store.Saved
 	if next.Sources, err = c.growth.WithNewPartitions(); err != nil {
 		return err
 	}
@@ -109,8 +110,8 @@ func (c *claimer) try(ctx context.Context) error {
 		return err
 	}
 	next.Generation++
-	next.Owner, next.CatchUp = c.store.owner, c.catchUp.saved()
-	return c.store.commit(ctx, next, bus.Txn{})
+	next.Owner, next.CatchUp = c.store.Owner, c.catchUp.saved()
+	return c.store.Commit(ctx, next, bus.Txn{})
 }
 
 // setRounds makes a checkpoint say which rounds the job has. If the query had none, its results so far count as one.
@@ -123,7 +124,7 @@ func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 	case !c.scope.some:
 		next.Whole, next.WholeFrom = nil, 0
 	case next.Whole == nil:
-		results, err := c.topics.Partition(output.Results.Topic(c.store.id), 0)
+		results, err := c.topics.Partition(output.Results.Topic(c.store.ID), 0)
 		if err != nil {
 			return fmt.Errorf("look at the results: %w", err)
 		}
@@ -135,7 +136,7 @@ func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 // checkOrigin returns an error if the state has been deferred with another plan. That can happen to a caller who has
 // looked at the checkpoint while an earlier job was still committing, and who should then try again.
 func (c *claimer) checkOrigin() error {
-	if d := c.store.saved.Deferred; d != nil && !bytes.Equal(d.Origin, c.origin) {
+	if d := c.store.Saved.Deferred; d != nil && !bytes.Equal(d.Origin, c.origin) {
 		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
 			c.plan.Name)
 	}

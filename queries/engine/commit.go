@@ -7,6 +7,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epochstore"
 	"leat/queries/results/output"
 )
 
@@ -26,7 +27,8 @@ const lastCommitTime = time.Second
 
 // commitEnv is what a committer needs from its job.
 type commitEnv struct {
-	store    *store
+	store    *epochstore.Store
+	clock    Clock
 	epoch    *epochOutput
 	deferral *deferral
 	pace     *pacer
@@ -64,7 +66,7 @@ func (c *committer) latest() *checkpoint.Checkpoint {
 	if c.skipped != nil {
 		return c.skipped
 	}
-	return c.store.latest()
+	return c.store.Latest()
 }
 
 // commit ends the epoch. It first waits until few enough commits are pending. It waits for its own commit only if this
@@ -79,11 +81,10 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 	if !saves && c.mode.overlap > 0 && c.isBehind() {
 		pending = c.mode.overlap
 	}
-	if over := c.store.numPending() - pending; over > 0 {
-		c.help(c.store.done(over - 1))
+	if over := c.store.NumPending() - pending; over > 0 {
+		c.help(c.store.Done(over - 1))
 	}
-	clock := c.store.clock
-	began := clock.Now()
+	began := c.clock.Now()
 	if err := c.finish(pending); err != nil {
 		return err
 	}
@@ -99,17 +100,17 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 	if defers {
 		next.Deferred = c.deferral.next(c.pace.lastCommit)
 	} else if saves {
-		encoding := clock.Now()
+		encoding := c.clock.Now()
 		if txn, err = c.snapshot(ctx, &next); err != nil {
 			return err
 		}
-		c.pace.noteSnapshot(clock.Now().Sub(encoding))
+		c.pace.noteSnapshot(c.clock.Now().Sub(encoding))
 	}
 	if c.mode.unordered {
-		output.SetWatermark(c.epoch.results, c.store.latest().OutputWatermark())
+		output.SetWatermark(c.epoch.results, c.store.Latest().OutputWatermark())
 	}
-	txn.Appends = append(txn.Appends, c.epoch.appends(c.store.id)...)
-	c.store.begin(ctx, next, txn)
+	txn.Appends = append(txn.Appends, c.epoch.appends(c.store.ID)...)
+	c.store.Begin(ctx, next, txn)
 	c.skipped = nil
 	if completed || markers != nil {
 		if err := c.finish(0); err != nil {
@@ -117,8 +118,8 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 		}
 		c.applyMarkers()
 	}
-	c.epoch.next(c.store.numPending())
-	c.pace.lastCommit = clock.Now()
+	c.epoch.next(c.store.NumPending())
+	c.pace.lastCommit = c.clock.Now()
 	c.epoch.addCommitTime(c.pace.lastCommit.Sub(began))
 	return nil
 }
@@ -131,8 +132,8 @@ func (c *committer) commitState(ctx context.Context) error {
 
 // finish waits until no more than most commits are pending. It also takes note of the others that are durable.
 func (c *committer) finish(most int) error {
-	for s := c.store; s.numPending() > most || s.canFinishOldest(); {
-		if err := s.finishOldest(); err != nil {
+	for s := c.store; s.NumPending() > most || s.CanFinishOldest(); {
+		if err := s.FinishOldest(); err != nil {
 			return err
 		}
 		c.deferral.noteSaves()
@@ -151,8 +152,8 @@ func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
 	if err != nil {
 		return err
 	}
-	next.Epoch = c.store.saved.Epoch
-	c.skipped, c.pace.lastCommit = &next, c.store.clock.Now()
+	next.Epoch = c.store.Saved.Epoch
+	c.skipped, c.pace.lastCommit = &next, c.clock.Now()
 	c.epoch.next(0)
 	c.report(activity.Working)
 	return nil
@@ -168,5 +169,5 @@ func (c *committer) saveSkipped(ctx context.Context) error {
 	defer stop()
 	next := *c.skipped
 	next.Epoch++
-	return c.store.commit(ctx, next, bus.Txn{})
+	return c.store.Commit(ctx, next, bus.Txn{})
 }

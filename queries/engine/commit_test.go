@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epochstore"
 	"leat/queries/engine/input"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
@@ -94,10 +95,10 @@ func (h heldLog) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
 // newTestStore returns the store of a query "q1" whose logs are empty.
-func newTestStore(t *testing.T, b *fakebus.Bus) *store {
+func newTestStore(t *testing.T, b *fakebus.Bus) *epochstore.Store {
 	t.Helper()
-	s := newStore(storeConfig{id: "q1", query: "q", shard: fakebus.DataShard, topics: b, docs: b, clock: bubbleClock{}})
-	if err := s.createLogs(t.Context()); err != nil {
+	s := epochstore.New(epochstore.Config{ID: "q1", Query: "q", Shard: fakebus.DataShard, Topics: b, Docs: b, Clock: bubbleClock{}})
+	if err := s.CreateLogs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	return s
@@ -120,9 +121,9 @@ func withCommitter(t *testing.T, test func(r *commitRig)) {
 		r := &commitRig{t: t, bus: fakebus.New()}
 		s, epoch := newTestStore(t, r.bus), new(newEpochOutput(checkpoint.RowCounts{}, make([]dataflow.Step, 1), false))
 		r.commitEnv = commitEnv{
-			store: s, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
+			store: s, clock: bubbleClock{}, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
 			deferral: &deferral{deferralEnv: deferralEnv{
-				flow: &flow{options: new(Options{}.withDefaults(1))}, epoch: epoch, saved: &s.saved, latest: r.latest,
+				flow: &flow{options: new(Options{}.withDefaults(1))}, epoch: epoch, saved: &s.Saved, latest: r.latest,
 				changedBytes: func() int64 { return 0 },
 			}},
 			prepare:      func(context.Context) ([]*checkpoint.IdleMarker, error) { return r.markers, nil },
@@ -181,7 +182,7 @@ func TestWhatACommitWaitsFor(t *testing.T) {
 	} {
 		withCommitter(t, func(r *commitRig) {
 			held := heldLog{r.bus, make(chan struct{})}
-			r.store.docs, r.mode, r.behind = held, c.mode, c.behind
+			r.store.Docs, r.mode, r.behind = held, c.mode, c.behind
 			if c.markers {
 				r.markers = []*checkpoint.IdleMarker{{}}
 			}

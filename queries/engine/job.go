@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/epochstore"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
 	"leat/queries/engine/statebudget"
@@ -85,6 +86,7 @@ type Job struct {
 	plan      *plan.Plan
 	numbers   []int // Config.StateNumbers
 	topics    Topics
+	docs      Documents
 	clock     Clock
 	feeds     *feeds.Cache
 	admission *admission.Controller
@@ -121,7 +123,7 @@ type Job struct {
 	quiet    quietEpochs
 	turn     turn
 	commits  committer
-	store    *store
+	store    *epochstore.Store
 	warnings warnings
 	measured time.Time // when the work of the steps was last added to a checkpoint
 	status   status
@@ -146,7 +148,7 @@ type Job struct {
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
 	if !j.transient {
-		j.watch = newTableWatch(j.plan, j.topics, j.store.docs)
+		j.watch = newTableWatch(j.plan, j.topics, j.docs)
 	}
 	return j.awaitTables(ctx, j.runUntil(ctx, func() error { return context.Cause(ctx) }))
 }
@@ -179,7 +181,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	defer func() { j.flow.sources.LeaveFeeds() }()
 	defer func() { j.cuts.close() }()
 	defer j.stopWorkers()
-	defer func() { _ = j.store.finish() }() // the run has an error already, or nothing is pending
+	defer func() { _ = j.store.Finish() }() // the run has an error already, or nothing is pending
 	partitions := 0
 	for i := range j.plan.Sources {
 		if topic, ok := j.topics.Topic(j.plan.Sources[i].Topic); ok {
@@ -209,7 +211,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 	if err := j.open(ctx); err != nil {
 		return err
 	}
-	if j.store.saved.Completed {
+	if j.store.Saved.Completed {
 		return nil
 	}
 	if err := j.limits.check(); err != nil {
@@ -220,7 +222,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return err
 		}
 		if j.growth.HasNewPartitions() || j.gainsMoments(ctx) {
-			if err := j.grow(ctx); err != nil || j.store.saved.Completed { // see Retire
+			if err := j.grow(ctx); err != nil || j.store.Saved.Completed { // see Retire
 				return err
 			}
 		}

@@ -408,11 +408,12 @@ func TestClaimsAreToldApart(t *testing.T) {
 	}
 	var other *Job
 	j := open("first", &hookClock{hook: func() { other = open("second", querytest.Clock{}) }})
-	if j.store.saved.Owner != "first" || j.store.saved.Generation != 2 || other.store.saved.Generation != 1 {
-		t.Errorf("saved %+v and %+v", j.store.saved, other.store.saved)
+	if j.store.Saved.Owner != "first" || j.store.Saved.Generation != 2 || other.store.Saved.Generation != 1 {
+		t.Errorf("saved %+v and %+v", j.store.Saved, other.store.Saved)
 	}
 	doc, _ := b.Doc(fakebus.DataShard, checkpoint.Key("q1"))
-	if saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err != nil || saved.Owner != "first" || doc.Version != j.store.version {
+	isOutdated := bus.IsFenced(j.store.UnlessFenced(errors.New("any"))) // the store has another version of the document
+	if saved, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err != nil || saved.Owner != "first" || isOutdated {
 		t.Errorf("stored %+v, %v", saved, err)
 	}
 }

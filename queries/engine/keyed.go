@@ -90,13 +90,13 @@ func (k *keyedState) migrates() bool {
 
 // snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
 func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
-	topic := output.Keyed.Topic(k.logs.id)
+	topic := output.Keyed.Topic(k.logs.ID)
 	var p checkpoint.KeyedProgress
 	if migrates {
-		if err := k.logs.beginKeyedLog(ctx); err != nil {
+		if err := k.logs.BeginKeyedLog(ctx); err != nil {
 			return err
 		}
-		p.From = k.logs.keyedNext // after what earlier attempts have left
+		p.From = k.logs.KeyedNext // after what earlier attempts have left
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
 		p = *next.Keyed
@@ -104,7 +104,7 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 	k.block.Reset()
 	w := keyedlog.Writer{
 		Block: k.block, ChunkBytes: k.options.chunkBytes,
-		Ahead: func(chunk log.Block) error { return k.logs.appendState(ctx, output.Keyed, chunk) },
+		Ahead: func(chunk log.Block) error { return k.logs.AppendState(ctx, output.Keyed, chunk) },
 	}
 	writers := keyed.Writers{ByTask: w.Fork(k.crew.Len()), Each: k.crew.Each}
 	k.store.SnapshotTo(writers, migrates)
@@ -113,7 +113,7 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 		return err
 	}
 	if w.Bytes() > 0 || migrates || rewritten {
-		p.Begin = k.logs.keyedNext
+		p.Begin = k.logs.KeyedNext
 		end := keyedlog.End{Epoch: next.Epoch, Generation: next.Generation, Begin: p.Begin, Sizes: k.store.Sizes()}
 		if err := w.End(end); err != nil {
 			return err
@@ -135,7 +135,7 @@ func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logB
 	u := k.store.Usage()
 	longest := max(k.options.logBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
 	if !k.rewriting && logBytes > longest {
-		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.logs.keyedEnd, 0
+		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.logs.KeyedEnd, 0
 	}
 	if !k.rewriting {
 		return false, nil
@@ -146,7 +146,7 @@ func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logB
 	}
 	k.rewriting = false
 	if u.Partial { // the copy must not need the records that are trimmed
-		if err := k.copy.Advance(ctx, k.logs.keyedEnd); err != nil {
+		if err := k.copy.Advance(ctx, k.logs.KeyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}
 	}
@@ -165,7 +165,7 @@ func (k *keyedState) measure(p *checkpoint.KeyedProgress) {
 // owesCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
 // rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
 func (k *keyedState) owesCommit() bool {
-	saved := k.logs.saved.Keyed
+	saved := k.logs.Saved.Keyed
 	if k.store == nil || k.transient {
 		return false
 	}

@@ -62,7 +62,7 @@ func (l *stateLimits) memoryLimit() statebudget.Limit {
 
 // noteRestored is called when the operators have been restored.
 func (l *stateLimits) noteRestored() {
-	l.expired = max(0, l.graph.StateBytes()-l.logs.saved.SavedEpoch().StateBytes)
+	l.expired = max(0, l.graph.StateBytes()-l.logs.Saved.SavedEpoch().StateBytes)
 }
 
 // noteWatermark is called when the operators have acted on the watermark of the sources.
@@ -72,7 +72,7 @@ func (l *stateLimits) noteWatermark() { l.expired = 0 }
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
 func (l *stateLimits) stateBytes() int64 {
 	held := l.graph.StateBytes()
-	return max(held-l.expired, min(held, l.logs.saved.SavedEpoch().StateBytes))
+	return max(held-l.expired, min(held, l.logs.Saved.SavedEpoch().StateBytes))
 }
 
 // residentBytes returns the size of the state that cannot be moved to disk.

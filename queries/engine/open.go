@@ -14,7 +14,7 @@ import (
 // open claims the query, and brings the operators and the readers to its checkpoint.
 func (j *Job) open(ctx context.Context) error {
 	j.status.report(activity.Starting)
-	if err := j.claimer.run(ctx); err != nil || j.store.saved.Completed {
+	if err := j.claimer.run(ctx); err != nil || j.store.Saved.Completed {
 		return err
 	}
 	j.cuts.close()
@@ -23,9 +23,9 @@ func (j *Job) open(ctx context.Context) error {
 		return err
 	}
 	if err := j.restore(ctx); err != nil {
-		return j.store.unlessFenced(err)
+		return j.store.UnlessFenced(err)
 	}
-	return j.recomputation.run(ctx, j.store.saved)
+	return j.recomputation.run(ctx, j.store.Saved)
 }
 
 // restore makes the operators and readers, and restores the state of the operators.
@@ -33,7 +33,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.build(ctx); err != nil {
 		return err
 	}
-	if err := j.store.findStateEnd(ctx); err != nil {
+	if err := j.store.FindStateEnd(ctx); err != nil {
 		return err
 	}
 	if err := j.beginRounds(ctx); err != nil {
@@ -52,7 +52,7 @@ func (j *Job) restore(ctx context.Context) error {
 		return err
 	}
 	j.deferral.enable(overlaps)
-	if j.store.saved.Deferred == nil {
+	if j.store.Saved.Deferred == nil {
 		j.status.report(activity.Working)
 	}
 	return j.resumeTime(ctx)
@@ -60,7 +60,7 @@ func (j *Job) restore(ctx context.Context) error {
 
 // build makes the operators and readers as the checkpoint describes them.
 func (j *Job) build(ctx context.Context) error {
-	saved := j.store.saved.SavedEpoch()
+	saved := j.store.Saved.SavedEpoch()
 	built, err := j.plan.Build(input.PartitionsOf(saved), j.flow.values)
 	if err != nil {
 		return err
@@ -93,14 +93,14 @@ func (j *Job) beginRounds(ctx context.Context) error {
 	if !j.scope.some {
 		return nil
 	}
-	saved := &j.store.saved
-	p, err := j.topics.Partition(output.Results.Topic(j.store.id), 0)
+	saved := &j.store.Saved
+	p, err := j.topics.Partition(output.Results.Topic(j.store.ID), 0)
 	if err != nil {
 		return fmt.Errorf("look at the results: %w", err)
 	}
 	var pinned func() []int64
 	if saved.Inputs != nil {
-		pinned = func() []int64 { return j.finder.Log.Pinned(j.store.id) }
+		pinned = func() []int64 { return j.finder.Log.Pinned(j.store.ID) }
 	}
 	j.rounds = newRounds(roundsEnv{
 		results:  func() int { return j.epoch.results.Count },
@@ -113,7 +113,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 	if j.plan.StopOnError && !j.scope.stream { // a row that only a part of a transaction has must not stop the query
 		j.flow.gathers = 0
 	}
-	config := followerConfig{topics: j.topics, docs: j.store.docs, finder: j.finder, clock: j.clock, pinned: pinned}
+	config := followerConfig{topics: j.topics, docs: j.docs, finder: j.finder, clock: j.clock, pinned: pinned}
 	j.cuts = newFollower(config, j.scope, j.flow.sources.Readers, saved)
 	return j.catchUp.follow(ctx, j.cuts, saved.HasRound())
 }
@@ -123,7 +123,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 	if !j.flow.graph.Timed() {
 		return nil
 	}
-	saved := &j.store.saved
+	saved := &j.store.Saved
 	j.time = j.eventTime.newNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.counted = true, true })
 	err := j.time.follow(ctx)
 	if saved.Rows.In == 0 {

@@ -1,13 +1,16 @@
 package engine
 
-import "leat/dataflow/keyed"
+import (
+	"leat/dataflow/keyed"
+	"leat/queries/engine/epochstore"
+)
 
 // ownedCopy is a local copy that can only be read while the job owns the query. After a takeover the copy gets the
 // epochs of the new owner, which do not fit the state that this job has in memory. Its operators would find entries
 // missing, and panic or never finish.
 type ownedCopy struct {
 	Copy
-	logs *store
+	logs *epochstore.Store
 }
 
 // NewCursor implements keyed.Disk. A cursor sees the copy as it was when it was opened, and an owner claims the query
@@ -17,7 +20,7 @@ func (c *ownedCopy) NewCursor() (keyed.Cursor, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := c.logs.checkOwner(); err != nil {
+	if err := c.logs.CheckOwner(); err != nil {
 		_ = cursor.Close() // it has not been used
 		return nil, err
 	}

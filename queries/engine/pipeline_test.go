@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"leat/log/bus"
+	"leat/queries/engine/epochstore"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -85,8 +86,8 @@ func TestOverlappingCommits(t *testing.T) {
 			t.Parallel()
 			synctest.Test(t, func(t *testing.T) {
 				h, rows, ended := startHeld(t, func(*Config) {})
-				if got := h.inFlight(); got != maxInFlight {
-					t.Errorf("%d commits are in flight, want %d", got, maxInFlight)
+				if got := h.inFlight(); got != epochstore.MaxInFlight {
+					t.Errorf("%d commits are in flight, want %d", got, epochstore.MaxInFlight)
 				}
 				h.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {
 					if call%3 == 1 {
@@ -141,7 +142,7 @@ func TestCommitsYieldToOtherWriters(t *testing.T) {
 			}
 			h.pass(0)
 		}
-		if err := <-ended; err != nil || slices.Min(inFlight[:3]) != maxInFlight || slices.Max(inFlight[8:]) != 1 {
+		if err := <-ended; err != nil || slices.Min(inFlight[:3]) != epochstore.MaxInFlight || slices.Max(inFlight[8:]) != 1 {
 			t.Errorf("commits in flight: %v, %v", inFlight, err)
 		}
 	})

@@ -171,7 +171,7 @@ func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
 		j.epoch.counted = true
 		j.catchUp.noteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
-		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.saved.Inputs != nil
+		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.Saved.Inputs != nil
 	}
 	ended, err := j.flow.sources.EndReread(source)
 	j.changes.pending = ended || j.changes.pending
@@ -247,8 +247,8 @@ func (j *Job) flush(ctx context.Context) error {
 	j.turn.owed = true
 	err := j.quiet.endEpoch(ctx)
 	// An epoch with idle markers is not pending, and may close windows.
-	if j.store.numPending() > 0 && !j.changes.held() {
-		j.status.settled.expect(j.store.latest().Epoch)
+	if j.store.NumPending() > 0 && !j.changes.held() {
+		j.status.settled.expect(j.store.Latest().Epoch)
 	}
 	return err
 }

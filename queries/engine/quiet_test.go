@@ -7,7 +7,7 @@ import (
 
 func newQuietEpochs(r *commitRig, longest time.Duration) *quietEpochs {
 	return &quietEpochs{quietEnv: quietEnv{
-		commits: &r.committer, epoch: r.epoch, saved: &r.store.saved, clock: bubbleClock{}, describe: r.describe,
+		commits: &r.committer, epoch: r.epoch, saved: &r.store.Saved, clock: bubbleClock{}, describe: r.describe,
 		interval:   func() time.Duration { return time.Second },
 		longest:    func() time.Duration { return longest },
 		mustCommit: func() bool { return false },
@@ -36,7 +36,7 @@ func TestWhichEpochsAreExtended(t *testing.T) {
 			c.change(q)
 			r.check(q.endEpoch(r.t.Context()))
 			r.check(r.finish(0))
-			if extended := r.store.saved.Epoch == 1; extended != c.extended || r.skipped != nil || q.owesCommit() {
+			if extended := r.store.Saved.Epoch == 1; extended != c.extended || r.skipped != nil || q.owesCommit() {
 				r.t.Errorf("%s: extended %v, skipped %v, a commit is due %v", name, extended, r.skipped, q.owesCommit())
 			}
 			time.Sleep(longest)
@@ -69,7 +69,7 @@ func TestWhichEpochsAreSkipped(t *testing.T) {
 			c.change(q)
 			r.check(q.endEpoch(r.t.Context()))
 			r.check(r.finish(0))
-			if skipped := r.store.saved.Epoch == quietBurst; skipped != c.skipped || q.owesCommit() {
+			if skipped := r.store.Saved.Epoch == quietBurst; skipped != c.skipped || q.owesCommit() {
 				r.t.Errorf("%s: skipped %v, a commit is due %v", name, skipped, q.owesCommit())
 			}
 			time.Sleep(time.Second)

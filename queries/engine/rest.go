@@ -15,7 +15,7 @@ import (
 func (j *Job) rest(ctx context.Context) error {
 	j.turn.reserve()
 	j.flow.crew.SetHurry(false)
-	if err := j.store.finish(); err != nil {
+	if err := j.store.Finish(); err != nil {
 		return err
 	}
 	j.deferral.noteSaves()
@@ -41,10 +41,10 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil,
-		!j.options.FixedEpochs && !j.epoch.extended && j.limits.stateBytes() != j.store.saved.StateBytes,
+		!j.options.FixedEpochs && !j.epoch.extended && j.limits.stateBytes() != j.store.Saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
 		j.state.owesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
-		j.catchUp.endedAfter(&j.store.saved), logTime.Follows && logTime != j.store.saved.LogTime:
+		j.catchUp.endedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.owesCommit():
 		return j.quiet.endEpoch(ctx)
@@ -59,7 +59,7 @@ func (j *Job) rest(ctx context.Context) error {
 // so do the age of a result that follows cuts and a SELECT that waits for the view.
 func (j *Job) owesEmitted() bool {
 	needed := j.readers.exist || j.cuts != nil || !j.options.FixedEpochs
-	return needed && (j.store.saved.Draining || !j.holdsOutput() && j.store.saved.HoldsChanges())
+	return needed && (j.store.Saved.Draining || !j.holdsOutput() && j.store.Saved.HoldsChanges())
 }
 
 // holdsOutput reports whether the results up to the end of the last round may lack rows for records that have been
@@ -69,7 +69,7 @@ func (j *Job) holdsOutput() bool {
 }
 
 // owesWhole reports whether a round has ended after the last epoch.
-func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.latest()) }
+func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.Latest()) }
 
 // maxAwaited is how many partitions a job waits for, because one select has at most 65,536 cases. It polls the others.
 const maxAwaited = 65_000

@@ -9,6 +9,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/epochstore"
 	"leat/queries/results/output"
 )
 
@@ -23,7 +24,8 @@ import (
 
 // restorer restores the state of new operators. It is used once.
 type restorer struct {
-	store     *store
+	store     *epochstore.Store
+	topics    Topics
 	keyed     *keyedState
 	apply     func(key, value []byte) error // gives an entry of the state log to its operator
 	readBytes int
@@ -32,7 +34,7 @@ type restorer struct {
 	uncommitted int64             // the size of the records after them
 }
 
-// run restores the state. It is called after store.findStateEnd.
+// run restores the state. It is called after Store.FindStateEnd.
 func (r *restorer) run(ctx context.Context) error {
 	if err := r.findEpochs(ctx); err != nil {
 		return err
@@ -69,8 +71,8 @@ func (r *restorer) applyRecord(record *log.Record) error {
 
 // findEpochs sets committed and uncommitted.
 func (r *restorer) findEpochs(ctx context.Context) error {
-	begin := r.store.saved.StateFrom // of the epoch that is being read
-	return r.read(ctx, bus.OffsetRange{From: begin, To: r.store.stateNext}, func(record *log.Record) error {
+	begin := r.store.Saved.StateFrom // of the epoch that is being read
+	return r.read(ctx, bus.OffsetRange{From: begin, To: r.store.StateNext}, func(record *log.Record) error {
 		r.uncommitted += int64(len(record.Key) + len(record.Value))
 		switch string(record.Key) {
 		case epochBegin:
@@ -93,14 +95,14 @@ func (r *restorer) findEpochs(ctx context.Context) error {
 
 // read calls visit for each record in a part of the state log.
 func (r *restorer) read(ctx context.Context, part bus.OffsetRange, visit func(*log.Record) error) error {
-	topic := output.State.Topic(r.store.id)
+	topic := output.State.Topic(r.store.ID)
 	var buf []byte
 	var record log.Record
 	for at := part.From; at < part.To; {
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}
-		frames, err := r.store.topics.Read(topic, 0, at, r.readBytes, buf)
+		frames, err := r.topics.Read(topic, 0, at, r.readBytes, buf)
 		if err != nil {
 			return fmt.Errorf("read the state log from offset %d: %w", at, err)
 		}

@@ -142,12 +142,12 @@ func TestOnlyCommittedEntriesAreRestored(t *testing.T) {
 		}
 		b := fakebus.New()
 		s, got := newTestStore(t, b), ""
-		s.saved.StateFrom = c.from
-		r := restorer{store: s, keyed: &keyedState{}, readBytes: 1, apply: func(key, _ []byte) error {
+		s.Saved.StateFrom = c.from
+		r := restorer{store: s, topics: b, keyed: &keyedState{}, readBytes: 1, apply: func(key, _ []byte) error {
 			got += string(key)
 			return nil
 		}}
-		if err := errors.Join(b.AppendBlock(output.State.Topic("q1"), 0, records), s.findStateEnd(t.Context())); err != nil {
+		if err := errors.Join(b.AppendBlock(output.State.Topic("q1"), 0, records), s.FindStateEnd(t.Context())); err != nil {
 			t.Fatal(err)
 		}
 		err := r.run(t.Context())

@@ -24,12 +24,12 @@ var errNoRoom = errors.New("the state does not fit in memory")
 // With a local copy, only the records that the copy lacks are read, and they stay in memory. If they do not fit there,
 // the copy has to catch up first.
 func (k *keyedState) restore(ctx context.Context) error {
-	reader := &keyedlog.Reader{Topics: k.topics, ID: k.logs.id}
+	reader := &keyedlog.Reader{Topics: k.topics, ID: k.logs.ID}
 	last, err := k.findEnd(ctx, reader)
 	if err != nil {
 		return err
 	}
-	saved := k.logs.saved.Keyed
+	saved := k.logs.Saved.Keyed
 	k.misses = saved.Misses
 	var copied log.Offset
 	if k.copy != nil {
@@ -82,17 +82,17 @@ func (k *keyedState) restoreEntry() func(key, value []byte, deleted bool) error 
 // findEnd returns the last epoch in the keyed log.
 func (k *keyedState) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
 	s := k.logs
-	p, err := k.topics.Partition(output.Keyed.Topic(s.id), 0)
+	p, err := k.topics.Partition(output.Keyed.Topic(s.ID), 0)
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}
-	if s.saved.Keyed == nil { // a node of release 0.3 has claimed the query, and dropped what it did not know
-		s.saved.Keyed = &checkpoint.KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
+	if s.Saved.Keyed == nil { // a node of release 0.3 has claimed the query, and dropped what it did not know
+		s.Saved.Keyed = &checkpoint.KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
 	}
-	last, err := reader.Last(ctx, s.saved.Keyed.Begin, p.Next)
+	last, err := reader.Last(ctx, s.Saved.Keyed.Begin, p.Next)
 	if err == nil && last.Next == 0 {
 		err = fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state has no complete epoch")
 	}
-	s.keyedEnd, s.keyedNext = last.Next, p.Next
+	s.KeyedEnd, s.KeyedNext = last.Next, p.Next
 	return last, err
 }

@@ -12,7 +12,7 @@ import (
 
 // prepareCommit is called first in each commit. It returns the idle markers to commit with the epoch.
 func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
-	j.store.setCrowded(j.flow.lease.IsCrowded())
+	j.store.SetCrowded(j.flow.lease.IsCrowded())
 	markers, err := j.eventTime.newMarkers(ctx)
 	if err == nil {
 		j.recomputation.end()
@@ -55,7 +55,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
 	next.StateBytes = j.limits.stateBytes()
 	next.Draining = (j.drainer.active || j.watermarks.owesPairs) && !j.changes.held()
-	j.warnings.record(&next, j.store.latest())
+	j.warnings.record(&next, j.store.Latest())
 	next.Warnings = j.withLimitWarnings(next.Warnings)
 	var err error
 	if next.Now, err = j.time.progress(); err != nil {

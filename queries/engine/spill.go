@@ -114,7 +114,7 @@ func (k *keyedState) claim() (held int64) {
 
 // evict frees a part of the memory. All changes must be durable in the keyed log.
 func (k *keyedState) evict(ctx context.Context) error {
-	if err := k.copy.Advance(ctx, k.logs.keyedEnd); err != nil {
+	if err := k.copy.Advance(ctx, k.logs.KeyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
 	cached, _ := k.graph.Cached() // the caches will soon be as large again

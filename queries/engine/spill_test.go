@@ -80,7 +80,7 @@ func TestCopyAfterATakeover(t *testing.T) {
 	for i, wantFenced := range []bool{true, false} {
 		_, err := jobs[i].keyed.copy.NewCursor()
 		if fenced := err != nil && fault.KindOf(err) == fault.Conflict; fenced != wantFenced || !fenced && err != nil {
-			t.Errorf("the %s job opens a cursor with %v", jobs[i].store.owner, err)
+			t.Errorf("the %s job opens a cursor with %v", jobs[i].store.Owner, err)
 		}
 	}
 }

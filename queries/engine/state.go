@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/operators/aggregates"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epochstore"
 	"leat/queries/engine/statebudget"
 	"leat/queries/plan"
 )
@@ -18,7 +19,7 @@ import (
 type stateConfig struct {
 	plan      *plan.Plan
 	topics    Topics
-	logs      *store
+	logs      *epochstore.Store
 	account   *statebudget.Account
 	version   feature.Source // of the cluster; it decides what may spill
 	holdCopy  func() Copy    // returns the local copy, or nil if all state has to fit in memory
@@ -71,11 +72,11 @@ func (s *jobState) open(built *plan.Pipeline, workers *crew.Crew, o stateOptions
 	s.env.account.SetLimit(s.limits.memoryLimit())
 }
 
-// restore loads the state of the saved checkpoint into the operators, and opens them. store.findStateEnd must have been
+// restore loads the state of the saved checkpoint into the operators, and opens them. Store.FindStateEnd must have been
 // called.
 func (s *jobState) restore(ctx context.Context) error {
 	e := &s.env
-	r := restorer{store: e.logs, keyed: &s.keyed, apply: e.graph.Restore, readBytes: e.options.readBytes}
+	r := restorer{store: e.logs, topics: e.topics, keyed: &s.keyed, apply: e.graph.Restore, readBytes: e.options.readBytes}
 	if err := r.run(ctx); err != nil {
 		return err
 	}

@@ -79,7 +79,7 @@ func (s *stateLog) resume(uncommitted int64) {
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.chunkBytes, Memory: s.memory,
-		Ahead: func(chunk log.Block) error { return s.logs.appendState(ctx, output.State, chunk) },
+		Ahead: func(chunk log.Block) error { return s.logs.AppendState(ctx, output.State, chunk) },
 	}
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
@@ -143,7 +143,7 @@ func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bo
 		return false, nil
 	}
 	if r.logBytes == 0 {
-		r.from = s.logs.stateNext
+		r.from = s.logs.StateNext
 	}
 	r.logBytes, r.live = r.logBytes+w.Bytes(), max(r.live, live)
 	if done {
@@ -160,7 +160,7 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 	if len(w.Chunks) == 0 && !rewritten {
 		return
 	}
-	topic := output.State.Topic(s.logs.id)
+	topic := output.State.Topic(s.logs.ID)
 	next.StateLogBytes += s.uncommitted + w.Bytes()
 	if rewritten {
 		next.StateFrom, next.StateLogBytes = s.rewrite.from, s.rewrite.logBytes
@@ -177,7 +177,7 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 		last.Add([]byte(spilledMark), []byte{1})
 	}
 	if !w.Full && (rewritten || s.uncommitted > 0) {
-		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.logs.stateNext)))
+		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.logs.StateNext)))
 	}
 	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))
 	s.memory, s.uncommitted = last.Bytes, 0

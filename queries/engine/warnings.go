@@ -101,6 +101,6 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 
 // owesLimitWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
 func (j *Job) owesLimitWarning() bool {
-	saved := j.store.saved.Warnings
+	saved := j.store.Saved.Warnings
 	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
 }

@@ -6,6 +6,7 @@ import (
 
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epochstore"
 	"leat/queries/engine/input"
 	"leat/queries/engine/statebudget"
 	"leat/queries/moments"
@@ -19,17 +20,17 @@ import (
 func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock, feeds: c.Feeds,
-		options: c.Options, tables: c.Tables, transient: c.Transient, admission: c.Admission,
+		options: c.Options, docs: c.Docs, tables: c.Tables, transient: c.Transient, admission: c.Admission,
 		finder: cmp.Or(c.Moments, &moments.Finder{Topics: c.Topics, Docs: c.Docs}),
-		store: newStore(storeConfig{
-			id: c.ID, query: c.Plan.Name, shard: c.Shard, topics: c.Topics, docs: c.Docs, clock: c.Clock,
-			owner: c.Owner, logger: c.Options.Logger,
+		store: epochstore.New(epochstore.Config{
+			ID: c.ID, Query: c.Plan.Name, Shard: c.Shard, Topics: c.Topics, Docs: c.Docs, Clock: c.Clock,
+			Owner: c.Owner, Logger: c.Options.Logger,
 		}),
 		deferral: deferral{stopped: func() error { return nil }},
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
-	j.growth = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.saved}
+	j.growth = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.Saved}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}
@@ -88,7 +89,7 @@ func (j *Job) connectProcessing(c *Config) {
 // connectState connects the parts that save, limit and restore the state.
 func (j *Job) connectState(c *Config) {
 	j.deferral.deferralEnv = deferralEnv{
-		flow: &j.flow, epoch: &j.epoch, saved: &j.store.saved, latest: j.commits.latest, changedBytes: j.changedBytes,
+		flow: &j.flow, epoch: &j.epoch, saved: &j.store.Saved, latest: j.commits.latest, changedBytes: j.changedBytes,
 		origin: c.Origin, transient: c.Transient,
 	}
 	j.claimer.claimEnv = claimEnv{
@@ -107,7 +108,7 @@ func (j *Job) connectEpochs(c *Config) {
 	j.turn = turn{turns: c.Turns, clock: c.Clock, flow: &j.flow, pace: &j.pace}
 	j.warnings.flow = &j.flow
 	j.commits.commitEnv = commitEnv{
-		store: j.store, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
+		store: j.store, clock: c.Clock, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
 		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.state.snapshot,
 		applyMarkers: func() { j.flow.sources.ApplyIdleMarkers() },
 		isBehind:     func() bool { return j.drainer.active || j.flow.hasBacklog() },
@@ -115,12 +116,12 @@ func (j *Job) connectEpochs(c *Config) {
 		report:       j.status.report,
 	}
 	j.quiet.quietEnv = quietEnv{
-		commits: &j.commits, epoch: &j.epoch, saved: &j.store.saved, clock: j.clock, interval: j.quietInterval,
+		commits: &j.commits, epoch: &j.epoch, saved: &j.store.Saved, clock: j.clock, interval: j.quietInterval,
 		mustCommit: j.mustCommit, stateBytes: j.limits.stateBytes, describe: j.nextCheckpoint,
 		longest: j.longestExtension, changed: j.changedBytes,
 	}
 	j.status.statusEnv = statusEnv{
-		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.rows, saved: &j.store.saved,
+		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.rows, saved: &j.store.Saved,
 		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
 		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
 		cutWait: func() activity.CutWait { return j.cuts.wait() },

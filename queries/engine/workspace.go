@@ -161,7 +161,7 @@ func (w *workspace) queue(ctx context.Context, work admission.Work, suspended in
 // has room for them. No commit may be pending.
 func (j *Job) shrinkBuffers() {
 	j.aheads.shrink()
-	j.store.freeBuffers()
+	j.store.FreeBuffers()
 	j.epoch.shrink()
 	if !j.flow.lease.Keep(j.bufferBytes()) {
 		j.freeBuffers()
@@ -195,6 +195,6 @@ func (j *Job) freeBuffers() {
 	}
 	j.drainer.output.free()
 	j.epoch.free()
-	j.store.freeBuffers()
+	j.store.FreeBuffers()
 	j.state.freeBuffers()
 }

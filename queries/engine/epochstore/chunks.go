@@ -1,4 +1,4 @@
-package engine
+package epochstore
 
 import (
 	"context"
@@ -42,9 +42,9 @@ type chunkWrite struct {
 	panic  any
 }
 
-// appendState has a copy of a chunk appended before the checkpoint that covers it. An error is that of an earlier
+// AppendState has a copy of a chunk appended before the checkpoint that covers it. An error is that of an earlier
 // chunk.
-func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block) error {
+func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block) error {
 	q, bytes := &s.chunks, len(chunk.Bytes)
 	for _, other := range q.gathered {
 		bytes += len(other.Block.Bytes)
@@ -59,7 +59,7 @@ func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block)
 	if err := q.shorten(most - 1); err != nil {
 		return err
 	}
-	copied := bus.Append{Topic: to.Topic(s.id)}
+	copied := bus.Append{Topic: to.Topic(s.ID)}
 	if last := len(q.spare) - 1; last >= 0 {
 		copied.Block.Bytes, q.spare = q.spare[last], q.spare[:last]
 	}
@@ -70,25 +70,25 @@ func (s *store) appendState(ctx context.Context, to output.Log, chunk log.Block)
 	return nil
 }
 
-// setCrowded says whether the node has little memory for each job. If so, fewer chunks are queued.
-func (s *store) setCrowded(crowded bool) { s.chunks.crowded = crowded }
+// SetCrowded says whether the node has little memory for each job. If so, fewer chunks are queued.
+func (s *Store) SetCrowded(crowded bool) { s.chunks.crowded = crowded }
 
-// freeBuffers frees the buffers that are kept for later chunks.
-func (s *store) freeBuffers() { s.chunks.spare = nil }
+// FreeBuffers frees the buffers that are kept for later chunks.
+func (s *Store) FreeBuffers() { s.chunks.spare = nil }
 
 // writeGathered begins the transaction of the gathered chunks, if there are any.
-func (s *store) writeGathered(ctx context.Context) {
+func (s *Store) writeGathered(ctx context.Context) {
 	q := &s.chunks
 	if len(q.gathered) == 0 {
 		return
 	}
 	w, before := &chunkWrite{chunks: q.gathered, done: make(chan struct{})}, q.last()
 	q.gathered, q.writes = nil, append(q.writes, w)
-	txn := bus.Txn{Shard: s.shard, Fence: &bus.Fence{Key: checkpoint.Key(s.id), Version: s.version}, Appends: w.chunks}
+	txn := bus.Txn{Shard: s.Shard, Fence: &bus.Fence{Key: checkpoint.Key(s.ID), Version: s.version}, Appends: w.chunks}
 	go func() { // chunkQueue.shorten waits for done
 		defer close(w.done)
 		defer func() {
-			if w.panic = recover(); fault.LogPanic(s.logger, "writing state", w.panic) {
+			if w.panic = recover(); fault.LogPanic(s.Logger, "writing state", w.panic) {
 				w.err = fault.New(fault.Internal, "internal", "write state: %v", w.panic)
 			}
 		}()
@@ -100,9 +100,9 @@ func (s *store) writeGathered(ctx context.Context) {
 
 // writeChunks may apply chunks twice or late. That does no harm: a key has only one value in an epoch, and after the
 // epoch the fence no longer holds.
-func (s *store) writeChunks(ctx context.Context, txn bus.Txn) error {
+func (s *Store) writeChunks(ctx context.Context, txn bus.Txn) error {
 	err := s.retry(ctx, func() error {
-		_, err := s.docs.Transact(ctx, txn)
+		_, err := s.Docs.Transact(ctx, txn)
 		return err
 	})
 	if err != nil {

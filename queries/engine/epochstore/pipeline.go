@@ -1,4 +1,4 @@
-package engine
+package epochstore
 
 import (
 	"context"
@@ -31,8 +31,8 @@ import (
 //  4. State is written only while no commit is pending, because it needs the present ends of its logs.
 
 const (
-	// maxInFlight is how many of the pending commits are sent at once. More gain little, because the disk is busy.
-	maxInFlight = 2
+	// MaxInFlight is how many of the pending commits are sent at once. More gain little, because the disk is busy.
+	MaxInFlight = 2
 	// politeCommits is how many commits are sent one at a time after another write of the shard.
 	politeCommits = 32
 )
@@ -54,35 +54,35 @@ type pendingCommit struct {
 	panic   any
 }
 
-// latest returns the checkpoint of the last commit that has been begun.
-func (s *store) latest() *checkpoint.Checkpoint {
+// Latest returns the checkpoint of the last commit that has been begun.
+func (s *Store) Latest() *checkpoint.Checkpoint {
 	if last := s.pendingAt(1); last != nil {
 		return &last.next
 	}
-	return &s.saved
+	return &s.Saved
 }
 
-// numPending returns the number of commits that have been begun and not finished.
-func (s *store) numPending() int { return len(s.pending) }
+// NumPending returns the number of commits that have been begun and not finished.
+func (s *Store) NumPending() int { return len(s.pending) }
 
-// done returns a channel that is closed when pending commit i has succeeded or failed. The oldest has index 0.
-func (s *store) done(i int) <-chan struct{} { return s.pending[i].done }
+// Done returns a channel that is closed when pending commit i has succeeded or failed. The oldest has index 0.
+func (s *Store) Done(i int) <-chan struct{} { return s.pending[i].done }
 
-// canFinishOldest reports whether a commit is pending, and finishOldest would not block.
-func (s *store) canFinishOldest() bool { return len(s.pending) > 0 && isClosed(s.pending[0].done) }
+// CanFinishOldest reports whether a commit is pending, and finishOldest would not block.
+func (s *Store) CanFinishOldest() bool { return len(s.pending) > 0 && isClosed(s.pending[0].done) }
 
 // pendingAt returns the nth pending commit from the end, or nil.
-func (s *store) pendingAt(n int) *pendingCommit {
+func (s *Store) pendingAt(n int) *pendingCommit {
 	if n > len(s.pending) {
 		return nil
 	}
 	return s.pending[len(s.pending)-n]
 }
 
-// begin starts to write next as the checkpoint, in one transaction with txn and the chunks that have been gathered.
-func (s *store) begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
+// Begin starts to write next as the checkpoint, in one transaction with txn and the chunks that have been gathered.
+func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
-	before, turn := s.pendingAt(1), s.pendingAt(maxInFlight) // p is sent when turn is done
+	before, turn := s.pendingAt(1), s.pendingAt(MaxInFlight) // p is sent when turn is done
 	if s.polite > 0 {
 		turn = before
 	}
@@ -93,12 +93,12 @@ func (s *store) begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.T
 		defer close(p.done)
 		defer p.markSent()
 		defer func() {
-			if p.panic = recover(); fault.LogPanic(s.logger, "committing an epoch", p.panic) {
+			if p.panic = recover(); fault.LogPanic(s.Logger, "committing an epoch", p.panic) {
 				p.err = fault.New(fault.Internal, "internal", "commit an epoch: %v", p.panic)
 			}
 		}()
 		p.value = bus.EncodeDoc(next)
-		p.txn.Shard, p.txn.Puts = s.shard, []bus.Doc{{Key: checkpoint.Key(s.id), Value: p.value}}
+		p.txn.Shard, p.txn.Puts = s.Shard, []bus.Doc{{Key: checkpoint.Key(s.ID), Value: p.value}}
 		if turn != nil {
 			<-turn.done
 		}
@@ -127,12 +127,12 @@ func isClosed(c <-chan struct{}) bool {
 }
 
 // writeAfter writes a commit that was begun while the one before it was pending.
-func (s *store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
+func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
 	overlaps := !isClosed(before.done) && !before.disturbed.Load()
 	if overlaps {
 		txn := p.txn
-		txn.Follows = &bus.Doc{Key: checkpoint.Key(s.id), Value: before.value}
+		txn.Follows = &bus.Doc{Key: checkpoint.Key(s.ID), Value: before.value}
 		if s.attempt(ctx, p, txn) == nil {
 			<-before.done
 			return before.err
@@ -146,9 +146,9 @@ func (s *store) writeAfter(ctx context.Context, p, before *pendingCommit) error 
 }
 
 // attempt sends the transaction of a commit once.
-func (s *store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) error {
+func (s *Store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) error {
 	p.markSent()
-	result, err := s.docs.Transact(ctx, txn)
+	result, err := s.Docs.Transact(ctx, txn)
 	if err != nil {
 		p.disturbed.Store(true)
 		return err
@@ -159,9 +159,9 @@ func (s *store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 
 // write tries a commit until its outcome is known. version is that of the previous checkpoint. unknown says that an
 // earlier attempt may have been applied, or may still be.
-func (s *store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
+func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
 	txn := p.txn
-	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.id), Version: version}
+	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.ID), Version: version}
 	return s.retry(ctx, func() error {
 		if unknown {
 			if applied, err := s.applied(ctx, p, version); err != nil || applied {
@@ -182,11 +182,11 @@ func (s *store) write(ctx context.Context, p *pendingCommit, version uint64, unk
 
 // applied reports whether a commit has been applied, and then sets its version. before is the version of the previous
 // checkpoint.
-func (s *store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
+func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
 	if err := s.barrier(ctx); err != nil {
 		return false, err
 	}
-	stored, version, err := checkpoint.Load(s.docs, s.shard, s.id)
+	stored, version, err := checkpoint.Load(s.Docs, s.Shard, s.ID)
 	switch {
 	case err != nil || version == 0:
 		return false, err
@@ -196,11 +196,11 @@ func (s *store) applied(ctx context.Context, p *pendingCommit, before uint64) (b
 	case version == before:
 		return false, nil
 	}
-	return false, fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.query)
+	return false, fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.Query)
 }
 
-// finishOldest waits until the oldest pending commit is durable. If it has failed, no commit is pending afterwards.
-func (s *store) finishOldest() error {
+// FinishOldest waits until the oldest pending commit is durable. If it has failed, no commit is pending afterwards.
+func (s *Store) FinishOldest() error {
 	p := s.pending[0]
 	<-p.done
 	if p.err != nil {
@@ -213,20 +213,20 @@ func (s *store) finishOldest() error {
 		panic(p.panic) // where the owner of the job can recover it
 	}
 	if p.err != nil {
-		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.query, p.err)
+		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.Query, p.err)
 	}
 	s.polite = max(0, s.polite-1)
 	if s.entry != 0 && p.entry > s.entry+1 {
 		s.polite = politeCommits
 	}
-	s.saved, s.version, s.entry = p.next, p.version, p.entry
+	s.Saved, s.version, s.entry = p.next, p.version, p.entry
 	return s.followState(p.txn, p.bases)
 }
 
-// finish waits until all pending commits are durable.
-func (s *store) finish() error {
+// Finish waits until all pending commits are durable.
+func (s *Store) Finish() error {
 	for len(s.pending) > 0 {
-		if err := s.finishOldest(); err != nil {
+		if err := s.FinishOldest(); err != nil {
 			return err
 		}
 	}
@@ -234,7 +234,7 @@ func (s *store) finish() error {
 	return s.chunks.shorten(0)
 }
 
-func (s *store) commit(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) error {
-	s.begin(ctx, next, txn)
-	return s.finish()
+func (s *Store) Commit(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) error {
+	s.Begin(ctx, next, txn)
+	return s.Finish()
 }

@@ -1,0 +1,190 @@
+package epochstore
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"leat/internal/fault"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/results/output"
+)
+
+// Store writes the checkpoint of a query and the data that belongs to it. Every write is fenced
+// by the checkpoint before it, so it fails after another owner has claimed the query.
+type Store struct {
+	Config
+
+	Saved     checkpoint.Checkpoint // the last one committed
+	version   uint64                // of its document
+	StateNext log.Offset            // end of the state log
+	// KeyedEnd is the end of the last epoch in the keyed log, and keyedNext the end of that log.
+	KeyedEnd, KeyedNext log.Offset
+	pending             []*pendingCommit // the oldest first
+	entry               uint64           // bus.TxnResult.Entry of saved; 0 if it is not known
+	polite              int              // further commits that are sent one at a time, see politeCommits
+	chunks              chunkQueue
+	confirmed           atomic.Uint64 // a version of the checkpoint that checkOwner has found to have this owner
+}
+
+// Config identifies a query and its owner, and says where it is stored.
+type Config struct {
+	Logger *slog.Logger
+	ID     string // of the query
+	Query  string // its name
+	Owner  string // Config.Owner
+	Shard  uint64
+	Topics Topics
+	Docs   Documents
+	Clock  Clock
+}
+
+// New returns a store that has not loaded its checkpoint.
+func New(c Config) *Store { return &Store{Config: c} }
+
+// Load reads the checkpoint. found is false if there is none yet. It first waits for the source topics, so that the
+// job finds all records that the checkpoint counts as read.
+func (s *Store) Load(ctx context.Context, sources ...string) (found bool, err error) {
+	if err := s.barrier(ctx, sources...); err != nil {
+		return false, err
+	}
+	s.Saved, s.version, err = checkpoint.Load(s.Docs, s.Shard, s.ID)
+	return s.version > 0, err
+}
+
+func (s *Store) barrier(ctx context.Context, sources ...string) error {
+	if err := s.Topics.Barrier(ctx, s.Shard, sources...); err != nil {
+		return fmt.Errorf("wait for the log to catch up: %w", err)
+	}
+	return nil
+}
+
+// CreateLogs creates the missing logs of the query.
+func (s *Store) CreateLogs(ctx context.Context) error {
+	logs, ctx := errgroup.WithContext(ctx)
+	for _, name := range output.Topics(s.ID) {
+		logs.Go(func() error { return output.Open(ctx, s.Topics, name, s.Shard) })
+	}
+	return logs.Wait()
+}
+
+// followState records the ends of the logs with state after a transaction.
+func (s *Store) followState(txn bus.Txn, bases []log.Offset) error {
+	for i, a := range txn.Appends {
+		isKeyed := a.Topic == output.Keyed.Topic(s.ID)
+		if !isKeyed && a.Topic != output.State.Topic(s.ID) {
+			continue
+		}
+		var next log.Offset
+		if i < len(bases) {
+			next = bases[i] + log.Offset(a.Block.Count)
+		} else {
+			p, err := s.Topics.Partition(a.Topic, 0)
+			if err != nil {
+				return fmt.Errorf("look at the state log: %w", err)
+			}
+			next = p.Next
+		}
+		if isKeyed {
+			s.KeyedEnd, s.KeyedNext = next, next
+		} else {
+			s.StateNext = next
+		}
+	}
+	return nil
+}
+
+// FindStateEnd waits until all transactions of earlier owners have been applied or refused, and finds the end of the
+// state log.
+func (s *Store) FindStateEnd(ctx context.Context) error {
+	if err := s.barrier(ctx); err != nil {
+		return err
+	}
+	p, err := s.Topics.Partition(output.State.Topic(s.ID), 0)
+	if err != nil {
+		return fmt.Errorf("look at the state log: %w", err)
+	}
+	s.StateNext = p.Next
+	return nil
+}
+
+// UnlessFenced replaces an error by the fault "fenced" if another owner has claimed the query. The error may be a
+// consequence, because the new owner trims the state log.
+func (s *Store) UnlessFenced(err error) error {
+	if err == nil {
+		return nil
+	}
+	if doc, failed := s.Docs.Doc(s.Shard, checkpoint.Key(s.ID)); failed == nil && doc.Version != s.version {
+		return fault.New(fault.Conflict, "fenced", "query %q is run by another owner: %v", s.Query, err)
+	}
+	return err
+}
+
+// Backoff between tries of a transaction.
+const (
+	firstBackoff = 10 * time.Millisecond
+	maxBackoff   = time.Second
+	maxTries     = 10
+)
+
+// retry repeats try as long as its error may be temporary.
+func (s *Store) retry(ctx context.Context, try func() error) error {
+	backoff := firstBackoff
+	for n := 1; ; n++ {
+		err := try()
+		if err == nil || !fault.Retryable(err) || n == maxTries {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-s.Clock.After(backoff):
+		}
+		backoff = min(2*backoff, maxBackoff)
+	}
+}
+
+// BeginKeyedLog creates the keyed log if it does not exist, and finds its end.
+func (s *Store) BeginKeyedLog(ctx context.Context) error {
+	topic := output.Keyed.Topic(s.ID)
+	if err := output.Open(ctx, s.Topics, topic, s.Shard); err != nil {
+		return err
+	}
+	if err := s.barrier(ctx, topic); err != nil {
+		return err
+	}
+	p, err := s.Topics.Partition(topic, 0)
+	if err != nil {
+		return fmt.Errorf("look at the log of the keyed state: %w", err)
+	}
+	s.KeyedEnd, s.KeyedNext = p.Next, p.Next
+	return nil
+}
+
+// CheckOwner returns the fault "fenced" if another owner has claimed the query. It is safe for concurrent use.
+func (s *Store) CheckOwner() error {
+	doc, err := s.Docs.Doc(s.Shard, checkpoint.Key(s.ID))
+	if err != nil {
+		return fmt.Errorf("look at the checkpoint: %w", err)
+	}
+	if doc.Version == 0 || doc.Version == s.confirmed.Load() {
+		return nil
+	}
+	stored, err := bus.DecodeDoc[struct {
+		Owner string `json:"owner"`
+	}](doc)
+	if err != nil {
+		return err
+	}
+	if stored.Owner != s.Owner {
+		return fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.Query)
+	}
+	s.confirmed.Store(doc.Version)
+	return nil
+}
