@@ -17,10 +17,10 @@ import (
 // decides which partition comes next. So reading ahead changes neither the results nor their order. A record is read
 // twice only if the job has to give up its buffers.
 
-// aheadState is what limits reading ahead, see keyedState.
+// aheadState is what limits reading ahead, see Keyed.
 type aheadState interface {
-	rowsOfWideState() int
-	isOnDisk() bool
+	RowsOfWideState() int
+	IsOnDisk() bool
 }
 
 // aheads has the partitions of a job that are being read ahead.
@@ -93,7 +93,7 @@ func (s *aheads) start() {
 	if s.flow.crew.Len() == 1 || s.hasTooManyPartitions() {
 		return
 	}
-	if frugal := s.cramped || s.state.isOnDisk(); frugal || s.frugal {
+	if frugal := s.cramped || s.state.IsOnDisk(); frugal || s.frugal {
 		s.setFrugal(frugal)
 	}
 	for source, r := range s.flow.lanes {
@@ -149,7 +149,7 @@ func (s *aheads) admit() bool {
 	if s.cramped && !reserve(true) {
 		s.resign()
 	}
-	s.setFrugal(s.cramped || s.state.isOnDisk())
+	s.setFrugal(s.cramped || s.state.IsOnDisk())
 	return s.admitted
 }
 
@@ -164,7 +164,7 @@ func (s *aheads) resign() {
 func (s *aheads) add(source int, r *lane) {
 	times, reader := s.flow.sources.Times[source], r.Prefetch()
 	a := &ahead{
-		of: s, source: source, input: r.Input, rows: min(s.flow.options.BatchRows, max(1, s.state.rowsOfWideState()/2)),
+		of: s, source: source, input: r.Input, rows: min(s.flow.options.BatchRows, max(1, s.state.RowsOfWideState()/2)),
 		rule: s.flow.timeRule(source), last: timeRelayOf(times.Progress(source)),
 		from: r.Source, reader: reader, current: &readBuffer{buf: reader.Buffer(), refs: 1},
 	}

@@ -178,7 +178,7 @@ func TestFewJobsReadAhead(t *testing.T) {
 // stateOnDisk is the state of a job that has spilled.
 type stateOnDisk struct{ aheadState }
 
-func (stateOnDisk) isOnDisk() bool { return true }
+func (stateOnDisk) IsOnDisk() bool { return true }
 
 // TestFewFrontsWhileStateIsOnDisk: memory is short then, so the job also gives up the fronts that it has.
 func TestFewFrontsWhileStateIsOnDisk(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/engine/state"
 )
 
 // A watermark, or a request for changes, may release more rows than an epoch has room for. The operators then return
@@ -19,8 +20,8 @@ import (
 type drainEnv struct {
 	flow          *flow
 	epoch         *epochOutput
-	keyed         *keyedState
-	limits        *stateLimits
+	keyed         *state.Keyed
+	limits        *state.Limits
 	deferral      *deferral
 	pace          *pacer
 	commits       *committer
@@ -52,13 +53,13 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 			}
 		}
 		if len(d.flow.plan.Sources) > 2 || d.flow.plan.HasStages() { // the second join keeps the output of the first
-			if err := d.limits.check(); err != nil {
+			if err := d.limits.Check(); err != nil {
 				return err
 			}
 		}
 		d.output.setRoom(d.epoch.bytes(), d.workspace.outputLimit())
 		d.output.begin(0)
-		changed := d.keyed.changedBytes()
+		changed := d.keyed.ChangedBytes()
 		done, moved, err := emit(&d.output)
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
@@ -69,7 +70,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 		if err != nil {
 			return err
 		}
-		progress := moved || d.output.hasRejects() || d.output.hasResults() || d.keyed.changedBytes() != changed
+		progress := moved || d.output.hasRejects() || d.output.hasResults() || d.keyed.ChangedBytes() != changed
 		d.deferral.owed = d.deferral.owed || d.output.hasRejects() // their order depends on the epochs
 		d.output.end()
 		d.recomputation.takeOutput(&d.output)
@@ -77,7 +78,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 		case done:
 			return nil
 		case d.epoch.bytes() >= d.drainedBytes() || !progress && d.epoch.bytes() > 0,
-			d.keyed.changedBytes() >= 2*d.pace.mostKeyedBytes() && !d.recomputation.active && !d.deferral.isAllowed():
+			d.keyed.ChangedBytes() >= 2*d.pace.mostKeyedBytes() && !d.recomputation.active && !d.deferral.isAllowed():
 			if err := d.commits.commit(ctx, false); err != nil {
 				return err
 			}

@@ -1,6 +1,10 @@
 package engine
 
-import "time"
+import (
+	"time"
+
+	"leat/queries/engine/state"
+)
 
 const (
 	// changedFactor is how much larger the changed keyed state of an epoch may be than its output. It is written in
@@ -22,7 +26,7 @@ const (
 type pacerEnv struct {
 	flow     *flow
 	epoch    *epochOutput
-	keyed    *keyedState
+	keyed    *state.Keyed
 	deferral *deferral
 }
 
@@ -38,7 +42,7 @@ type pacer struct {
 // isDue reports whether to commit the epoch. The answer does not affect results.
 func (p *pacer) isDue() bool {
 	o := p.flow.options
-	if p.epoch.read >= o.EpochRows || p.epoch.bytes() >= o.EpochBytes || p.keyed.isCramped() {
+	if p.epoch.read >= o.EpochRows || p.epoch.bytes() >= o.EpochBytes || p.keyed.IsCramped() {
 		return true
 	}
 	if p.deferral.isAllowed() {
@@ -47,7 +51,7 @@ func (p *pacer) isDue() bool {
 	if p.flow.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
 		return false
 	}
-	keyed := p.keyed.changedBytes() * int64(o.EpochBytes) / p.mostKeyedBytes() // as a share of EpochBytes
+	keyed := p.keyed.ChangedBytes() * int64(o.EpochBytes) / p.mostKeyedBytes() // as a share of EpochBytes
 	if keyed >= int64(o.EpochBytes) || p.deferral.isActive() {
 		return true
 	}

@@ -19,7 +19,7 @@ func (g *gatheredSteps) add(rows int64) { g.steps, g.rows = g.steps+1, g.rows+ro
 func (m *watermarks) advanceIfDue(ctx context.Context) error {
 	g := m.gathered
 	if g.steps > 0 && g.steps < maxGatheredSteps && g.rows < int64(gatheredBatches*m.flow.options.BatchRows) &&
-		m.flow.stateful && m.flow.hasBacklog() && m.limits.hasRoom() {
+		m.flow.stateful && m.flow.hasBacklog() && m.limits.HasRoom() {
 		return nil
 	}
 	return m.advance(ctx)

@@ -16,6 +16,7 @@ import (
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
+	"leat/queries/engine/state"
 	"leat/queries/engine/statebudget"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
@@ -129,12 +130,12 @@ type Job struct {
 	status   status
 
 	// Saving, limiting and restoring the state.
-	state         *jobState
-	keyed         *keyedState // a part of state
+	state         *state.State
+	keyed         *state.Keyed // a part of state
 	deferral      deferral
 	account       *statebudget.Account
 	meter         jobMeter
-	limits        *stateLimits // a part of state
+	limits        *state.Limits // a part of state
 	workspace     workspace
 	claimer       claimer
 	recomputation recomputation
@@ -177,7 +178,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	j.flow.lease = j.admission.NewLease()
 	defer j.flow.lease.Close()
 	defer j.account.Release()
-	defer j.keyed.close()
+	defer j.keyed.Close()
 	defer func() { j.flow.sources.LeaveFeeds() }()
 	defer func() { j.cuts.close() }()
 	defer j.stopWorkers()
@@ -214,7 +215,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 	if j.store.Saved.Completed {
 		return nil
 	}
-	if err := j.limits.check(); err != nil {
+	if err := j.limits.Check(); err != nil {
 		return err
 	}
 	for {
@@ -307,14 +308,14 @@ func (j *Job) grow(ctx context.Context) error {
 // fitState moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
 func (j *Job) fitState(ctx context.Context) error {
 	k := j.keyed
-	k.followVersion()
-	if j.recomputation.active || !k.isCramped() { // nothing can be committed during a recomputation
+	k.FollowVersion()
+	if j.recomputation.active || !k.IsCramped() { // nothing can be committed during a recomputation
 		return nil
 	}
 	if err := j.workspace.beforeDisk(ctx); err != nil {
 		return err
 	}
-	canEvict, unsaved, err := j.state.spill()
+	canEvict, unsaved, err := j.state.Spill()
 	if err != nil || !canEvict {
 		return err
 	}
@@ -326,7 +327,7 @@ func (j *Job) fitState(ctx context.Context) error {
 	if err := j.commits.finish(0); err != nil {
 		return err
 	}
-	return k.evict(ctx)
+	return k.Evict(ctx)
 }
 
 // pause is called while the operators are in the middle of their output. It ends the job if that has been stopped, and
@@ -336,7 +337,7 @@ func (j *Job) pause(ctx context.Context) error {
 		return err
 	}
 	j.meterOutput()
-	if err := j.account.Correct(j.limits.residentBytes()); err != nil { // an operator may keep the output of another
+	if err := j.account.Correct(j.limits.ResidentBytes()); err != nil { // an operator may keep the output of another
 		return err
 	}
 	if err := j.fitState(ctx); err != nil {

@@ -48,7 +48,7 @@ func (j *Job) restore(ctx context.Context) error {
 	if err := j.workspace.beforeRestore(ctx); err != nil {
 		return err
 	}
-	if err := j.state.restore(ctx); err != nil {
+	if err := j.state.Restore(ctx); err != nil {
 		return err
 	}
 	j.deferral.enable(overlaps)
@@ -72,7 +72,7 @@ func (j *Job) build(ctx context.Context) error {
 	}
 	j.aheads = newAheads(ctx, &j.flow, j.keyed)
 	j.flow.setOperators(ctx, &built, j.aheads)
-	j.state.open(&built, j.flow.crew, j.options.forState(j.plan))
+	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.Readers))
 	if j.flow.graph.Shares() {

@@ -6,6 +6,7 @@ import (
 	"runtime"
 	"time"
 
+	"leat/queries/engine/state"
 	"leat/queries/engine/statebudget"
 	"leat/queries/plan"
 )
@@ -126,9 +127,9 @@ func (o *Options) stateLimit(of *plan.Plan) int64 {
 }
 
 // forState returns the options of a plan's state.
-func (o *Options) forState(of *plan.Plan) stateOptions {
-	return stateOptions{
-		memoryLimit: o.stateLimit(of), keyedMemory: o.KeyedMemory, readBytes: o.ReadBytes, chunkBytes: o.StateChunkBytes,
-		logBytes: o.StateLogBytes, rewriteBytes: o.RewriteBytes,
+func (o *Options) forState(of *plan.Plan) state.Options {
+	return state.Options{
+		MemoryLimit: o.stateLimit(of), KeyedMemory: o.KeyedMemory, ReadBytes: o.ReadBytes, ChunkBytes: o.StateChunkBytes,
+		LogBytes: o.StateLogBytes, RewriteBytes: o.RewriteBytes,
 	}
 }

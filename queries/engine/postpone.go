@@ -23,7 +23,7 @@ const postponeFactor, postponeShare = 2, 8
 func (m *watermarks) postponesResults() bool {
 	most := m.flow.options.EpochBytes
 	return !m.deferral.enabled && m.epoch.bytes() >= most/postponeShare && m.flow.graph.ActsAfterHolders() &&
-		m.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && m.flow.hasBacklog() && m.limits.hasRoom() &&
+		m.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && m.flow.hasBacklog() && m.limits.HasRoom() &&
 		m.flow.sources.Watermark() < dataflow.MaxTime && m.flow.sources.WatermarkApart() <= m.advancedApart
 }
 

@@ -25,7 +25,7 @@ func (j *Job) pick() ([]int, error) {
 		most = 1
 	}
 	sources, err := j.schedule.Pick(most, large)
-	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.limits.hasRoom() {
+	if err == nil && len(sources) == 0 && large && j.emitsEarly() && j.limits.HasRoom() {
 		return j.schedule.Pick(most, false)
 	}
 	return sources, err
@@ -57,7 +57,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.passEager(ctx); err != nil {
 		return err
 	}
-	if err := j.limits.check(); err != nil {
+	if err := j.limits.Check(); err != nil {
 		return err
 	}
 	caughtUp, err := j.catchUp.update(ctx)
@@ -72,7 +72,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err != nil {
 		return err
 	}
-	return j.keyed.fill()
+	return j.keyed.Fill()
 }
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.
@@ -101,8 +101,8 @@ func (j *Job) readNext(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return more, err
 	}
-	j.keyed.claim() // a recomputation cannot move state to disk, but the other queries can
-	return more, j.limits.check()
+	j.keyed.Claim() // a recomputation cannot move state to disk, but the other queries can
+	return more, j.limits.Check()
 }
 
 // shareOf divides a step among n sources. The epoch must have room for the rejected rows of all
@@ -118,7 +118,7 @@ func (j *Job) shareOf(n int) share {
 	if j.schedule.Waiting {
 		s.rows = 1
 	}
-	s.bytes, s.wide = max(1, j.keyed.stepBytes()/n), max(1, j.keyed.rowsOfWideState()/n)
+	s.bytes, s.wide = max(1, j.keyed.StepBytes()/n), max(1, j.keyed.RowsOfWideState()/n)
 	s.rows, s.bytes = min(s.rows, s.wide), min(s.bytes, j.meteredStepBytes()/n)
 	if !j.flow.lease.IsHeld() { // the records may be larger than expected
 		s.bytes = admission.SmallBytes

@@ -41,16 +41,16 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil,
-		!j.options.FixedEpochs && !j.epoch.extended && j.limits.stateBytes() != j.store.Saved.StateBytes,
+		!j.options.FixedEpochs && !j.epoch.extended && j.limits.StateBytes() != j.store.Saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
-		j.state.owesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
+		j.state.OwesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.owesCommit():
 		return j.quiet.endEpoch(ctx)
-	case j.keyed.canFill():
+	case j.keyed.CanFill():
 		j.status.report(activity.Resting)
-		return j.keyed.fill()
+		return j.keyed.Fill()
 	}
 	return j.wait(ctx)
 }
@@ -77,7 +77,7 @@ const maxAwaited = 65_000
 // wait blocks until there is something new to read or the turn of the job has come, a partition may have become idle,
 // changes are due, a source topic is gone or ctx ends.
 func (j *Job) wait(ctx context.Context) error {
-	if err := j.limits.check(); err != nil { // windows may have closed since the last step
+	if err := j.limits.Check(); err != nil { // windows may have closed since the last step
 		return err
 	}
 	if err := j.growth.CheckTopics(); err != nil {

@@ -34,7 +34,7 @@ func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next check
 	if err := j.flow.graph.Flush(); err != nil {
 		return next, err
 	}
-	if err := j.limits.checkDisk(); err != nil {
+	if err := j.limits.CheckDisk(); err != nil {
 		return next, err
 	}
 	if next, err = j.nextCheckpoint(); err != nil {
@@ -53,7 +53,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next := *j.commits.latest()
 	next.Epoch++
 	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
-	next.StateBytes = j.limits.stateBytes()
+	next.StateBytes = j.limits.StateBytes()
 	next.Draining = (j.drainer.active || j.watermarks.owesPairs) && !j.changes.held()
 	j.warnings.record(&next, j.store.Latest())
 	next.Warnings = j.withLimitWarnings(next.Warnings)
@@ -119,4 +119,4 @@ func (j *Job) quietInterval() time.Duration {
 }
 
 // changedBytes returns roughly how much state the next commit would write.
-func (j *Job) changedBytes() int64 { return j.flow.graph.ChangedBytes() + j.keyed.changedBytes() }
+func (j *Job) changedBytes() int64 { return j.flow.graph.ChangedBytes() + j.keyed.ChangedBytes() }

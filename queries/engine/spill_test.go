@@ -6,8 +6,6 @@ import (
 	"strings"
 	"testing"
 
-	"leat/dataflow/keyed"
-	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/checkpoint"
@@ -60,35 +58,3 @@ func TestWideStateStaysNearItsLimit(t *testing.T) {
 		}
 	}
 }
-
-// TestCopyAfterATakeover: a job does not read a copy that may have the epochs of its successor.
-func TestCopyAfterATakeover(t *testing.T) {
-	t.Parallel()
-	b := querytest.Bus(t, []string{`{"id":1}`, `{"id":2}`})
-	plan := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","table":{"key":"id"}}}`)
-	config := trialConfig(b, plan, Options{})
-	config.HoldCopy = func() Copy { return emptyCopy{&fakebus.Copy{Bus: b, ID: config.ID}} }
-	var jobs []*Job
-	for _, config.Owner = range []string{"first", "second"} {
-		j := NewJob(config)
-		j.options = j.options.withDefaults(1)
-		if err := j.open(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		jobs = append(jobs, j)
-	}
-	for i, wantFenced := range []bool{true, false} {
-		_, err := jobs[i].keyed.copy.NewCursor()
-		if fenced := err != nil && fault.KindOf(err) == fault.Conflict; fenced != wantFenced || !fenced && err != nil {
-			t.Errorf("the %s job opens a cursor with %v", jobs[i].store.Owner, err)
-		}
-	}
-}
-
-// emptyCopy has cursors, which can only be closed, before the log has an epoch.
-type emptyCopy struct{ Copy }
-
-type emptyCursor struct{ keyed.Cursor }
-
-func (emptyCopy) NewCursor() (keyed.Cursor, error) { return emptyCursor{}, nil }
-func (emptyCursor) Close() error                   { return nil }

@@ -83,7 +83,7 @@ func (s *spillTrial) note(txn bus.Txn) {
 		}
 		cursor := a.Block.Records(0, 0)
 		for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-			if string(r.Key) == spilledMark {
+			if string(r.Key) == "\xfe\x02" { // spilledMark in package state
 				s.marks++
 			}
 		}

@@ -64,7 +64,7 @@ func watchStateLog(t testing.TB, b *fakebus.Bus) *stateLogWatch {
 			for r, ok := records.Next(); ok && a.Topic == topic; r, ok = records.Next() {
 				n := len(r.Key) + len(r.Value)
 				w.sizes, w.epoch, size = append(w.sizes, n), w.epoch+n, size+int64(n)
-				begins = begins || string(r.Key) == epochBegin
+				begins = begins || string(r.Key) == "\xfe\x01" // epochBegin in package state
 			}
 		}
 		w.largestLog = max(w.largestLog, size)

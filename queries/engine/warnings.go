@@ -93,7 +93,7 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
 		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
 	}
-	for _, text := range j.limits.warnings() {
+	for _, text := range j.limits.Warnings() {
 		all = withWarning(all, text)
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/state"
 )
 
 // The operators get the watermark of the sources after each step. During a backlog they may get it later, see gather.go
@@ -20,7 +21,7 @@ type watermarksEnv struct {
 	flow     *flow
 	epoch    *epochOutput
 	changes  *changes
-	limits   *stateLimits
+	limits   *state.Limits
 	deferral *deferral
 	drainer  *drainer
 	ceiling  func() dataflow.Time // the highest watermark that the operators may get
@@ -75,7 +76,7 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 		}
 		m.advanced, m.advancedApart, m.owesPairs = w, apart, false
 	}
-	m.limits.noteWatermark()
+	m.limits.NoteWatermark()
 	return nil
 }
 

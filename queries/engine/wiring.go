@@ -8,6 +8,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/input"
+	"leat/queries/engine/state"
 	"leat/queries/engine/statebudget"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -49,17 +50,17 @@ func NewJob(c Config) *Job {
 // makeState creates the state of the operators, to which most other parts refer.
 func (j *Job) makeState(c *Config) {
 	hold := c.HoldCopy
-	j.state = newState(stateConfig{
-		plan: c.Plan, topics: c.Topics, logs: j.store, account: j.account, version: c.Version, transient: c.Transient,
-		isBehind: func() bool { return j.drainer.active || j.flow.sources.HasUnread() },
-		holdCopy: func() Copy {
+	j.state = state.New(state.Config{
+		Plan: c.Plan, Topics: c.Topics, Logs: j.store, Account: j.account, Version: c.Version, Transient: c.Transient,
+		IsBehind: func() bool { return j.drainer.active || j.flow.sources.HasUnread() },
+		HoldCopy: func() state.Copy {
 			if hold == nil {
 				return nil
 			}
 			return hold()
 		},
 	})
-	j.keyed, j.limits = &j.state.keyed, &j.state.limits
+	j.keyed, j.limits = &j.state.Keyed, &j.state.Limits
 }
 
 // connectProcessing connects the parts that read the sources and drive the operators.
@@ -109,7 +110,7 @@ func (j *Job) connectEpochs(c *Config) {
 	j.warnings.flow = &j.flow
 	j.commits.commitEnv = commitEnv{
 		store: j.store, clock: c.Clock, epoch: &j.epoch, deferral: &j.deferral, pace: &j.pace,
-		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.state.snapshot,
+		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.state.Snapshot,
 		applyMarkers: func() { j.flow.sources.ApplyIdleMarkers() },
 		isBehind:     func() bool { return j.drainer.active || j.flow.hasBacklog() },
 		help:         func(done <-chan struct{}) { j.aheads.help(done) },
@@ -117,7 +118,7 @@ func (j *Job) connectEpochs(c *Config) {
 	}
 	j.quiet.quietEnv = quietEnv{
 		commits: &j.commits, epoch: &j.epoch, saved: &j.store.Saved, clock: j.clock, interval: j.quietInterval,
-		mustCommit: j.mustCommit, stateBytes: j.limits.stateBytes, describe: j.nextCheckpoint,
+		mustCommit: j.mustCommit, stateBytes: j.limits.StateBytes, describe: j.nextCheckpoint,
 		longest: j.longestExtension, changed: j.changedBytes,
 	}
 	j.status.statusEnv = statusEnv{

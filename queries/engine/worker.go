@@ -34,7 +34,7 @@ type worker struct {
 type share struct {
 	rows  int // limit of rows to process
 	bytes int // and of the bytes of their records; the last batch may exceed both
-	wide  int // further limit of the rows of a batch, see keyedState.rowsOfWideState
+	wide  int // further limit of the rows of a batch, see Keyed.RowsOfWideState
 	batch struct{ rows, bytes int }
 	alone bool // no other source takes part
 }

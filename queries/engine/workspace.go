@@ -7,6 +7,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/input"
+	"leat/queries/engine/state"
 )
 
 // A job needs a lease for all but small work: to read a backlog, to emit much output, to spill, and to restore a large
@@ -32,7 +33,7 @@ const (
 type workspaceEnv struct {
 	flow          *flow
 	epoch         *epochOutput
-	keyed         *keyedState
+	keyed         *state.Keyed
 	commits       *committer
 	deferral      *deferral
 	recomputation *recomputation
@@ -108,7 +109,7 @@ func (w *workspace) duringOutput(ctx context.Context) error {
 		if w.recomputation.active || !lease.ShouldYield() {
 			return nil
 		}
-		if w.keyed.isOnDisk() {
+		if w.keyed.IsOnDisk() {
 			suspended = mergeBytes
 		}
 		if !lease.CanSuspend(suspended) {
@@ -116,7 +117,7 @@ func (w *workspace) duringOutput(ctx context.Context) error {
 		}
 	} else {
 		work = admission.Brief
-		if int64(w.epoch.bytes())+w.keyed.changedBytes() < admission.SmallBytes || lease.TryAcquire(work, w.bytes()) {
+		if int64(w.epoch.bytes())+w.keyed.ChangedBytes() < admission.SmallBytes || lease.TryAcquire(work, w.bytes()) {
 			return nil
 		}
 	}
@@ -170,7 +171,7 @@ func (j *Job) shrinkBuffers() {
 
 // bufferBytes estimates the memory that freeBuffers frees.
 func (j *Job) bufferBytes() int64 {
-	bytes := j.epoch.capacity() + j.drainer.output.capacity() + j.state.bufferBytes()
+	bytes := j.epoch.capacity() + j.drainer.output.capacity() + j.state.BufferBytes()
 	for _, r := range j.flow.sources.Readers {
 		bytes += r.BufferBytes()
 	}
@@ -196,5 +197,5 @@ func (j *Job) freeBuffers() {
 	j.drainer.output.free()
 	j.epoch.free()
 	j.store.FreeBuffers()
-	j.state.freeBuffers()
+	j.state.FreeBuffers()
 }

@@ -1,4 +1,4 @@
-package engine
+package state
 
 import (
 	"context"
@@ -23,13 +23,13 @@ var errNoRoom = errors.New("the state does not fit in memory")
 //
 // With a local copy, only the records that the copy lacks are read, and they stay in memory. If they do not fit there,
 // the copy has to catch up first.
-func (k *keyedState) restore(ctx context.Context) error {
-	reader := &keyedlog.Reader{Topics: k.topics, ID: k.logs.ID}
+func (k *Keyed) restore(ctx context.Context) error {
+	reader := &keyedlog.Reader{Topics: k.Topics, ID: k.Logs.ID}
 	last, err := k.findEnd(ctx, reader)
 	if err != nil {
 		return err
 	}
-	saved := k.logs.Saved.Keyed
+	saved := k.Logs.Saved.Keyed
 	k.misses = saved.Misses
 	var copied log.Offset
 	if k.copy != nil {
@@ -61,7 +61,7 @@ func (k *keyedState) restore(ctx context.Context) error {
 }
 
 // restoreEntry returns a function that applies an entry of the keyed log.
-func (k *keyedState) restoreEntry() func(key, value []byte, deleted bool) error {
+func (k *Keyed) restoreEntry() func(key, value []byte, deleted bool) error {
 	const checkBytes = 64 << 10
 	unchecked := 0
 	return func(key, value []byte, deleted bool) error {
@@ -80,9 +80,9 @@ func (k *keyedState) restoreEntry() func(key, value []byte, deleted bool) error 
 }
 
 // findEnd returns the last epoch in the keyed log.
-func (k *keyedState) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
-	s := k.logs
-	p, err := k.topics.Partition(output.Keyed.Topic(s.ID), 0)
+func (k *Keyed) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
+	s := k.Logs
+	p, err := k.Topics.Partition(output.Keyed.Topic(s.ID), 0)
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}

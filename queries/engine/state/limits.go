@@ -1,4 +1,4 @@
-package engine
+package state
 
 import (
 	"fmt"
@@ -13,27 +13,27 @@ import (
 // the state that cannot do so exceeds it. That of its disk always fails it. For the limit of the process see
 // shortage.go.
 
-// stateLimits measure the state of a job between its steps, and compare it with the limits.
+// Limits measure the state of a job between its steps, and compare it with the limits.
 //
 // Invariant: a restored state counts as no larger than its checkpoint says. So a query that was within its limits does
 // not fail because of a restart.
-type stateLimits struct {
+type Limits struct {
 	*env
-	keyed *keyedState
+	keyed *Keyed
 
 	expired int64 // bytes of the restored state that the first watermark removes, see stateBytes
 }
 
 // memoryLimit returns what the state may take, and what to advise if it takes more.
-func (l *stateLimits) memoryLimit() statebudget.Limit {
+func (l *Limits) memoryLimit() statebudget.Limit {
 	const (
 		smaller = `rebuild the query with smaller groups or fewer open windows`
 		onNode  = "create the query on a node, where state continues on disk"
 	)
-	a := statebudget.Limit{Bytes: l.options.memoryLimit, Spills: l.keyed.spills()}
+	a := statebudget.Limit{Bytes: l.options.MemoryLimit, Spills: l.keyed.spills()}
 	switch {
-	case !l.transient:
-		query, top, collect := l.plan.Subject(), `groups that "top" keeps`, "collect"
+	case !l.Transient:
+		query, top, collect := l.Plan.Subject(), `groups that "top" keeps`, "collect"
 		if query.IsSQL {
 			top, collect = "rows that a LIMIT or a rank keeps", "array_agg"
 		}
@@ -47,7 +47,7 @@ func (l *stateLimits) memoryLimit() statebudget.Limit {
 		a.BudgetAdvice = fmt.Sprintf("%s; start the node with a higher --max-state-bytes, pause other queries, or %s",
 			resident, smaller)
 		return a
-	case a.Bytes == l.plan.MaxStateBytes:
+	case a.Bytes == l.Plan.MaxStateBytes:
 		a.LimitAdvice = `this run keeps all state in memory; raise "max_state_bytes"`
 	default:
 		a.LimitAdvice = "this run keeps all state in memory; give it fewer records"
@@ -61,70 +61,70 @@ func (l *stateLimits) memoryLimit() statebudget.Limit {
 }
 
 // noteRestored is called when the operators have been restored.
-func (l *stateLimits) noteRestored() {
-	l.expired = max(0, l.graph.StateBytes()-l.logs.Saved.SavedEpoch().StateBytes)
+func (l *Limits) noteRestored() {
+	l.expired = max(0, l.graph.StateBytes()-l.Logs.Saved.SavedEpoch().StateBytes)
 }
 
-// noteWatermark is called when the operators have acted on the watermark of the sources.
-func (l *stateLimits) noteWatermark() { l.expired = 0 }
+// NoteWatermark is called when the operators have acted on the watermark of the sources.
+func (l *Limits) NoteWatermark() { l.expired = 0 }
 
-// stateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
+// StateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
 // expired, because the state log does not record that. They do not count, and the first watermark removes them.
-func (l *stateLimits) stateBytes() int64 {
+func (l *Limits) StateBytes() int64 {
 	held := l.graph.StateBytes()
-	return max(held-l.expired, min(held, l.logs.Saved.SavedEpoch().StateBytes))
+	return max(held-l.expired, min(held, l.Logs.Saved.SavedEpoch().StateBytes))
 }
 
-// residentBytes returns the size of the state that cannot be moved to disk.
-func (l *stateLimits) residentBytes() int64 {
+// ResidentBytes returns the size of the state that cannot be moved to disk.
+func (l *Limits) ResidentBytes() int64 {
 	if l.keyed.spills() {
 		spillable, _ := l.keyed.spillable()
-		return max(0, l.stateBytes()-l.keyed.store.Usage().Bytes-spillable)
+		return max(0, l.StateBytes()-l.keyed.store.Usage().Bytes-spillable)
 	}
 	_, unflushed := l.graph.Cached()
-	return l.stateBytes() + unflushed
+	return l.StateBytes() + unflushed
 }
 
 // diskUse returns the size of the keys and values of the keyed state, and its limit. Both are 0 if there is no limit.
-func (l *stateLimits) diskUse() (held, most int64) {
-	if l.keyed.store == nil || l.plan.MaxDiskBytes == 0 {
+func (l *Limits) diskUse() (held, most int64) {
+	if l.keyed.store == nil || l.Plan.MaxDiskBytes == 0 {
 		return 0, 0
 	}
-	return l.keyed.store.Usage().Encoded, l.plan.MaxDiskBytes
+	return l.keyed.store.Usage().Encoded, l.Plan.MaxDiskBytes
 }
 
-// hasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
+// HasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
 // another one of the node fails, or that a partition which is far ahead fills the disk.
-func (l *stateLimits) hasRoom() bool {
-	a := l.account
+func (l *Limits) HasRoom() bool {
+	a := l.Account
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
 		return false
 	}
-	return !nearlyFull(l.residentBytes(), a.MaxBytes()) && !nearlyFull(l.diskUse()) && a.HalfFree()
+	return !nearlyFull(l.ResidentBytes(), a.MaxBytes()) && !nearlyFull(l.diskUse()) && a.HalfFree()
 }
 
-// check fails if the state takes more memory than the query may use, or than all queries of the node may use
+// Check fails if the state takes more memory than the query may use, or than all queries of the node may use
 // together, or too much disk. The epoch is then not committed, so a resumed query continues from the one before.
-func (l *stateLimits) check() error {
-	if err := l.checkDisk(); err != nil {
+func (l *Limits) Check() error {
+	if err := l.CheckDisk(); err != nil {
 		return err
 	}
-	return l.account.Settle(l.residentBytes())
+	return l.Account.Settle(l.ResidentBytes())
 }
 
-// checkDisk fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
-func (l *stateLimits) checkDisk() error {
+// CheckDisk fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
+func (l *Limits) CheckDisk() error {
 	held, most := l.diskUse()
 	if held <= most {
 		return nil
 	}
-	query, how := l.plan.Subject(), ""
-	if !l.transient {
+	query, how := l.Plan.Subject(), ""
+	if !l.Transient {
 		how = " with " + query.Edit() + ", and the query continues"
 	}
 	return fault.New(fault.Unprocessable, statebudget.CodeStateLimit,
 		`query %q has %d bytes of state to keep on disk, more than the %d of %s: raise that%s`,
-		l.plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
+		l.Plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
 }
 
 // fullPercent is the share of a limit above which the checkpoint has a warning.
@@ -132,39 +132,39 @@ const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
-// warnings returns the warnings about the limits that apply now. checkpoint.IsLimitWarning recognizes them.
-func (l *stateLimits) warnings() (all []string) {
+// Warnings returns the warnings about the limits that apply now. checkpoint.IsLimitWarning recognizes them.
+func (l *Limits) Warnings() (all []string) {
 	warn := func(held, most int64, where, setting string) {
 		if nearlyFull(held, most) {
 			all = append(all, fmt.Sprintf("%s%d %% of the %d bytes that it may take %s; at the limit the query "+
 				"fails%s", checkpoint.FullState, fullPercent, most, where, l.raise(setting)))
 		}
 	}
-	most, setting := l.account.MaxBytes(), ""
-	if budget := l.account.BudgetBytes(); budget < most {
+	most, setting := l.Account.MaxBytes(), ""
+	if budget := l.Account.BudgetBytes(); budget < most {
 		most, setting = budget, "--max-state-bytes"
-	} else if most == l.plan.MaxStateBytes {
+	} else if most == l.Plan.MaxStateBytes {
 		setting = "max_state_bytes"
 	}
-	warn(l.residentBytes(), most, "in memory", setting)
+	warn(l.ResidentBytes(), most, "in memory", setting)
 	held, most := l.diskUse()
 	warn(held, most, "on disk", "max_disk_bytes")
-	if l.plan.MaxDiskBytes > 0 && l.keyed.store == nil {
-		name := l.plan.Subject().OptionName
+	if l.Plan.MaxDiskBytes > 0 && l.keyed.store == nil {
+		name := l.Plan.Subject().OptionName
 		all = append(all, name("max_disk_bytes")+checkpoint.NoDiskState+name("max_state_bytes")+" limits that")
 	}
 	return all
 }
 
 // raise returns the end of a warning about a limit. setting is an option of the query, a flag of the node, or "".
-func (l *stateLimits) raise(setting string) string {
+func (l *Limits) raise(setting string) string {
 	if setting == "" {
 		return ""
 	}
 	if strings.HasPrefix(setting, "--") {
 		return ", so raise " + setting
 	}
-	query := l.plan.Subject()
+	query := l.Plan.Subject()
 	if query.IsSQL {
 		return ", so raise " + setting + " with " + query.Edit()
 	}

@@ -1,4 +1,4 @@
-package engine
+package state
 
 import (
 	"cmp"
@@ -47,7 +47,7 @@ const stateLogFactor = 4
 //  2. The log is trimmed only in the transaction that completes a rewrite, and only up to where that began.
 type stateLog struct {
 	*env
-	keyed *keyedState
+	keyed *Keyed
 
 	restored    bool  // there has been no snapshot since the restore
 	owesFull    bool  // operators have spilled, so the next snapshot has to be a full one
@@ -78,19 +78,19 @@ func (s *stateLog) resume(uncommitted int64) {
 // checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
-		ChunkBytes: s.options.chunkBytes, Memory: s.memory,
-		Ahead: func(chunk log.Block) error { return s.logs.AppendState(ctx, output.State, chunk) },
+		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,
+		Ahead: func(chunk log.Block) error { return s.Logs.AppendState(ctx, output.State, chunk) },
 	}
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
 	var begins bool
-	if !s.transient { // otherwise the log is not kept
+	if !s.Transient { // otherwise the log is not kept
 		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
 		w.Full, s.owesFull = w.Full || migrates || s.owesFull, false
 	}
 	switch err = s.graph.Snapshot(&w); {
 	case err != nil || k.store == nil:
-	case s.transient:
+	case s.Transient:
 		k.store.ForgetChanges()
 	case k.logged || migrates:
 		err = s.keyed.snapshot(ctx, next, &txn, migrates)
@@ -112,11 +112,11 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 
 // decide returns whether the next snapshot is a full one and, if not, whether a rewrite begins after it. live is the
 // size of the state, and changed that of its changes.
-func (s *stateLog) decide(o *stateOptions, logBytes, live, changed int64) (full, begins bool) {
+func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begins bool) {
 	encoded := int64(s.inflation * float64(live))
-	longest := max(o.logBytes, stateLogFactor*live, 2*encoded)
+	longest := max(o.LogBytes, stateLogFactor*live, 2*encoded)
 	logBytes += s.uncommitted
-	due := s.rewriting || logBytes+changed > longest || o.rewriteBytes > 0
+	due := s.rewriting || logBytes+changed > longest || o.RewriteBytes > 0
 	overgrown := s.restored && logBytes > longest+longest/2
 	full = overgrown || due && max(live, encoded) <= rewriteQuota(o, changed)
 	s.restored = false
@@ -124,8 +124,8 @@ func (s *stateLog) decide(o *stateOptions, logBytes, live, changed int64) (full,
 }
 
 // rewriteQuota returns how many bytes an epoch with so many bytes of changes writes again.
-func rewriteQuota(o *stateOptions, changed int64) int64 {
-	return cmp.Or(o.rewriteBytes, max(rewriteFactor*changed, int64(o.chunkBytes)))
+func rewriteQuota(o *Options, changed int64) int64 {
+	return cmp.Or(o.RewriteBytes, max(rewriteFactor*changed, int64(o.ChunkBytes)))
 }
 
 // continueRewrite continues a rewrite after the changes of an epoch. It reports whether the log can be trimmed to
@@ -143,7 +143,7 @@ func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bo
 		return false, nil
 	}
 	if r.logBytes == 0 {
-		r.from = s.logs.StateNext
+		r.from = s.Logs.StateNext
 	}
 	r.logBytes, r.live = r.logBytes+w.Bytes(), max(r.live, live)
 	if done {
@@ -160,7 +160,7 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 	if len(w.Chunks) == 0 && !rewritten {
 		return
 	}
-	topic := output.State.Topic(s.logs.ID)
+	topic := output.State.Topic(s.Logs.ID)
 	next.StateLogBytes += s.uncommitted + w.Bytes()
 	if rewritten {
 		next.StateFrom, next.StateLogBytes = s.rewrite.from, s.rewrite.logBytes
@@ -177,7 +177,7 @@ func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint
 		last.Add([]byte(spilledMark), []byte{1})
 	}
 	if !w.Full && (rewritten || s.uncommitted > 0) {
-		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.logs.StateNext)))
+		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.Logs.StateNext)))
 	}
 	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))
 	s.memory, s.uncommitted = last.Bytes, 0

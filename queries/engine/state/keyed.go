@@ -1,4 +1,4 @@
-package engine
+package state
 
 import (
 	"context"
@@ -22,13 +22,13 @@ import (
 // Releases up to 0.3 have kept all state in the state log, and so have 0.4 and 0.5 beside them. A job that restores
 // such state migrates it to the keyed log with its first commit.
 
-// keyedState writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
+// Keyed writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
 //
 // Invariants:
 //
 //  1. An entry leaves memory only when the log has its last change, and the local copy has that epoch.
 //  2. While some entries are only on disk, the log is not trimmed beyond what the copy has.
-type keyedState struct {
+type Keyed struct {
 	*env
 	store  *keyed.Store // nil if the query has none
 	copy   Copy         // nil if the state has to stay in memory
@@ -54,28 +54,28 @@ const (
 )
 
 // open begins to manage the keyed state of new operators, which is still empty.
-func (k *keyedState) open() {
-	k.close()
-	if k.store = k.graph.Store(); k.store != nil && !k.transient {
-		if held := k.holdCopy(); held != nil {
-			k.copy = &ownedCopy{held, k.logs}
+func (k *Keyed) open() {
+	k.Close()
+	if k.store = k.graph.Store(); k.store != nil && !k.Transient {
+		if held := k.HoldCopy(); held != nil {
+			k.copy = &ownedCopy{held, k.Logs}
 		}
 	}
 }
 
-// close ends the use of the disk.
-func (k *keyedState) close() {
+// Close ends the use of the disk.
+func (k *Keyed) Close() {
 	if k.store != nil {
 		k.store.Close()
 	}
 	if k.copy != nil {
 		k.copy.Release()
 	}
-	*k = keyedState{env: k.env}
+	*k = Keyed{env: k.env}
 }
 
-// changedBytes returns roughly how much the next commit writes to the keyed log.
-func (k *keyedState) changedBytes() int64 {
+// ChangedBytes returns roughly how much the next commit writes to the keyed log.
+func (k *Keyed) ChangedBytes() int64 {
 	if k.store == nil {
 		return 0
 	}
@@ -84,27 +84,27 @@ func (k *keyedState) changedBytes() int64 {
 }
 
 // migrates reports whether the next commit has to move the keyed state to its own log.
-func (k *keyedState) migrates() bool {
-	return k.store != nil && !k.logged && !k.transient && k.graph.UsesStore()
+func (k *Keyed) migrates() bool {
+	return k.store != nil && !k.logged && !k.Transient && k.graph.UsesStore()
 }
 
 // snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
-func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
-	topic := output.Keyed.Topic(k.logs.ID)
+func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
+	topic := output.Keyed.Topic(k.Logs.ID)
 	var p checkpoint.KeyedProgress
 	if migrates {
-		if err := k.logs.BeginKeyedLog(ctx); err != nil {
+		if err := k.Logs.BeginKeyedLog(ctx); err != nil {
 			return err
 		}
-		p.From = k.logs.KeyedNext // after what earlier attempts have left
+		p.From = k.Logs.KeyedNext // after what earlier attempts have left
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
 		p = *next.Keyed
 	}
 	k.block.Reset()
 	w := keyedlog.Writer{
-		Block: k.block, ChunkBytes: k.options.chunkBytes,
-		Ahead: func(chunk log.Block) error { return k.logs.AppendState(ctx, output.Keyed, chunk) },
+		Block: k.block, ChunkBytes: k.options.ChunkBytes,
+		Ahead: func(chunk log.Block) error { return k.Logs.AppendState(ctx, output.Keyed, chunk) },
 	}
 	writers := keyed.Writers{ByTask: w.Fork(k.crew.Len()), Each: k.crew.Each}
 	k.store.SnapshotTo(writers, migrates)
@@ -113,7 +113,7 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 		return err
 	}
 	if w.Bytes() > 0 || migrates || rewritten {
-		p.Begin = k.logs.KeyedNext
+		p.Begin = k.Logs.KeyedNext
 		end := keyedlog.End{Epoch: next.Epoch, Generation: next.Generation, Begin: p.Begin, Sizes: k.store.Sizes()}
 		if err := w.End(end); err != nil {
 			return err
@@ -131,22 +131,22 @@ func (k *keyedState) snapshot(ctx context.Context, next *checkpoint.Checkpoint, 
 }
 
 // rewrite writes further entries again if that is due, and reports whether the log can be trimmed to rewriteFrom.
-func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
+func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
 	u := k.store.Usage()
-	longest := max(k.options.logBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
+	longest := max(k.options.LogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
 	if !k.rewriting && logBytes > longest {
-		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.logs.KeyedEnd, 0
+		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.Logs.KeyedEnd, 0
 	}
 	if !k.rewriting {
 		return false, nil
 	}
-	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(k.options.chunkBytes)))
+	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(k.options.ChunkBytes)))
 	if err != nil || !done {
 		return false, err
 	}
 	k.rewriting = false
 	if u.Partial { // the copy must not need the records that are trimmed
-		if err := k.copy.Advance(ctx, k.logs.KeyedEnd); err != nil {
+		if err := k.copy.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}
 	}
@@ -154,19 +154,19 @@ func (k *keyedState) rewrite(ctx context.Context, w keyed.Writers, changed, logB
 }
 
 // measure sets the figures of a checkpoint.
-func (k *keyedState) measure(p *checkpoint.KeyedProgress) {
+func (k *Keyed) measure(p *checkpoint.KeyedProgress) {
 	u := k.store.Usage()
 	cached, _ := k.graph.Cached()
 	p.Bytes, p.EncodedBytes, p.MemoryBytes, p.Partial = u.Bytes, u.Encoded, u.Memory+cached, u.Partial
 	p.Misses = k.misses + u.Misses
-	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.isBehind()
+	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.IsBehind()
 }
 
 // owesCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
 // rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
-func (k *keyedState) owesCommit() bool {
-	saved := k.logs.Saved.Keyed
-	if k.store == nil || k.transient {
+func (k *Keyed) owesCommit() bool {
+	saved := k.Logs.Saved.Keyed
+	if k.store == nil || k.Transient {
 		return false
 	}
 	if !k.logged {
@@ -177,5 +177,5 @@ func (k *keyedState) owesCommit() bool {
 	const noticeable = 1 << 20 // bytes
 	grown := now.MemoryBytes - saved.MemoryBytes
 	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
-	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !k.canFill()
+	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !k.CanFill()
 }

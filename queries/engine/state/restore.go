@@ -1,4 +1,4 @@
-package engine
+package state
 
 import (
 	"context"
@@ -26,7 +26,7 @@ import (
 type restorer struct {
 	store     *epochstore.Store
 	topics    Topics
-	keyed     *keyedState
+	keyed     *Keyed
 	apply     func(key, value []byte) error // gives an entry of the state log to its operator
 	readBytes int
 

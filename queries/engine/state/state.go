@@ -1,0 +1,116 @@
+package state
+
+import (
+	"context"
+
+	"leat/dataflow"
+	"leat/dataflow/crew"
+	"leat/internal/feature"
+	"leat/log"
+	"leat/log/bus"
+	"leat/operators/aggregates"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epochstore"
+	"leat/queries/engine/statebudget"
+	"leat/queries/plan"
+)
+
+// Config is what the state needs from its job.
+type Config struct {
+	Plan      *plan.Plan
+	Topics    Topics
+	Logs      *epochstore.Store
+	Account   *statebudget.Account
+	Version   feature.Source // of the cluster; it decides what may spill
+	HoldCopy  func() Copy    // returns the local copy, or nil if all state has to fit in memory
+	IsBehind  func() bool    // reports whether the job has unread records, or the operators hold more output
+	Transient bool           // no job continues from the checkpoints of this one, so keyed state is not written
+}
+
+// Options are sizes in bytes. Package engine's Options explains them, and has their defaults.
+type Options struct {
+	MemoryLimit  int64 // of all state of the query
+	KeyedMemory  int64 // of keyed state that can spill; 0 for no limit
+	ReadBytes    int
+	ChunkBytes   int
+	LogBytes     int64
+	RewriteBytes int64
+}
+
+// env is what the parts of a State share.
+type env struct {
+	Config
+	options       Options
+	graph         *dataflow.Graph
+	crew          *crew.Crew
+	spilledValues []*aggregates.SpilledValues // see plan.Pipeline
+}
+
+// State is the state of a job's operators. Only the job's goroutine may use it.
+type State struct {
+	Keyed  Keyed
+	Limits Limits
+
+	env env
+	log stateLog
+}
+
+// New returns a State without operators. Only Keyed.Close may be called before open.
+func New(c Config) *State {
+	s := &State{env: env{Config: c}}
+	s.Keyed.env = &s.env
+	s.Limits = Limits{env: &s.env, keyed: &s.Keyed}
+	s.log = stateLog{env: &s.env, keyed: &s.Keyed}
+	return s
+}
+
+// Open starts to manage the state of new, empty operators, and drops the previous state.
+func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
+	s.env.graph, s.env.spilledValues, s.env.crew, s.env.options = built.Graph, built.SpilledValues, workers, o
+	s.Keyed.open()
+	s.Keyed.FollowVersion()
+	s.env.Account.SetLimit(s.Limits.memoryLimit())
+}
+
+// Restore loads the state of the saved checkpoint into the operators, and opens them. Store.FindStateEnd must have been
+// called.
+func (s *State) Restore(ctx context.Context) error {
+	e := &s.env
+	r := restorer{store: e.Logs, topics: e.Topics, keyed: &s.Keyed, apply: e.graph.Restore, readBytes: e.options.ReadBytes}
+	if err := r.run(ctx); err != nil {
+		return err
+	}
+	s.log.resume(r.uncommitted)
+	if err := e.graph.Open(); err != nil {
+		return err
+	}
+	s.Limits.noteRestored()
+	return nil
+}
+
+// Snapshot saves the changes of the state, and records its position in next. The caller has to commit the returned
+// transaction together with next.
+func (s *State) Snapshot(ctx context.Context, next *checkpoint.Checkpoint) (bus.Txn, error) {
+	return s.log.snapshot(ctx, next)
+}
+
+// Spill prepares an eviction, by moving the state of large Spillers to the keyed store. canEvict reports whether that
+// store has entries. unsaved reports whether the state has to be committed before Keyed.Evict is called.
+func (s *State) Spill() (canEvict, unsaved bool, err error) {
+	k := &s.Keyed
+	spilled, err := k.spill()
+	if err != nil {
+		return false, false, err
+	}
+	s.log.owesFull = s.log.owesFull || spilled
+	return spilled || k.logged || k.migrates(), spilled || k.ChangedBytes() > 0 || !k.logged, nil
+}
+
+// OwesCommit reports whether the state needs a commit although the job has nothing to read.
+func (s *State) OwesCommit() bool { return s.log.rewriting || s.Keyed.owesCommit() }
+
+// BufferBytes returns the memory that freeBuffers frees.
+func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }
+
+// FreeBuffers frees the buffers that are kept for the next snapshot.
+func (s *State) FreeBuffers() { s.log.memory, s.Keyed.block = nil, log.Block{} }
