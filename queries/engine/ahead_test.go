@@ -117,8 +117,8 @@ func TestFrontsAreUsed(t *testing.T) {
 				t.Fatalf("%s: the job has processed %d records itself, before offset %d", name, read, r.Next)
 			}
 		}
-		if j.epoch.rows.In != 500 {
-			t.Errorf("%s: %+v", name, j.epoch.rows)
+		if j.epoch.Rows.In != 500 {
+			t.Errorf("%s: %+v", name, j.epoch.Rows)
 		}
 	}
 }
@@ -143,7 +143,7 @@ func TestFrontsOfUnnest(t *testing.T) {
 			}
 			own.Rows = 0
 		}
-		if got := j.epoch.rows; got.Used != int64(100*elements) {
+		if got := j.epoch.Rows; got.Used != int64(100*elements) {
 			t.Errorf("%d elements: %+v", elements, got)
 		}
 	}
@@ -196,7 +196,7 @@ func TestFewFrontsWhileStateIsOnDisk(t *testing.T) {
 		t.Fatalf("%d fronts while the state is in memory", n)
 	}
 	j.aheads.state = stateOnDisk{j.aheads.state}
-	for j.epoch.rows.In < 500 {
+	for j.epoch.Rows.In < 500 {
 		if _, err := j.readNext(t.Context()); err != nil {
 			t.Fatal(err)
 		}
@@ -223,7 +223,7 @@ func TestFrontWithOldMarker(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := j.epoch.rows; got.Late != 60 || got.Used != 40 {
+	if got := j.epoch.Rows; got.Late != 60 || got.Used != 40 {
 		t.Errorf("%+v, want 60 late rows of 100", got)
 	}
 }
@@ -239,7 +239,7 @@ func TestStoppedFrontIsNotUsed(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if got := j.epoch.rows; got.Used != 20 || r.aloneUntil == 0 {
+	if got := j.epoch.Rows; got.Used != 20 || r.aloneUntil == 0 {
 		t.Errorf("%+v, alone until %d", got, r.aloneUntil)
 	}
 }

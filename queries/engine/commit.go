@@ -7,6 +7,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/epochstore"
 	"leat/queries/results/output"
 )
@@ -29,7 +30,7 @@ const lastCommitTime = time.Second
 type commitEnv struct {
 	store    *epochstore.Store
 	clock    Clock
-	epoch    *epochOutput
+	epoch    *epoch.Output
 	deferral *deferral
 	pace     *pacer
 
@@ -107,9 +108,9 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 		c.pace.noteSnapshot(c.clock.Now().Sub(encoding))
 	}
 	if c.mode.unordered {
-		output.SetWatermark(c.epoch.results, c.store.Latest().OutputWatermark())
+		output.SetWatermark(c.epoch.Results, c.store.Latest().OutputWatermark())
 	}
-	txn.Appends = append(txn.Appends, c.epoch.appends(c.store.ID)...)
+	txn.Appends = append(txn.Appends, c.epoch.Appends(c.store.ID)...)
 	c.store.Begin(ctx, next, txn)
 	c.skipped = nil
 	if completed || markers != nil {
@@ -118,9 +119,9 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 		}
 		c.applyMarkers()
 	}
-	c.epoch.next(c.store.NumPending())
+	c.epoch.Next(c.store.NumPending())
 	c.pace.lastCommit = c.clock.Now()
-	c.epoch.addCommitTime(c.pace.lastCommit.Sub(began))
+	c.epoch.AddCommitTime(c.pace.lastCommit.Sub(began))
 	return nil
 }
 
@@ -154,7 +155,7 @@ func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
 	}
 	next.Epoch = c.store.Saved.Epoch
 	c.skipped, c.pace.lastCommit = &next, c.clock.Now()
-	c.epoch.next(0)
+	c.epoch.Next(0)
 	c.report(activity.Working)
 	return nil
 }

@@ -10,6 +10,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 )
 
@@ -40,7 +41,7 @@ func addValues(checksum uint32, of log.Block, records int) uint32 {
 // deferralEnv is what a deferral needs from its job.
 type deferralEnv struct {
 	flow         *flow
-	epoch        *epochOutput
+	epoch        *epoch.Output
 	saved        *checkpoint.Checkpoint        // always the last one that is durable
 	latest       func() *checkpoint.Checkpoint // the one that the current epoch continues
 	changedBytes func() int64                  // of the state, since it was last saved
@@ -92,7 +93,7 @@ func (d *deferral) isAllowed() bool {
 		return false
 	case d.isActive() && d.flow.clock.Now().Sub(d.since) >= d.flow.options.SaveInterval:
 		return false
-	case d.epoch.dead.Count > 0 && d.flow.hasUnstableDeadLetters():
+	case d.epoch.Dead.Count > 0 && d.flow.hasUnstableDeadLetters():
 		return false
 	}
 	from := d.flow.sources
@@ -111,7 +112,7 @@ func (d *deferral) cannotReplay(r *input.Reader) bool {
 
 // applies reports whether the commit of the current epoch should leave out the state.
 func (d *deferral) applies() bool {
-	size := d.changedBytes() + int64(d.epoch.bytes())
+	size := d.changedBytes() + int64(d.epoch.Bytes())
 	return (d.isActive() || size*deferShare >= int64(d.flow.options.EpochBytes)) && d.isAllowed()
 }
 
@@ -128,7 +129,7 @@ func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 		d.since = began
 		d.unsaved.Store(true)
 	}
-	state.Checksum = addValues(state.Checksum, d.epoch.results, d.epoch.results.Count)
+	state.Checksum = addValues(state.Checksum, d.epoch.Results, d.epoch.Results.Count)
 	return &state
 }
 

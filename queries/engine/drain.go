@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/state"
 )
 
@@ -19,7 +20,7 @@ import (
 // drainEnv is what a drainer needs from its job.
 type drainEnv struct {
 	flow          *flow
-	epoch         *epochOutput
+	epoch         *epoch.Output
 	keyed         *state.Keyed
 	limits        *state.Limits
 	deferral      *deferral
@@ -33,7 +34,7 @@ type drainEnv struct {
 // drainer moves output that the operators hold to the epochs.
 type drainer struct {
 	drainEnv
-	output outputBuffer
+	output epoch.Buffer
 	active bool // drain is running, so more epochs follow at once
 }
 
@@ -57,8 +58,8 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 				return err
 			}
 		}
-		d.output.setRoom(d.epoch.bytes(), d.workspace.outputLimit())
-		d.output.begin(0)
+		d.output.SetRoom(d.epoch.Bytes(), d.workspace.outputLimit())
+		d.output.Begin(0)
 		changed := d.keyed.ChangedBytes()
 		done, moved, err := emit(&d.output)
 		if ctx.Err() != nil {
@@ -70,14 +71,14 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 		if err != nil {
 			return err
 		}
-		progress := moved || d.output.hasRejects() || d.output.hasResults() || d.keyed.ChangedBytes() != changed
-		d.deferral.owed = d.deferral.owed || d.output.hasRejects() // their order depends on the epochs
-		d.output.end()
+		progress := moved || d.output.HasRejects() || d.output.HasResults() || d.keyed.ChangedBytes() != changed
+		d.deferral.owed = d.deferral.owed || d.output.HasRejects() // their order depends on the epochs
+		d.output.End()
 		d.recomputation.takeOutput(&d.output)
 		switch {
 		case done:
 			return nil
-		case d.epoch.bytes() >= d.drainedBytes() || !progress && d.epoch.bytes() > 0,
+		case d.epoch.Bytes() >= d.drainedBytes() || !progress && d.epoch.Bytes() > 0,
 			d.keyed.ChangedBytes() >= 2*d.pace.mostKeyedBytes() && !d.recomputation.active && !d.deferral.isAllowed():
 			if err := d.commits.commit(ctx, false); err != nil {
 				return err

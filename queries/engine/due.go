@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/state"
 )
 
@@ -25,7 +26,7 @@ const (
 // pacerEnv is what a pacer needs from its job.
 type pacerEnv struct {
 	flow     *flow
-	epoch    *epochOutput
+	epoch    *epoch.Output
 	keyed    *state.Keyed
 	deferral *deferral
 }
@@ -42,7 +43,7 @@ type pacer struct {
 // isDue reports whether to commit the epoch. The answer does not affect results.
 func (p *pacer) isDue() bool {
 	o := p.flow.options
-	if p.epoch.read >= o.EpochRows || p.epoch.bytes() >= o.EpochBytes || p.keyed.IsCramped() {
+	if p.epoch.Read >= o.EpochRows || p.epoch.Bytes() >= o.EpochBytes || p.keyed.IsCramped() {
 		return true
 	}
 	if p.deferral.isAllowed() {
@@ -76,7 +77,7 @@ func (p *pacer) mostKeyedBytes() int64 {
 // noteSnapshot records how long a commit has taken to encode the state. An epoch that only continues the output of the
 // one before counts together with that.
 func (p *pacer) noteSnapshot(took time.Duration) {
-	if p.epoch.read > 0 {
+	if p.epoch.Read > 0 {
 		p.snapshotTime = 0
 	}
 	p.snapshotTime += took

@@ -13,6 +13,7 @@ import (
 	"leat/operators/aggregates"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
 	"leat/queries/engine/statebudget"
@@ -135,20 +136,20 @@ func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 	return f.graph.Relieve(sink)
 }
 
-func (f *flow) newOutputBuffer(of *dataflow.Graph) outputBuffer {
-	return newBuffer(bufferConfig{
-		plan: f.plan, origins: f.origins, readers: f.sources.Readers, clock: f.clock, fullBytes: f.options.EpochBytes,
-		branches: f.branches,
+func (f *flow) newOutputBuffer(of *dataflow.Graph) epoch.Buffer {
+	return epoch.NewBuffer(epoch.BufferConfig{
+		Plan: f.plan, Origins: f.origins, Readers: f.sources.Readers, Clock: f.clock, FullBytes: f.options.EpochBytes,
+		Branches: f.branches,
 	}, of)
 }
 
 // stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
 // is not committed, so the output is a prefix of what it would have been.
-func (f *flow) stopOnError(o *outputBuffer) error {
+func (f *flow) stopOnError(o *epoch.Buffer) error {
 	if !f.plan.StopOnError {
 		return nil
 	}
-	if text, found := o.firstDeadLetter(); found {
+	if text, found := o.FirstDeadLetter(); found {
 		return fault.New(fault.Unprocessable, "row_failed", `stopped at %s; "on_error" is "stop"`, text)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 )
 
@@ -31,7 +32,7 @@ type front struct {
 	eventTimes []*operators.EventTime // of the copy of the graph, by source partition
 	decoders   []frontDecoder         // by source of the plan
 	misfits    []string               // of the decoder
-	output     outputBuffer
+	output     epoch.Buffer
 }
 
 type frontDecoder struct {
@@ -96,17 +97,17 @@ func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 		}
 	}()
 	o := &f.output
-	o.discard()
+	o.Discard()
 	o.Enter(of.graph.EntryStep(f.source))
 	if !f.decode(ctx, a) {
 		return
 	}
 	f.eventTimes[f.source].SetMark(f.source, f.rule.mark)
 	f.eventTimes[f.source].SetGuided(f.rule.guided)
-	o.begin(len(f.Values))
+	o.Begin(len(f.Values))
 	err := f.graph.Prepare(f.ForOperators(f.source, operators.MaxElements), o)
 	o.Enter(0)
-	o.divideTime(of.crew.Len())
+	o.DivideTime(of.crew.Len())
 	f.usable = err == nil && ctx.Err() == nil // expressions may have been stopped, and their rows are no dead letters
 }
 

@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
@@ -119,7 +120,7 @@ type Job struct {
 	drainer    drainer
 
 	// Ending epochs.
-	epoch    epochOutput
+	epoch    epoch.Output
 	pace     pacer
 	quiet    quietEpochs
 	turn     turn
@@ -259,7 +260,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return j.finish(ctx)
 		case j.deferral.isActive():
 			err = j.commits.commitState(ctx)
-		case !j.options.FixedEpochs && (j.epoch.hasGrown() || j.changes.due()):
+		case !j.options.FixedEpochs && (j.epoch.HasGrown() || j.changes.due()):
 			err = j.flushCaughtUp(ctx)
 		default:
 			err = j.rest(ctx)
@@ -357,7 +358,7 @@ func (j *Job) followCuts(ctx context.Context) error {
 	}
 	if began, err := j.catchUp.takeNewerCuts(ctx, largeBacklogs*j.options.Backlog); err != nil {
 		return err
-	} else if began && j.epoch.empty() {
+	} else if began && j.epoch.Empty() {
 		j.pace.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
 	}
 	reached, err := j.catchUp.update(ctx)

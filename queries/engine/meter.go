@@ -70,6 +70,6 @@ func (j *Job) meteredStepBytes() int {
 // meterOutput is called when output may have been added to the epoch.
 func (j *Job) meterOutput() {
 	if m := &j.meter; m.report != nil {
-		m.output = max(m.output, outputCopies*int64(j.epoch.bytes()))
+		m.output = max(m.output, outputCopies*int64(j.epoch.Bytes()))
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 	"leat/queries/results/output"
 )
@@ -81,7 +82,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.catchUp.setReaders(j.flow.sources.Readers)
 	j.schedule = input.NewScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
 	j.eventTime.open(j.flow.sources, j.flow.graph)
-	j.epoch = newEpochOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
+	j.epoch = epoch.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
 	j.changes.pending = true
@@ -103,7 +104,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 		pinned = func() []int64 { return j.finder.Log.Pinned(j.store.ID) }
 	}
 	j.rounds = newRounds(roundsEnv{
-		results:  func() int { return j.epoch.results.Count },
+		results:  func() int { return j.epoch.Results.Count },
 		draining: func() bool { return j.drainer.active },
 		held:     j.holdsOutput,
 		pinned:   pinned,
@@ -124,7 +125,7 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		return nil
 	}
 	saved := &j.store.Saved
-	j.time = j.eventTime.newNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.counted = true, true })
+	j.time = j.eventTime.newNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.Counted = true, true })
 	err := j.time.follow(ctx)
 	if saved.Rows.In == 0 {
 		j.time.settle()

@@ -22,7 +22,7 @@ const postponeFactor, postponeShare = 2, 8
 // postponesResults reports whether the operators after the last join should wait for the watermark.
 func (m *watermarks) postponesResults() bool {
 	most := m.flow.options.EpochBytes
-	return !m.deferral.enabled && m.epoch.bytes() >= most/postponeShare && m.flow.graph.ActsAfterHolders() &&
+	return !m.deferral.enabled && m.epoch.Bytes() >= most/postponeShare && m.flow.graph.ActsAfterHolders() &&
 		m.flow.graph.ChangedBytes() >= int64(postponeFactor*most) && m.flow.hasBacklog() && m.limits.HasRoom() &&
 		m.flow.sources.Watermark() < dataflow.MaxTime && m.flow.sources.WatermarkApart() <= m.advancedApart
 }

@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/epoch"
 )
 
 // pick chooses the sources of the next step. Above a soft limit on the state that watermarks
@@ -34,7 +35,7 @@ func (j *Job) pick() ([]int, error) {
 // emitsEarly reports whether rows lead to results before the watermark has passed them: a join pairs them on
 // arrival, or the query emits changes and its rows do not wait in any step.
 func (j *Job) emitsEarly() bool {
-	return j.plan.PairsOnArrival || j.plan.EmitsEarly() && j.epoch.rows.Waiting == 0
+	return j.plan.PairsOnArrival || j.plan.EmitsEarly() && j.epoch.Rows.Waiting == 0
 }
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
@@ -45,11 +46,11 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if j.growth.HasNewPartitions() { // the job may have waited since its last check, and these rows would move the watermark
 		return nil
 	}
-	before := j.epoch.rows.In
+	before := j.epoch.Rows.In
 	if err := j.process(ctx, sources); err != nil {
 		return err
 	}
-	j.watermarks.gathered.add(j.epoch.rows.In - before)
+	j.watermarks.gathered.add(j.epoch.Rows.In - before)
 	j.watermarks.noteRows()
 	if err := j.watermarks.advanceIfDue(ctx); err != nil {
 		return err
@@ -114,7 +115,7 @@ func (j *Job) shareOf(n int) share {
 		parts = max(n, crowdedDivisor)
 	}
 	s.batch.rows, s.batch.bytes = max(1, j.options.BatchRows/parts), max(1, j.options.BatchBytes/parts)
-	s.rows = max(1, min(batchesPerStep*j.options.BatchRows, (j.options.EpochRows-j.epoch.read)/n))
+	s.rows = max(1, min(batchesPerStep*j.options.BatchRows, (j.options.EpochRows-j.epoch.Read)/n))
 	if j.schedule.Waiting {
 		s.rows = 1
 	}
@@ -137,7 +138,7 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	for i, source := range sources {
 		w := j.workers[i]
 		w.source, w.share = source, share
-		w.output.setConcurrency(len(sources))
+		w.output.SetConcurrency(len(sources))
 		if i > 0 {
 			others.Go(func() { w.run(ctx) })
 		}
@@ -159,16 +160,16 @@ func (j *Job) takeAll(ctx context.Context, sources []int) error {
 
 // take adds the output of a source to the epoch. Without state, sources may end up in different
 // epochs; with state, all sources of a step are in the same epoch, which has room for them.
-func (j *Job) take(ctx context.Context, source int, o *outputBuffer) error {
-	if !j.flow.stateful && !j.epoch.empty() && j.epoch.bytes()+o.bytes() > maxEpochBytes {
+func (j *Job) take(ctx context.Context, source int, o *epoch.Buffer) error {
+	if !j.flow.stateful && !j.epoch.Empty() && j.epoch.Bytes()+o.Bytes() > epoch.MaxResultBytes {
 		if err := j.commits.commit(ctx, false); err != nil {
 			return err
 		}
 	}
-	j.changes.pending = j.changes.pending || o.mayHaveUsedRows()
+	j.changes.pending = j.changes.pending || o.MayHaveUsedRows()
 	j.recomputation.takeOutput(o)
 	if j.flow.sources.Cover(source) { // perhaps past hidden records only
-		j.epoch.counted = true
+		j.epoch.Counted = true
 		j.catchUp.noteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
 		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.Saved.Inputs != nil
@@ -241,7 +242,7 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.catchUp.isConsistent() {
 		j.rounds.noteMoment(j.cuts.momentMs())
 	}
-	if j.epoch.empty() && !j.owesWhole() {
+	if j.epoch.Empty() && !j.owesWhole() {
 		return nil
 	}
 	j.turn.owed = true

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epoch"
 )
 
 // Committing an epoch without output only saves reading its records again after a crash. So a job that has caught up
@@ -26,7 +27,7 @@ const (
 // quietEnv is what quietEpochs need from their job.
 type quietEnv struct {
 	commits    *committer
-	epoch      *epochOutput
+	epoch      *epoch.Output
 	saved      *checkpoint.Checkpoint // always the last one that is durable
 	clock      Clock
 	interval   func() time.Duration // the average time between the commits of quiet epochs
@@ -58,7 +59,7 @@ func (q *quietEpochs) endEpoch(ctx context.Context) error {
 	if err := q.commits.finish(0); err != nil {
 		return err
 	}
-	saved, rows := q.saved, &q.epoch.rows
+	saved, rows := q.saved, &q.epoch.Rows
 	switch {
 	case rows.In-saved.Rows.In >= maxQuietRows:
 		return q.commit(ctx)
@@ -81,7 +82,7 @@ func (q *quietEpochs) extend(ctx context.Context) error {
 	if q.left() <= 0 {
 		return q.commit(ctx)
 	}
-	q.epoch.counted, q.epoch.extended = false, true
+	q.epoch.Counted, q.epoch.Extended = false, true
 	return nil
 }
 
@@ -103,7 +104,7 @@ func (q *quietEpochs) hurry() {
 
 // owed returns the time until the extended epoch or the skipped ones have to be committed; false if there are none.
 func (q *quietEpochs) owed() (time.Duration, bool) {
-	if q.epoch.extended {
+	if q.epoch.Extended {
 		return q.left(), true
 	}
 	return q.next.Sub(q.clock.Now()), q.commits.skipped != nil

@@ -56,8 +56,8 @@ func TestWhichEpochsAreSkipped(t *testing.T) {
 		"a quiet one":                 {func(*quietEpochs) {}, true},
 		"one after the interval":      {func(*quietEpochs) { time.Sleep(time.Second) }, false},
 		"one with something to write": {func(q *quietEpochs) { q.mustCommit = func() bool { return true } }, false},
-		"a full one with a used row":  {func(q *quietEpochs) { q.epoch.rows.Used++ }, false},
-		"one with many rows":          {func(q *quietEpochs) { q.epoch.rows.In = quietBurst + maxQuietRows }, false},
+		"a full one with a used row":  {func(q *quietEpochs) { q.epoch.Rows.Used++ }, false},
+		"one with many rows":          {func(q *quietEpochs) { q.epoch.Rows.In = quietBurst + maxQuietRows }, false},
 		"a full one with more state":  {func(q *quietEpochs) { q.stateBytes = func() int64 { return 1 } }, false},
 	} {
 		withCommitter(t, func(r *commitRig) {

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 )
 
@@ -28,7 +29,7 @@ import (
 // recomputeEnv is what a recomputation needs from its job.
 type recomputeEnv struct {
 	flow     *flow
-	epoch    *epochOutput
+	epoch    *epoch.Output
 	deferral *deferral
 	commits  *committer
 	warnings *warnings
@@ -62,7 +63,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 		r.ceiling = dataflow.Time(*target.Advanced)
 	}
 	r.deferral.owed = true
-	r.epoch.rewindSteps(r.flow.graph.Steps(), &target) // the steps count these rows a second time
+	r.epoch.RewindSteps(r.flow.graph.Steps(), &target) // the steps count these rows a second time
 	if err := r.readAgainTo(ctx, &target); err != nil {
 		return err
 	}
@@ -71,7 +72,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 			return err
 		}
 	}
-	rows := &r.epoch.rows
+	rows := &r.epoch.Rows
 	r.differs = rows.Late != target.Rows.Late || rows.DeadLettered != target.Rows.DeadLettered ||
 		rows.FailedPanes != target.Rows.FailedPanes
 	r.reading, r.ceiling = false, dataflow.MaxTime
@@ -123,10 +124,10 @@ func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.
 	if err := r.advance(ctx); err != nil {
 		return err
 	}
-	waiting := r.epoch.rows.Waiting
-	r.epoch.rows, r.dropped = target.Rows, r.dropped+r.missing()
-	r.epoch.rows.Waiting = waiting
-	r.epoch.resetSteps()
+	waiting := r.epoch.Rows.Waiting
+	r.epoch.Rows, r.dropped = target.Rows, r.dropped+r.missing()
+	r.epoch.Rows.Waiting = waiting
+	r.epoch.ResetSteps()
 	return nil
 }
 
@@ -144,21 +145,21 @@ func (r *recomputation) watermarkCeiling() dataflow.Time {
 }
 
 // takeOutput moves the contents of a buffer to the epoch, without the output that has already been committed.
-func (r *recomputation) takeOutput(o *outputBuffer) {
+func (r *recomputation) takeOutput(o *epoch.Buffer) {
 	if !r.active {
-		r.epoch.take(o)
+		r.epoch.Take(o)
 		return
 	}
-	results := o.resultBlock()
+	results := o.ResultBlock()
 	drop := results.Count
 	if r.reading {
-		o.dropRejects()
+		o.DropRejects()
 	} else {
 		drop = int(min(int64(drop), r.missing()))
 	}
 	r.checksum, r.dropped = addValues(r.checksum, results, drop), r.dropped+int64(drop)
-	o.dropResults(drop)
-	r.epoch.take(o)
+	o.DropResults(drop)
+	r.epoch.Take(o)
 	if !r.reading && r.missing() <= 0 {
 		r.end()
 	}
@@ -180,7 +181,7 @@ func (r *recomputation) end() {
 		r.warnings.notice(fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
-	r.epoch.rows.Out += r.missing() // it is the end of the log of results
+	r.epoch.Rows.Out += r.missing() // it is the end of the log of results
 	r.report(activity.Working)
 }
 

@@ -165,7 +165,7 @@ func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 	case !f.job.drainer.active:
 		return dataflow.ErrManyRows // the kind of ErrFull after which any job reads the records again
 	}
-	f.job.epoch.late.Add(nil, []byte(filler))
+	f.job.epoch.Late.Add(nil, []byte(filler))
 	if f.forked {
 		return dataflow.ErrLargeBatch // another branch may have taken the batch, so only this one gets it again
 	}

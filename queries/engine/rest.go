@@ -41,7 +41,7 @@ func (j *Job) rest(ctx context.Context) error {
 	case err != nil:
 		return err
 	case markers != nil,
-		!j.options.FixedEpochs && !j.epoch.extended && j.limits.StateBytes() != j.store.Saved.StateBytes,
+		!j.options.FixedEpochs && !j.epoch.Extended && j.limits.StateBytes() != j.store.Saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
 		j.state.OwesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
 		j.catchUp.endedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:

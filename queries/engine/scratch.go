@@ -84,7 +84,7 @@ func runRecovered(ctx context.Context, c Config, steps func(map[string]StepTotal
 	err = j.Run(ctx)
 	if steps != nil {
 		totals := map[string]StepTotal{}
-		j.epoch.stepTotals(func(name string, in, out int64, busy time.Duration) { totals[name] = StepTotal{in, out, busy} })
+		j.epoch.StepTotals(func(name string, in, out int64, busy time.Duration) { totals[name] = StepTotal{in, out, busy} })
 		steps(totals)
 	}
 	return err

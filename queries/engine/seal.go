@@ -52,7 +52,7 @@ func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next check
 func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next := *j.commits.latest()
 	next.Epoch++
-	next.Rows, next.CatchUp = j.epoch.rows, j.catchUp.saved()
+	next.Rows, next.CatchUp = j.epoch.Rows, j.catchUp.saved()
 	next.StateBytes = j.limits.StateBytes()
 	next.Draining = (j.drainer.active || j.watermarks.owesPairs) && !j.changes.held()
 	j.warnings.record(&next, j.store.Latest())
@@ -76,7 +76,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	}
 	now := j.clock.Now()
 	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
-		j.epoch.recordSteps(&next, j.flow.sources.Steps(j.flow.graph), now.Sub(j.measured), now)
+		j.epoch.RecordSteps(&next, j.flow.sources.Steps(j.flow.graph), now.Sub(j.measured), now)
 	}
 	j.measured = now
 	if err := j.flow.sources.Record(&next, j.topics, j.holdsOutput()); err != nil {
@@ -95,7 +95,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 
 // mustCommit reports whether the epoch has to be committed, however recent the last commit is.
 func (j *Job) mustCommit() bool {
-	return j.options.QuietInterval == 0 || j.epoch.bytes() > 0 || j.owesWhole() || j.deferral.isActive()
+	return j.options.QuietInterval == 0 || j.epoch.Bytes() > 0 || j.owesWhole() || j.deferral.isActive()
 }
 
 // longestExtension returns how long after a commit an epoch without output may stay open.

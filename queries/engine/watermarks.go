@@ -5,6 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/state"
 )
 
@@ -19,7 +20,7 @@ import (
 // watermarksEnv is what watermarks need from their job.
 type watermarksEnv struct {
 	flow     *flow
-	epoch    *epochOutput
+	epoch    *epoch.Output
 	changes  *changes
 	limits   *state.Limits
 	deferral *deferral

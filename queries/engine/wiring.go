@@ -122,7 +122,7 @@ func (j *Job) connectEpochs(c *Config) {
 		longest: j.longestExtension, changed: j.changedBytes,
 	}
 	j.status.statusEnv = statusEnv{
-		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.rows, saved: &j.store.Saved,
+		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.Rows, saved: &j.store.Saved,
 		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
 		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
 		cutWait: func() activity.CutWait { return j.cuts.wait() },

@@ -12,6 +12,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 )
 
@@ -24,7 +25,7 @@ type worker struct {
 	share   share
 	retries bool // the source has asked for a step of its own, because its next record needs all the room
 	records input.Batch
-	output  outputBuffer
+	output  epoch.Buffer
 
 	err   error
 	panic any
@@ -80,9 +81,9 @@ func (w *worker) process(ctx context.Context) error {
 	w.retries, r.Alone = r.Alone, false
 	defer w.output.Enter(w.output.Enter(w.flow.graph.EntryStep(w.source)))
 	most, read := min(w.share.batch.rows, w.share.wide), 0
-	for r.Next < r.Bound() && w.output.rowsIn() < w.share.rows && read < w.share.bytes {
+	for r.Next < r.Bound() && w.output.RowsIn() < w.share.rows && read < w.share.bytes {
 		if f := w.usableFront(r); f != nil {
-			if w.output.bytes() > 0 { // the epoch has room for the output of one batch
+			if w.output.Bytes() > 0 { // the epoch has room for the output of one batch
 				return nil
 			}
 			read += f.Bytes
@@ -109,7 +110,7 @@ func (w *worker) process(ctx context.Context) error {
 		}
 		if w.records.Bytes > bytes && !w.share.alone {
 			r.putBack(&w.records)
-			r.Alone = w.output.rowsIn() == 0
+			r.Alone = w.output.RowsIn() == 0
 			return nil
 		}
 		if d := w.flow.decoders[w.source]; d != nil && !w.records.Rows.Decoded {
@@ -156,7 +157,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		return most, false, nil
 	case large:
 		return most, false, w.rejectRecord(r, "the values that are computed for its rows take too much memory")
-	case full && w.output.rowsIn() > 0:
+	case full && w.output.RowsIn() > 0:
 		r.putBack(&w.records)
 		return most, true, nil
 	case full && n > 1:
@@ -175,9 +176,9 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 	return most, true, r.explain(result)
 }
 
-// largeOutputReason returns the reason for a record whose unnested rows exceed maxEpochBytes.
+// largeOutputReason returns the reason for a record whose unnested rows exceed MaxResultBytes.
 func (w *worker) largeOutputReason() string {
-	reason := fmt.Sprintf("its rows take more than %d MiB", maxEpochBytes>>20)
+	reason := fmt.Sprintf("its rows take more than %d MiB", epoch.MaxResultBytes>>20)
 	const remedy = "filter the elements, or select fewer fields"
 	for i := range w.flow.plan.Sinks {
 		if w.flow.plan.Sinks[i].KeepsHeaders {
@@ -233,7 +234,7 @@ func (w *worker) finishFront(ctx context.Context, r *lane, f *front) error {
 	if f.timed {
 		w.flow.sources.Times[w.source].SetProgress(w.source, f.after.progress)
 	}
-	w.output.takeOver(&f.output)
+	w.output.TakeOver(&f.output)
 	r.consume(&f.Batch)
 	runtime.Gosched() // the epoch before is being committed
 	return nil
@@ -251,14 +252,14 @@ func (w *worker) refreshValues(ctx context.Context) error {
 // for one.
 func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 	rows, bytes = w.share.batch.rows, w.share.batch.bytes
-	switch used := w.output.bytes(); {
+	switch used := w.output.Bytes(); {
 	case used == 0:
 		return min(rows, most), bytes
 	case w.output.Full():
 		return 0, 0
 	case w.flow.stateful:
 		// State cannot be undone, so there must be room for all rows to be rejected.
-		all := maxRejectBytes(rows, bytes)
+		all := epoch.MaxRejectBytes(rows, bytes)
 		left := all - used
 		if 2*left < all {
 			return 0, 0
@@ -271,7 +272,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 // processBatch passes the records that have been read to the operators. After ErrFull nothing has
 // changed, and they can be read again.
 func (w *worker) processBatch() error {
-	w.output.begin(len(w.records.Values))
+	w.output.Begin(len(w.records.Values))
 	maxRows := w.share.batch.rows
 	if w.share.alone {
 		maxRows = operators.MaxElements
@@ -283,18 +284,18 @@ func (w *worker) processBatch() error {
 
 // operate calls process, which passes a batch to the operators, and ends the operation of its output. After ErrFull the
 // operation has been undone.
-func (w *worker) operate(o *outputBuffer, process func() error) error {
+func (w *worker) operate(o *epoch.Buffer, process func() error) error {
 	times := w.flow.sources.Times[w.source]
 	before := times.Progress(w.source)
 	err := process()
-	if err == nil && !w.flow.stateful && o.overflows() {
+	if err == nil && !w.flow.stateful && o.Overflows() {
 		err = dataflow.ErrFull
 	}
 	if errors.Is(err, dataflow.ErrFull) {
 		if w.flow.stateful && !errors.Is(err, dataflow.ErrManyRows) && !errors.Is(err, dataflow.ErrLargeBatch) {
 			return fault.New(fault.Internal, "internal", "an operator with state found no room for its output")
 		}
-		o.undo()
+		o.Undo()
 		times.SetProgress(w.source, before)
 		return err
 	}
@@ -305,20 +306,20 @@ func (w *worker) operate(o *outputBuffer, process func() error) error {
 		return err
 	}
 	if w.flow.plan.Unnests {
-		w.flow.lanes[w.source].noteFanOut(o.fanOut())
+		w.flow.lanes[w.source].noteFanOut(o.FanOut())
 	}
-	o.end()
+	o.End()
 	return nil
 }
 
 // rejectRecord turns the only record of the batch into a dead letter, because unnest makes too much of it.
 func (w *worker) rejectRecord(r *lane, reason string) error {
-	w.output.begin(1)
+	w.output.Begin(1)
 	w.output.Dead(w.records.ForOperators(w.source, 1), 0, "unnest", reason)
 	if err := w.flow.stopOnError(&w.output); err != nil {
 		return err
 	}
-	w.output.end()
+	w.output.End()
 	r.consume(&w.records)
 	return nil
 }

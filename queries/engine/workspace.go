@@ -6,6 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 	"leat/queries/engine/state"
 )
@@ -32,7 +33,7 @@ const (
 // workspaceEnv is what a workspace needs from its job.
 type workspaceEnv struct {
 	flow          *flow
-	epoch         *epochOutput
+	epoch         *epoch.Output
 	keyed         *state.Keyed
 	commits       *committer
 	deferral      *deferral
@@ -117,7 +118,7 @@ func (w *workspace) duringOutput(ctx context.Context) error {
 		}
 	} else {
 		work = admission.Brief
-		if int64(w.epoch.bytes())+w.keyed.ChangedBytes() < admission.SmallBytes || lease.TryAcquire(work, w.bytes()) {
+		if int64(w.epoch.Bytes())+w.keyed.ChangedBytes() < admission.SmallBytes || lease.TryAcquire(work, w.bytes()) {
 			return nil
 		}
 	}
@@ -132,12 +133,12 @@ func (w *workspace) outputLimit() int {
 	if w.flow.lease.IsHeld() {
 		return w.flow.options.EpochBytes
 	}
-	return min(w.flow.options.EpochBytes, w.epoch.bytes()+admission.SmallBytes)
+	return min(w.flow.options.EpochBytes, w.epoch.Bytes()+admission.SmallBytes)
 }
 
 // endEpoch commits the output and the state, so that the job can be stopped while it waits.
 func (w *workspace) endEpoch(ctx context.Context) error {
-	if w.epoch.empty() && !w.deferral.isActive() {
+	if w.epoch.Empty() && !w.deferral.isActive() {
 		return nil
 	}
 	return w.commits.commitState(ctx)
@@ -163,7 +164,7 @@ func (w *workspace) queue(ctx context.Context, work admission.Work, suspended in
 func (j *Job) shrinkBuffers() {
 	j.aheads.shrink()
 	j.store.FreeBuffers()
-	j.epoch.shrink()
+	j.epoch.Shrink()
 	if !j.flow.lease.Keep(j.bufferBytes()) {
 		j.freeBuffers()
 	}
@@ -171,14 +172,14 @@ func (j *Job) shrinkBuffers() {
 
 // bufferBytes estimates the memory that freeBuffers frees.
 func (j *Job) bufferBytes() int64 {
-	bytes := j.epoch.capacity() + j.drainer.output.capacity() + j.state.BufferBytes()
+	bytes := j.epoch.Capacity() + j.drainer.output.Capacity() + j.state.BufferBytes()
 	for _, r := range j.flow.sources.Readers {
 		bytes += r.BufferBytes()
 	}
 	for _, w := range j.workers {
 		rows := cap(w.records.Rows.Times)
 		bytes += rows * (input.RecordOverhead + len(w.records.Rows.Columns.Cols)*dataflow.CellBytes)
-		bytes += w.output.capacity()
+		bytes += w.output.Capacity()
 	}
 	return int64(bytes) + j.aheads.queuedBytes()
 }
@@ -192,10 +193,10 @@ func (j *Job) freeBuffers() {
 	}
 	for _, w := range j.workers { // the graph has pointers to them
 		w.records = input.Batch{}
-		w.output.free()
+		w.output.Free()
 	}
-	j.drainer.output.free()
-	j.epoch.free()
+	j.drainer.output.Free()
+	j.epoch.Free()
 	j.store.FreeBuffers()
 	j.state.FreeBuffers()
 }

@@ -21,7 +21,7 @@ func (r *Reader) Prefetch() *Prefetcher {
 func (r *Reader) Resume(p *Prefetcher) { r.cursor, r.buf = p.reader.cursor, p.reader.buf }
 
 // Read fills b with the next records, within the limits of Reader.Read, and moves past them. Earlier batches
-// still point into the current buffer, so it calls newBuffer before it reads from the log.
+// still point into the current buffer, so it calls NewBuffer before it reads from the log.
 //
 // It returns false at the end, after an error, and if other queries now share the records. No record is skipped then,
 // nor after a panic.

@@ -1,4 +1,4 @@
-package engine
+package epoch
 
 import (
 	"maps"
@@ -64,21 +64,21 @@ func (w *stepWork) changesUnmatched() bool {
 	return slices.ContainsFunc(w.passed, func(p passedRows) bool { return p.unmatched != [2]int64{} })
 }
 
-// stepTotals calls add with the total work of each step of a plan that runs once.
-func (e *epochOutput) stepTotals(add func(name string, in, out int64, busy time.Duration)) {
+// StepTotals calls add with the total work of each step of a plan that runs once.
+func (e *Output) StepTotals(add func(name string, in, out int64, busy time.Duration)) {
 	for i := 1; i < len(e.summed); i++ {
 		add(e.summed[i].Name, e.steps.passed[i].In, e.steps.passed[i].Out, e.steps.busy[i])
 	}
 }
 
-// addCommitTime counts the duration of a commit as work of the last step, which writes the results.
-func (e *epochOutput) addCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)-1] += d }
+// AddCommitTime counts the duration of a commit as work of the last step, which writes the results.
+func (e *Output) AddCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)-1] += d }
 
-// resetSteps forgets the work of the steps in this epoch.
-func (e *epochOutput) resetSteps() { e.steps.reset() }
+// ResetSteps forgets the work of the steps in this epoch.
+func (e *Output) ResetSteps() { e.steps.reset() }
 
-// rewindSteps subtracts the rows that the steps have counted between the saved state and the checkpoint c.
-func (e *epochOutput) rewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
+// RewindSteps subtracts the rows that the steps have counted between the saved state and the checkpoint c.
+func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 	for i, step := range steps {
 		e.steps.passed[i] = passedBetween(c.Steps[step.Name], c.Deferred.Steps[step.Name])
 	}
@@ -102,8 +102,8 @@ func (c *stepClock) enter(step int) (before int) {
 	return before
 }
 
-// recordSteps sets the progress of the steps, which have done some work in the span before now.
-func (e *epochOutput) recordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, span time.Duration, now time.Time) {
+// RecordSteps sets the progress of the steps, which have done some work in the span before now.
+func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, span time.Duration, now time.Time) {
 	work, old := &e.steps, checkpoint.Fading(span)
 	if c.Steps = maps.Clone(c.Steps); c.Steps == nil {
 		c.Steps = map[string]checkpoint.StepProgress{}

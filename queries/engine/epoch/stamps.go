@@ -1,4 +1,4 @@
-package engine
+package epoch
 
 import (
 	"leat/dataflow"

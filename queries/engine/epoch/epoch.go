@@ -1,0 +1,140 @@
+package epoch
+
+import (
+	"slices"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/log/bus"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/results/output"
+)
+
+const (
+	// MaxResultBytes limits the results of an epoch, with the rejected rows known by then. It
+	// leaves room for a row of the largest size in an epoch that is about to be committed.
+	MaxResultBytes = 2 << 20
+	// maxOutputBytes limits the whole output of a stateless epoch. A stateful one has room for
+	// all rows of one more batch to be rejected.
+	maxOutputBytes = 3 << 20
+)
+
+// Output has the records that the current epoch will append to the logs of the query.
+type Output struct {
+	Results, Late, Dead log.Block
+	committed           [][3]log.Block       // buffers of earlier epochs, the oldest first; the last ones may be in use
+	Rows                checkpoint.RowCounts // totals of the query, including this epoch
+	Read                int                  // rows since the last epoch
+	Counted             bool                 // rows or an offset has changed since the epoch began or was extended
+	Extended            bool                 // the job has caught up, and has left the epoch open; see quietEpochs
+	steps               stepWork             // since the last epoch, unless summed is set
+	// summed has the steps of a plan that runs once. No checkpoint gets their work, so it is kept over all epochs.
+	summed []dataflow.Step
+}
+
+// NewOutput returns the empty first epoch of a graph with the given steps. rows are the query's totals so far. If
+// once is true, the work of the steps is summed over all epochs, see stepTotals.
+func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) Output {
+	e := Output{Rows: rows, steps: newStepWork(len(steps))}
+	if once {
+		e.summed = steps
+	}
+	return e
+}
+
+// Capacity returns the memory of the record buffers of this epoch and earlier ones, in bytes.
+func (e *Output) Capacity() int {
+	bytes := capacityOf(e.Results, e.Late, e.Dead)
+	for _, blocks := range e.committed {
+		bytes += capacityOf(blocks[:]...)
+	}
+	return bytes
+}
+
+func capacityOf(blocks ...log.Block) (bytes int) {
+	for _, b := range blocks {
+		bytes += cap(b.Bytes)
+	}
+	return bytes
+}
+
+func (e *Output) Bytes() int {
+	return len(e.Results.Bytes) + len(e.Late.Bytes) + len(e.Dead.Bytes)
+}
+
+func (e *Output) Empty() bool { return !e.HasGrown() && !e.Extended }
+
+// HasGrown reports whether anything has been added since the epoch began or was extended.
+func (e *Output) HasGrown() bool { return e.Bytes() > 0 || e.Counted }
+
+// add moves results, late rows and dead letters to the epoch.
+func (e *Output) add(from [3]*log.Block) {
+	for i, to := range [...]*log.Block{&e.Results, &e.Late, &e.Dead} {
+		// A large buffer stays with the epochs, which would otherwise have to grow a small one again each time.
+		if to.Count == 0 && cap(to.Bytes) < len(from[i].Bytes) {
+			*to, *from[i] = *from[i], *to
+			continue
+		}
+		if full := len(to.Bytes) + len(from[i].Bytes); full > cap(to.Bytes) {
+			to.Bytes = slices.Grow(to.Bytes, full) // expect the size of the previous epoch
+		}
+		to.Append(from[i])
+	}
+}
+
+// Take moves the contents of a buffer to the epoch.
+func (e *Output) Take(o *Buffer) {
+	e.add([3]*log.Block{&o.results, &o.late, &o.dead})
+	e.Read += int(o.rows.In)
+	e.Counted = e.Counted || o.rows != checkpoint.RowCounts{} || o.steps.changesUnmatched()
+	e.Rows.Add(o.rows)
+	e.steps.take(&o.steps, o.atOnce)
+	o.reset()
+}
+
+// Appends returns the records of the epoch for the logs of a query.
+func (e *Output) Appends(id string) (list []bus.Append) {
+	add := func(to output.Log, block log.Block) {
+		if block.Count > 0 {
+			list = append(list, bus.Append{Topic: to.Topic(id), Block: block})
+		}
+	}
+	add(output.Results, e.Results)
+	add(output.Late, e.Late)
+	add(output.Dead, e.Dead)
+	return list
+}
+
+// Next starts the next epoch. The buffers of the last epochs, including the current one, are in use by so many pending
+// commits. It reuses an older one if there is any.
+func (e *Output) Next(pending int) {
+	e.committed = append(e.committed, [3]log.Block{e.Results, e.Late, e.Dead})
+	var free [3]log.Block
+	if len(e.committed) > pending {
+		free = e.committed[0]
+		e.committed = slices.Delete(e.committed, 0, 1)
+	}
+	for i, b := range []*log.Block{&e.Results, &e.Late, &e.Dead} {
+		*b = free[i]
+		b.Reset()
+	}
+	e.Read, e.Counted, e.Extended = 0, false, false
+	if e.summed == nil {
+		e.steps.reset()
+	}
+}
+
+// Shrink frees the buffers that only overlapping commits need. No commit may be pending.
+func (e *Output) Shrink() {
+	e.committed = slices.Delete(e.committed, min(1, len(e.committed)), len(e.committed))
+}
+
+// Free frees all buffers that have no records of the current epoch. No commit may be pending.
+func (e *Output) Free() {
+	e.committed = nil
+	for _, b := range []*log.Block{&e.Results, &e.Late, &e.Dead} {
+		if b.Count == 0 {
+			*b = log.Block{}
+		}
+	}
+}
