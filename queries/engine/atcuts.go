@@ -3,6 +3,7 @@ package engine
 import (
 	"leat/log"
 	"leat/log/bus"
+	"leat/queries/engine/cuts"
 	"leat/queries/plan"
 )
 
@@ -10,7 +11,7 @@ import (
 // a run does not wait, so a table that is being copied has all of its records so far; incomplete has the topics
 // of those tables.
 func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete []string, _ error) {
-	ends, incomplete, err := newestEnds(p, topics, docs)
+	ends, incomplete, err := cuts.NewestEnds(p, topics, docs)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"leat/log"
 	"leat/operators"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/cuts"
 	"leat/queries/engine/input"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -29,12 +30,12 @@ func startSources(t *testing.T, topics Topics, p *plan.Plan) (*checkpoint.Checkp
 	return &saved, input.NewSources(p, slices.Repeat([]*operators.EventTime{times}, n), &saved)
 }
 
-// passRig has a catchUp whose readers the test moves by hand.
+// passRig has a CatchUp whose readers the test moves by hand.
 type passRig struct {
-	catchUp
+	cuts.CatchUp
 	t        *testing.T
 	readers  []*input.Reader
-	follower *cuts
+	follower *cuts.Follower
 }
 
 // startPasses begins to catch up like a job. earlier is Checkpoint.CatchUp of the job before.
@@ -43,13 +44,13 @@ func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoi
 	p := querytest.Plan(t, b, `{"name":"q",`+members+`}`)
 	saved, s := startSources(t, b, p)
 	saved.CatchUp = earlier
-	scope := cutScope{some: p.Sources[0].Cuts}
-	c, err := beginCatchUp(p, b, saved, scope)
-	c.setReaders(s.Readers)
-	var all *cuts
-	if err == nil && scope.some {
-		all = newFollower(followerConfig{topics: b, docs: b, finder: &moments.Finder{Topics: b, Docs: b}}, scope, s.Readers, saved)
-		err = c.follow(t.Context(), all, false)
+	scope := cuts.Scope{Some: p.Sources[0].Cuts}
+	c, err := cuts.BeginCatchUp(p, b, saved, scope)
+	c.SetReaders(s.Readers)
+	var all *cuts.Follower
+	if err == nil && scope.Some {
+		all = cuts.NewFollower(cuts.FollowerConfig{Topics: b, Docs: b, Finder: &moments.Finder{Topics: b, Docs: b}}, scope, s.Readers, saved)
+		err = c.Follow(t.Context(), all, false)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -63,14 +64,14 @@ func (r *passRig) readTo(consistent bool, offsets ...log.Offset) {
 	for i, offset := range offsets {
 		r.readers[i].Next = offset
 	}
-	if reached, err := r.update(r.t.Context()); err != nil || reached != consistent || r.isConsistent() != consistent {
-		r.t.Fatalf("at %v: reached %v, consistent %v, error %v", offsets, reached, r.isConsistent(), err)
+	if reached, err := r.Update(r.t.Context()); err != nil || reached != consistent || r.IsConsistent() != consistent {
+		r.t.Fatalf("at %v: reached %v, consistent %v, error %v", offsets, reached, r.IsConsistent(), err)
 	}
 }
 
 func (r *passRig) wantProgress(records, left int64) {
 	r.t.Helper()
-	if got := r.saved(); got == nil || *got != (checkpoint.CatchUp{Records: records, Left: left}) {
+	if got := r.Saved(); got == nil || *got != (checkpoint.CatchUp{Records: records, Left: left}) {
 		r.t.Errorf("progress %+v, want %d of %d left", got, left, records)
 	}
 }
@@ -87,8 +88,8 @@ func TestWhoCatchesUp(t *testing.T) {
 		want    bool
 	}{{tableIn, 1, true}, {tableIn, 0, false}, {`"source":{"topic":"in"}`, 1, false}} {
 		r := startPasses(t, querytest.Bus(t, someRecords(c.records)), c.members, nil)
-		if r.isConsistent() == c.want || (r.saved() != nil) != c.want {
-			t.Errorf("%s with %d records: consistent %v, progress %+v", c.members, c.records, r.isConsistent(), r.saved())
+		if r.IsConsistent() == c.want || (r.Saved() != nil) != c.want {
+			t.Errorf("%s with %d records: consistent %v, progress %+v", c.members, c.records, r.IsConsistent(), r.Saved())
 		}
 	}
 }
@@ -106,14 +107,14 @@ func TestPassesRepeatWhileTheBacklogShrinks(t *testing.T) {
 	querytest.Append(t, b, 0, someRecords(3)...)
 	r.readTo(true, 8, 6) // the next pass would be as long
 
-	last := &checkpoint.Checkpoint{CatchUp: r.saved()}
+	last := &checkpoint.Checkpoint{CatchUp: r.Saved()}
 	r.wantProgress(43, 0)
-	if r.endedAfter(last) {
+	if r.EndedAfter(last) {
 		t.Error("it has caught up before it has emitted the changes")
 	}
-	r.noteEmitted()
-	if r.saved() != nil || !r.endedAfter(last) {
-		t.Errorf("after the changes: %+v", r.saved())
+	r.NoteEmitted()
+	if r.Saved() != nil || !r.EndedAfter(last) {
+		t.Errorf("after the changes: %+v", r.Saved())
 	}
 }
 
@@ -122,7 +123,7 @@ func TestCatchUpOutlastsARestart(t *testing.T) {
 	t.Parallel()
 	r := startPasses(t, querytest.Bus(t, nil), tableIn, &checkpoint.CatchUp{Records: 50})
 	r.wantProgress(50, 0)
-	if !r.isConsistent() {
+	if !r.IsConsistent() {
 		t.Error("it cannot emit the rest")
 	}
 }
@@ -137,7 +138,7 @@ func TestPassEndsAtTheCutOfItsBeginning(t *testing.T) {
 		r.readTo(true, 2, 2)
 		begins := func(want bool) {
 			b.t.Helper()
-			if began, err := r.takeNewerCuts(r.t.Context(), 0); err != nil || began != want {
+			if began, err := r.TakeNewerCuts(r.t.Context(), 0); err != nil || began != want {
 				b.t.Fatalf("a pass has begun: %v, error %v", began, err)
 			}
 		}
@@ -149,7 +150,7 @@ func TestPassEndsAtTheCutOfItsBeginning(t *testing.T) {
 			begins(id == 0)
 		}
 		r.readTo(false, 3, 2)
-		if !r.holdsBack(0) || r.holdsBack(1) {
+		if !r.HoldsBack(0) || r.HoldsBack(1) {
 			b.t.Error("only the first reader is at the cut")
 		}
 		r.readTo(true, 3, 3)

@@ -21,7 +21,7 @@ func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 type changes struct {
 	plan       *plan.Plan
 	clock      Clock
-	consistent func() bool // see catchUp.isConsistent
+	consistent func() bool // see CatchUp.IsConsistent
 	pending    bool        // rows have been used since changes were emitted
 	last       time.Time   // time at which changes were last emitted
 	// backoff is the least interval after last. It keeps changes that read a whole group from disk from taking more than

@@ -12,6 +12,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/cuts"
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/input"
 	"leat/queries/plan"
@@ -39,19 +40,19 @@ type claimEnv struct {
 	growth    *input.TopicWatch
 	eventTime *tracker
 
-	origin    json.RawMessage                // Config.Origin
-	skips     bool                           // Config.SkipDeleted
-	once      bool                           // Config.ReadOnce
-	transient bool                           // Config.Transient
-	cutScope  func(context.Context) cutScope // see Job.presentScope
+	origin    json.RawMessage                  // Config.Origin
+	skips     bool                             // Config.SkipDeleted
+	once      bool                             // Config.ReadOnce
+	transient bool                             // Config.Transient
+	cutScope  func(context.Context) cuts.Scope // see Job.presentScope
 }
 
 // claimer claims the query of a job. It keeps what it has found out about the sources at that moment.
 type claimer struct {
 	claimEnv
 	deletions []log.Offset // by source: Partition.Deletions; nil for streams
-	catchUp   catchUp      // the initial value of Job.catchUp
-	scope     cutScope
+	catchUp   cuts.CatchUp // the initial value of Job.catchUp
+	scope     cuts.Scope
 }
 
 // run loads the checkpoint, or makes the first one, and claims the query unless it has completed. The store has that
@@ -103,25 +104,25 @@ func (c *claimer) try(ctx context.Context) error {
 		}
 	}
 	c.scope = c.cutScope(ctx)
-	if c.catchUp, err = beginCatchUp(c.plan, c.topics, &next, c.scope); err != nil {
+	if c.catchUp, err = cuts.BeginCatchUp(c.plan, c.topics, &next, c.scope); err != nil {
 		return err
 	}
 	if err := c.setRounds(&next); err != nil {
 		return err
 	}
 	next.Generation++
-	next.Owner, next.CatchUp = c.store.Owner, c.catchUp.saved()
+	next.Owner, next.CatchUp = c.store.Owner, c.catchUp.Saved()
 	return c.store.Commit(ctx, next, bus.Txn{})
 }
 
 // setRounds makes a checkpoint say which rounds the job has. If the query had none, its results so far count as one.
 func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
-	next.Inputs, next.WithoutSource = c.plan.Topics(), c.scope.some && !c.plan.FollowsSource()
-	if !c.scope.total || !c.plan.IsInStep() {
+	next.Inputs, next.WithoutSource = c.plan.Topics(), c.scope.Some && !c.plan.FollowsSource()
+	if !c.scope.Total || !c.plan.IsInStep() {
 		next.Inputs, next.Moments = nil, nil
 	}
 	switch {
-	case !c.scope.some:
+	case !c.scope.Some:
 		next.Whole, next.WholeFrom = nil, 0
 	case next.Whole == nil:
 		results, err := c.topics.Partition(output.Results.Topic(c.store.ID), 0)

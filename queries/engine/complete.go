@@ -83,7 +83,7 @@ type timeSourceEnv struct {
 	clock    Clock
 	mirrors  *mirrors.Reader
 	writers  Writers                       // nil if there are none
-	cutClock func(*plan.Source) (ms int64) // see cuts.clockOf
+	cutClock func(*plan.Source) (ms int64) // see Follower.ClockOf
 }
 
 // open returns the timeSources of the job's own plan, or of a query that it reads.
@@ -202,7 +202,7 @@ type queryTime struct {
 
 	ofWatermark bool // the times are watermarks of the results, and not values of now()
 
-	cutClock func() (ms int64) // see cuts.clockOf
+	cutClock func() (ms int64) // see Follower.ClockOf
 	reached  dataflow.Time
 	promised *promise // the oldest answer whose results have not been read; nil if there is none
 }

@@ -514,8 +514,8 @@ func TestWhenCutsAreReached(t *testing.T) {
 				if c.reached {
 					clock = 77
 				}
-				if b.Limit != c.limit || p.follower.areReached() != c.reached || p.follower.clockOf(b.Source) != clock {
-					r.t.Errorf("limit %d, reached %v, clock %d", b.Limit, p.follower.areReached(), p.follower.clockOf(b.Source))
+				if b.Limit != c.limit || p.follower.IsReached() != c.reached || p.follower.ClockOf(b.Source) != clock {
+					r.t.Errorf("limit %d, reached %v, clock %d", b.Limit, p.follower.IsReached(), p.follower.ClockOf(b.Source))
 				}
 			})
 		})

@@ -13,6 +13,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
+	"leat/queries/engine/cuts"
 	"leat/queries/engine/epoch"
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/feeds"
@@ -113,10 +114,10 @@ type Job struct {
 	readers    readers
 	time       timeKeeper
 	changes    changes
-	scope      cutScope
-	catchUp    catchUp
-	cuts       *cuts // nil if the job follows none
-	rounds     *rounds
+	scope      cuts.Scope
+	catchUp    cuts.CatchUp
+	cuts       *cuts.Follower // nil if the job follows none
+	rounds     *cuts.Rounds
 	drainer    drainer
 
 	// Ending epochs.
@@ -181,7 +182,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	defer j.account.Release()
 	defer j.keyed.Close()
 	defer func() { j.flow.sources.LeaveFeeds() }()
-	defer func() { j.cuts.close() }()
+	defer func() { j.cuts.Close() }()
 	defer j.stopWorkers()
 	defer func() { _ = j.store.Finish() }() // the run has an error already, or nothing is pending
 	partitions := 0
@@ -356,12 +357,12 @@ func (j *Job) followCuts(ctx context.Context) error {
 	if j.rounds == nil || j.turn.isAwaited() {
 		return nil
 	}
-	if began, err := j.catchUp.takeNewerCuts(ctx, largeBacklogs*j.options.Backlog); err != nil {
+	if began, err := j.catchUp.TakeNewerCuts(ctx, largeBacklogs*j.options.Backlog); err != nil {
 		return err
 	} else if began && j.epoch.Empty() {
 		j.pace.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
 	}
-	reached, err := j.catchUp.update(ctx)
+	reached, err := j.catchUp.Update(ctx)
 	if err != nil || !reached {
 		return err
 	}
@@ -436,14 +437,14 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 
 // gainsMoments reports whether the last node has got moments since the job began.
 func (j *Job) gainsMoments(ctx context.Context) bool {
-	return j.scope.awaitsMoments && j.finder.HasMoments(ctx)
+	return j.scope.AwaitsMoments && j.finder.HasMoments(ctx)
 }
 
 // presentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
 // reads what it is given, and waits for nothing.
-func (j *Job) presentScope(ctx context.Context) cutScope {
+func (j *Job) presentScope(ctx context.Context) cuts.Scope {
 	if j.transient {
-		return cutScope{}
+		return cuts.Scope{}
 	}
-	return scopeOf(ctx, j.plan, j.finder, !j.options.FixedEpochs)
+	return cuts.ScopeOf(ctx, j.plan, j.finder, !j.options.FixedEpochs)
 }

@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/cuts"
 	"leat/queries/engine/epoch"
 	"leat/queries/engine/input"
 	"leat/queries/results/output"
@@ -18,7 +19,7 @@ func (j *Job) open(ctx context.Context) error {
 	if err := j.claimer.run(ctx); err != nil || j.store.Saved.Completed {
 		return err
 	}
-	j.cuts.close()
+	j.cuts.Close()
 	j.catchUp, j.scope, j.cuts = j.claimer.catchUp, j.claimer.scope, nil
 	if err := j.checkTables(); err != nil { // before the job takes its first cut
 		return err
@@ -79,7 +80,7 @@ func (j *Job) build(ctx context.Context) error {
 	if j.flow.graph.Shares() {
 		j.parallel = 1
 	}
-	j.catchUp.setReaders(j.flow.sources.Readers)
+	j.catchUp.SetReaders(j.flow.sources.Readers)
 	j.schedule = input.NewScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
 	j.eventTime.open(j.flow.sources, j.flow.graph)
 	j.epoch = epoch.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
@@ -91,7 +92,7 @@ func (j *Job) build(ctx context.Context) error {
 
 // beginRounds is called when the transactions of earlier jobs have all been applied or refused.
 func (j *Job) beginRounds(ctx context.Context) error {
-	if !j.scope.some {
+	if !j.scope.Some {
 		return nil
 	}
 	saved := &j.store.Saved
@@ -103,20 +104,20 @@ func (j *Job) beginRounds(ctx context.Context) error {
 	if saved.Inputs != nil {
 		pinned = func() []int64 { return j.finder.Log.Pinned(j.store.ID) }
 	}
-	j.rounds = newRounds(roundsEnv{
-		results:  func() int { return j.epoch.Results.Count },
-		draining: func() bool { return j.drainer.active },
-		held:     j.holdsOutput,
-		pinned:   pinned,
-		clock:    func() dataflow.Time { return min(j.time.limit(), j.cuts.clockOfAll(j.plan.Sources)) },
-		tables:   j.tables,
+	j.rounds = cuts.NewRounds(cuts.RoundsEnv{
+		Results:  func() int { return j.epoch.Results.Count },
+		Draining: func() bool { return j.drainer.active },
+		Held:     j.holdsOutput,
+		Pinned:   pinned,
+		Clock:    func() dataflow.Time { return min(j.time.limit(), j.cuts.ClockOfAll(j.plan.Sources)) },
+		Tables:   j.tables,
 	}, saved, p.Next)
-	if j.plan.StopOnError && !j.scope.stream { // a row that only a part of a transaction has must not stop the query
+	if j.plan.StopOnError && !j.scope.Stream { // a row that only a part of a transaction has must not stop the query
 		j.flow.gathers = 0
 	}
-	config := followerConfig{topics: j.topics, docs: j.docs, finder: j.finder, clock: j.clock, pinned: pinned}
-	j.cuts = newFollower(config, j.scope, j.flow.sources.Readers, saved)
-	return j.catchUp.follow(ctx, j.cuts, saved.HasRound())
+	config := cuts.FollowerConfig{Topics: j.topics, Docs: j.docs, Finder: j.finder, Clock: j.clock, Pinned: pinned}
+	j.cuts = cuts.NewFollower(config, j.scope, j.flow.sources.Readers, saved)
+	return j.catchUp.Follow(ctx, j.cuts, saved.HasRound())
 }
 
 // resumeTime gives the operators the time of the checkpoint, or the first one.

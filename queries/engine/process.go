@@ -61,7 +61,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if err := j.limits.Check(); err != nil {
 		return err
 	}
-	caughtUp, err := j.catchUp.update(ctx)
+	caughtUp, err := j.catchUp.Update(ctx)
 	if err != nil {
 		return err
 	}
@@ -170,7 +170,7 @@ func (j *Job) take(ctx context.Context, source int, o *epoch.Buffer) error {
 	j.recomputation.takeOutput(o)
 	if j.flow.sources.Cover(source) { // perhaps past hidden records only
 		j.epoch.Counted = true
-		j.catchUp.noteRead()
+		j.catchUp.NoteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
 		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.Saved.Inputs != nil
 	}
@@ -230,17 +230,17 @@ func (j *Job) flush(ctx context.Context) error {
 			return err
 		}
 		j.changes.noteEmitted(began, j.flow.takeRescanned())
-		j.catchUp.noteEmitted()
+		j.catchUp.NoteEmitted()
 		j.time.settle()
-		j.rounds.end()
-	} else if !j.catchUp.isConsistent() && !j.scope.stream || j.time.Fixed {
+		j.rounds.End()
+	} else if !j.catchUp.IsConsistent() && !j.scope.Stream || j.time.Fixed {
 		// A join or a filter may get the rows of a stream meanwhile.
 		if err := j.drainer.drain(ctx, j.flow.passEarly); err != nil {
 			return err
 		}
 	}
-	if j.catchUp.isConsistent() {
-		j.rounds.noteMoment(j.cuts.momentMs())
+	if j.catchUp.IsConsistent() {
+		j.rounds.NoteMoment(j.cuts.MomentMs())
 	}
 	if j.epoch.Empty() && !j.owesWhole() {
 		return nil

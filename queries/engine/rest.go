@@ -44,7 +44,7 @@ func (j *Job) rest(ctx context.Context) error {
 		!j.options.FixedEpochs && !j.epoch.Extended && j.limits.StateBytes() != j.store.Saved.StateBytes,
 		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
 		j.state.OwesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
-		j.catchUp.endedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
+		j.catchUp.EndedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
 		return j.commits.commit(ctx, false)
 	case j.quiet.owesCommit():
 		return j.quiet.endEpoch(ctx)
@@ -65,11 +65,11 @@ func (j *Job) owesEmitted() bool {
 // holdsOutput reports whether the results up to the end of the last round may lack rows for records that have been
 // read.
 func (j *Job) holdsOutput() bool {
-	return j.changes.held() || j.scope.stream && j.catchUp.isBetweenCuts()
+	return j.changes.held() || j.scope.Stream && j.catchUp.IsBetweenCuts()
 }
 
 // owesWhole reports whether a round has ended after the last epoch.
-func (j *Job) owesWhole() bool { return j.rounds.endedAfter(j.store.Latest()) }
+func (j *Job) owesWhole() bool { return j.rounds.EndedAfter(j.store.Latest()) }
 
 // maxAwaited is how many partitions a job waits for, because one select has at most 65,536 cases. It polls the others.
 const maxAwaited = 65_000
@@ -119,7 +119,7 @@ func (j *Job) news(ctx context.Context) (list []<-chan struct{}, check <-chan ti
 	if j.turn.isAwaited() {
 		return nil, j.turn.timer(), false, nil
 	}
-	list, interval, arrived, err := j.catchUp.cutChanges(ctx)
+	list, interval, arrived, err := j.catchUp.CutChanges(ctx)
 	if err != nil || arrived {
 		return nil, nil, arrived, err
 	}
@@ -138,7 +138,7 @@ func (j *Job) news(ctx context.Context) (list []<-chan struct{}, check <-chan ti
 func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 	list = slices.Grow(list, len(j.flow.sources.Readers))
 	for i, r := range j.flow.sources.Readers {
-		if r.Finished() || r.HeldBack || j.catchUp.holdsBack(i) {
+		if r.Finished() || r.HeldBack || j.catchUp.HoldsBack(i) {
 			continue
 		}
 		grown, err := j.topics.Wait(r.Topic, r.Partition, r.Next)

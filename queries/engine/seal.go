@@ -44,7 +44,7 @@ func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next check
 	if completed {
 		next.CatchUp = nil
 	}
-	j.rounds.commit(&next)
+	j.rounds.Commit(&next)
 	return next, nil
 }
 
@@ -52,7 +52,7 @@ func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next check
 func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next := *j.commits.latest()
 	next.Epoch++
-	next.Rows, next.CatchUp = j.epoch.Rows, j.catchUp.saved()
+	next.Rows, next.CatchUp = j.epoch.Rows, j.catchUp.Saved()
 	next.StateBytes = j.limits.StateBytes()
 	next.Draining = (j.drainer.active || j.watermarks.owesPairs) && !j.changes.held()
 	j.warnings.record(&next, j.store.Latest())
@@ -86,7 +86,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	for i := range next.Sources {
 		next.Sources[i].LogTime = waits && j.plan.Sources[i].FollowsLogTime()
 	}
-	j.rounds.describe(&next)
+	j.rounds.Describe(&next)
 	if r := next.Rows; r.In != r.Used+r.Filtered+r.Late+r.DeadLettered {
 		return next, fault.New(fault.Internal, "internal", "query %q lost count of its rows: %+v", j.plan.Name, r)
 	}

@@ -21,7 +21,7 @@ type sourceTime struct {
 	finder   *moments.Finder
 	clock    Clock
 	topic    bus.Topic
-	cutClock func() (ms int64) // see cuts.clockOf; that cut may not be the newest
+	cutClock func() (ms int64) // see Follower.ClockOf; that cut may not be the newest
 	buf      []byte
 }
 

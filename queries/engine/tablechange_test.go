@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"leat/log/bus"
+	"leat/queries/engine/cuts"
 	tablestore "leat/queries/source/store"
 )
 
@@ -37,7 +38,7 @@ func TestCutNeedsItsOwnDescription(t *testing.T) {
 		q := r.query("q", `"source":`+tableA+`,"aggregate":{"v":"sum(v)"}`)
 		q.want()
 		store(newer) // the cut stays the same
-		time.Sleep(cutCheck)
+		time.Sleep(cuts.CheckInterval)
 		synctest.Wait()
 		q.want(`{"v":100}`)
 	})

@@ -50,7 +50,7 @@ func newTableWatch(p *plan.Plan, topics Topics, docs Documents) tableWatch {
 	return w
 }
 
-// check reports whether a table does not fit the plan. Like cuts.describe, it compares such a table each
+// check reports whether a table does not fit the plan. Like Follower.describe, it compares such a table each
 // time.
 func (w *tableWatch) check() (changed bool, _ error) {
 	compare, relabeled := !w.fitted || w.change != "", false

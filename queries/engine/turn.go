@@ -87,7 +87,7 @@ func (t *turn) woken() <-chan struct{} {
 // it goes on at once, because there may be several.
 func (j *Job) flushCaughtUp(ctx context.Context) error {
 	err := j.flush(ctx)
-	if !j.cuts.hasNextMoment() {
+	if !j.cuts.HasNextMoment() {
 		j.turn.reserve()
 	}
 	return err

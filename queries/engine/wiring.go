@@ -30,7 +30,7 @@ func NewJob(c Config) *Job {
 		deferral: deferral{stopped: func() error { return nil }},
 	}
 	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
-	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.isConsistent}
+	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.IsConsistent}
 	j.growth = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.Saved}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
@@ -71,7 +71,7 @@ func (j *Job) connectProcessing(c *Config) {
 	j.eventTime = newTracker(trackerConfig{
 		plan: c.Plan, topics: c.Topics, clock: c.Clock, finder: j.finder, writers: c.Writers, mirrors: c.Mirrors,
 		transient: c.Transient, hasReader: func() bool { return j.readers.exist }, readerWaits: j.readers.waitForWatermark,
-		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.cuts.clockOf(s) },
+		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.cuts.ClockOf(s) },
 	})
 	j.watermarks.watermarksEnv = watermarksEnv{
 		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: j.limits, deferral: &j.deferral,
@@ -125,6 +125,6 @@ func (j *Job) connectEpochs(c *Config) {
 		send: c.Report, plan: c.Plan, flow: &j.flow, eventTime: j.eventTime, rows: &j.epoch.Rows, saved: &j.store.Saved,
 		held: j.changes.held, emitsEarly: j.emitsEarly, releasableBytes: j.flow.releasableBytes,
 		skipped: func() *checkpoint.Checkpoint { return j.commits.skipped },
-		cutWait: func() activity.CutWait { return j.cuts.wait() },
+		cutWait: func() activity.CutWait { return j.cuts.Wait() },
 	}
 }

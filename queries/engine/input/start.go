@@ -11,7 +11,7 @@ import (
 )
 
 // FirstCheckpoint decides where a query begins to read and where a bounded run ends. With atCuts, the end of a source
-// that follows cuts is left open, see cuts.endBounded.
+// that follows cuts is left open, see Follower.endBounded.
 func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}

@@ -1,4 +1,4 @@
-package engine
+package cuts
 
 import (
 	"leat/internal/fault"
@@ -8,12 +8,12 @@ import (
 	"leat/queries/plan"
 )
 
-// newestEnds returns, by topic, the offsets at which the tables of sources in a plan end at their newest cuts. It does
+// NewestEnds returns, by topic, the offsets at which the tables of sources in a plan end at their newest cuts. It does
 // not wait. The topics of tables that are still being copied have no such end, and are listed in incomplete.
-func newestEnds(
-	p *plan.Plan, topics Topics, docs Documents,
+func NewestEnds(
+	p *plan.Plan, topics input.Topics, docs moments.Documents,
 ) (ends map[string]log.Offset, incomplete []string, err error) {
-	c := cuts{topics: topics, docs: docs}
+	c := Follower{topics: topics, docs: docs}
 	for i := range p.Sources {
 		if topic, ok := topics.Topic(p.Sources[i].Topic); ok && p.Sources[i].Cuts {
 			c.add(input.NewReader(&p.Sources[i], 0, 0), i, topic.ID)

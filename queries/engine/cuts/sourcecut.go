@@ -1,4 +1,4 @@
-package engine
+package cuts
 
 import (
 	"fmt"
@@ -29,7 +29,7 @@ type sourceCut struct {
 }
 
 // sourceOf returns the source that owns a topic, and adds it if it is new.
-func (c *cuts) sourceOf(topic string) *sourceCut {
+func (c *Follower) sourceOf(topic string) *sourceCut {
 	name := (&bus.Topic{Name: topic, Owned: true}).Source()
 	for _, s := range c.sources {
 		if s.name == name {
@@ -41,7 +41,7 @@ func (c *cuts) sourceOf(topic string) *sourceCut {
 }
 
 // load gives a source another cut, and checks its tables.
-func (c *cuts) load(s *sourceCut, next moments.SourceCut) error {
+func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	if next.Version == s.version && next.Shard == s.shard && next.Version > 0 && !s.unsure {
 		return nil
 	}
@@ -68,7 +68,7 @@ func (s *sourceCut) leaveOutPendingColumns() {
 }
 
 // findWait sets s.wait to a table that is not whole. It prefers one that has stopped, which needs help.
-func (c *cuts) findWait(s *sourceCut) error {
+func (c *Follower) findWait(s *sourceCut) error {
 	for _, m := range s.members {
 		if m.Finished() || s.cut.Topics[m.topicID].Whole {
 			continue

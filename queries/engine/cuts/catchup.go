@@ -1,4 +1,4 @@
-package engine
+package cuts
 
 import (
 	"context"
@@ -32,11 +32,11 @@ import (
 //  3. Records - Left never decreases while the job catches up, also across restarts.
 //  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not only read.
 
-// catchUp is what a job knows about the passes in which it reads.
-type catchUp struct {
-	topics  Topics
+// CatchUp is what a job knows about the passes in which it reads.
+type CatchUp struct {
+	topics  input.Topics
 	readers []*input.Reader // of all source partitions
-	cuts    *cuts           // nil if the job follows none
+	cuts    *Follower       // nil if the job follows none
 
 	checkpoint.CatchUp
 	active    bool         // the checkpoint has to have a CatchUp
@@ -47,18 +47,18 @@ type catchUp struct {
 	backlog   int64        // at the beginning of that pass, while starting
 }
 
-// isConsistent reports whether the job has read its sources to offsets that belong together. Changes are emitted only
+// IsConsistent reports whether the job has read its sources to offsets that belong together. Changes are emitted only
 // then: this is the one condition for it, besides the interval of "emit".
-func (c *catchUp) isConsistent() bool { return !c.reading }
+func (c *CatchUp) IsConsistent() bool { return !c.reading }
 
-// isBetweenCuts reports whether the job has read records since it was last consistent, or may have before its start.
-func (c *catchUp) isBetweenCuts() bool { return c.unaligned }
+// IsBetweenCuts reports whether the job has read records since it was last consistent, or may have before its start.
+func (c *CatchUp) IsBetweenCuts() bool { return c.unaligned }
 
-// beginCatchUp returns the catchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
+// BeginCatchUp returns the CatchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
 // without a backlog, because its tables may not be whole.
-func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scope cutScope) (c catchUp, err error) {
+func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint, scope Scope) (c CatchUp, err error) {
 	c.topics = topics
-	if (!p.Tables || !p.Changes) && !scope.some {
+	if (!p.Tables || !p.Changes) && !scope.Some {
 		return c, nil
 	}
 	for i := range from.Sources {
@@ -74,21 +74,21 @@ func beginCatchUp(p *plan.Plan, topics Topics, from *checkpoint.Checkpoint, scop
 			c.ends, c.Left = append(c.ends, end), c.Left+max(0, int64(end-at.Offset))
 		}
 	}
-	c.Records, c.backlog, c.reading = c.Left, c.Left, c.Left > 0 || scope.some
+	c.Records, c.backlog, c.reading = c.Left, c.Left, c.Left > 0 || scope.Some
 	c.unaligned = from.HoldsChanges()
-	c.active = c.reading && !scope.stream
-	c.starting = c.active && !scope.total
+	c.active = c.reading && !scope.Stream
+	c.starting = c.active && !scope.Total
 	if earlier := from.CatchUp; earlier != nil {
 		c.active, c.Records = true, c.Records+earlier.Records-earlier.Left
 	}
 	return c, nil
 }
 
-// setReaders passes in the readers of all source partitions, once they exist.
-func (c *catchUp) setReaders(readers []*input.Reader) { c.readers = readers }
+// SetReaders passes in the readers of all source partitions, once they exist.
+func (c *CatchUp) SetReaders(readers []*input.Reader) { c.readers = readers }
 
-// follow makes all passes end at cuts, and begins the first one again. hasRound is that of the checkpoint.
-func (c *catchUp) follow(ctx context.Context, cuts *cuts, hasRound bool) error {
+// Follow makes all passes end at cuts, and begins the first one again. hasRound is that of the checkpoint.
+func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
 		if _, err := r.Refresh(c.topics); err != nil {
@@ -101,9 +101,9 @@ func (c *catchUp) follow(ctx context.Context, cuts *cuts, hasRound bool) error {
 	return c.beginPass(ctx)
 }
 
-// takeNewerCuts begins a pass if there is none, and the readers are not at the newest cut. It reports whether it has.
-// A pinned moment gets a pass even without records. largeBacklog is as for cuts.takeBacklog.
-func (c *catchUp) takeNewerCuts(ctx context.Context, largeBacklog int) (began bool, err error) {
+// TakeNewerCuts begins a pass if there is none, and the readers are not at the newest cut. It reports whether it has.
+// A pinned moment gets a pass even without records. largeBacklog is as for Follower.takeBacklog.
+func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bool, err error) {
 	if c.cuts.takeBacklog(c.ends, largeBacklog) {
 		began, c.reading = !c.reading, true
 		return began, nil
@@ -111,16 +111,16 @@ func (c *catchUp) takeNewerCuts(ctx context.Context, largeBacklog int) (began bo
 	if c.reading {
 		return false, nil
 	}
-	before := c.cuts.momentMs()
+	before := c.cuts.MomentMs()
 	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return false, err
 	}
-	c.reading = !c.cuts.areReached() || c.cuts.momentMs() > before
+	c.reading = !c.cuts.IsReached() || c.cuts.MomentMs() > before
 	return c.reading, nil
 }
 
-// update is called when records have been read. It reports whether the job has just become consistent.
-func (c *catchUp) update(ctx context.Context) (reached bool, err error) {
+// Update is called when records have been read. It reports whether the job has just become consistent.
+func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	for c.reading {
 		if c.Left = c.leftIn(); c.Left > 0 {
 			return false, nil
@@ -134,12 +134,12 @@ func (c *catchUp) update(ctx context.Context) (reached bool, err error) {
 				return false, err
 			}
 		}
-		if !gains && c.cuts.areReached() {
+		if !gains && c.cuts.IsReached() {
 			c.reading, c.starting, c.unaligned = false, false, false
 			c.cuts.endBounded()
 			return true, nil
 		}
-		if err := c.beginPass(ctx); err != nil || c.Left == 0 && !c.cuts.areReached() {
+		if err := c.beginPass(ctx); err != nil || c.Left == 0 && !c.cuts.IsReached() {
 			return false, err
 		}
 	}
@@ -148,7 +148,7 @@ func (c *catchUp) update(ctx context.Context) (reached bool, err error) {
 
 // takeEnds sets ends to the present ends of the partitions. It reports whether there is a backlog that is smaller than
 // the one before.
-func (c *catchUp) takeEnds() (gains bool, err error) {
+func (c *CatchUp) takeEnds() (gains bool, err error) {
 	before := c.backlog
 	c.backlog = 0
 	for i, r := range c.readers {
@@ -165,7 +165,7 @@ func (c *catchUp) takeEnds() (gains bool, err error) {
 }
 
 // beginPass begins a pass to the newest cuts, and to ends in the other partitions.
-func (c *catchUp) beginPass(ctx context.Context) error {
+func (c *CatchUp) beginPass(ctx context.Context) error {
 	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (c *catchUp) beginPass(ctx context.Context) error {
 }
 
 // leftIn returns the number of records that the current pass has yet to read.
-func (c *catchUp) leftIn() (records int64) {
+func (c *CatchUp) leftIn() (records int64) {
 	for i, r := range c.readers {
 		if c.starting || r.Limit >= 0 {
 			records += max(0, int64(c.ends[i]-r.Next))
@@ -185,10 +185,10 @@ func (c *catchUp) leftIn() (records int64) {
 }
 
 // inPass reports whether records of the current pass are left, so that no newer cut is taken.
-func (c *catchUp) inPass() bool { return c.reading && c.Left > 0 }
+func (c *CatchUp) inPass() bool { return c.reading && c.Left > 0 }
 
-// holdsBack reports whether a reader could not read the next record of its partition, even if it were woken for it.
-func (c *catchUp) holdsBack(reader int) bool {
+// HoldsBack reports whether a reader could not read the next record of its partition, even if it were woken for it.
+func (c *CatchUp) HoldsBack(reader int) bool {
 	if c.cuts == nil {
 		return false
 	}
@@ -196,29 +196,29 @@ func (c *catchUp) holdsBack(reader int) bool {
 	return m != nil && m.Next >= m.Limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
-// cutChanges is cuts.changes for a job that has nothing to read.
-func (c *catchUp) cutChanges(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, _ error) {
+// CutChanges is Follower.changes for a job that has nothing to read.
+func (c *CatchUp) CutChanges(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, _ error) {
 	if c.cuts == nil || c.inPass() {
 		return nil, 0, false, nil
 	}
 	return c.cuts.changes(ctx)
 }
 
-// noteRead is called when an epoch has moved a reader forward.
-func (c *catchUp) noteRead() { c.unaligned = c.cuts != nil }
+// NoteRead is called when an epoch has moved a reader forward.
+func (c *CatchUp) NoteRead() { c.unaligned = c.cuts != nil }
 
-// noteEmitted is called when the job has emitted all changes.
-func (c *catchUp) noteEmitted() { c.active = false }
+// NoteEmitted is called when the job has emitted all changes.
+func (c *CatchUp) NoteEmitted() { c.active = false }
 
-// saved returns Checkpoint.CatchUp.
-func (c *catchUp) saved() *checkpoint.CatchUp {
+// Saved returns Checkpoint.CatchUp.
+func (c *CatchUp) Saved() *checkpoint.CatchUp {
 	if !c.active {
 		return nil
 	}
 	return new(c.CatchUp)
 }
 
-// endedAfter reports whether the job has caught up, and a checkpoint does not say so yet.
-func (c *catchUp) endedAfter(last *checkpoint.Checkpoint) bool {
+// EndedAfter reports whether the job has caught up, and a checkpoint does not say so yet.
+func (c *CatchUp) EndedAfter(last *checkpoint.Checkpoint) bool {
 	return !c.active && last.CatchUp != nil
 }

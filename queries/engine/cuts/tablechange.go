@@ -1,4 +1,4 @@
-package engine
+package cuts
 
 import (
 	"fmt"
@@ -27,7 +27,7 @@ type describedTable struct {
 }
 
 // checkTables compares the plan with the tables of a source as of the job's cut, and sets s.wait if they differ.
-func (c *cuts) checkTables(s *sourceCut) error {
+func (c *Follower) checkTables(s *sourceCut) error {
 	var change tablechange.Change
 	s.unsure = false
 	for _, m := range s.members {
@@ -52,7 +52,7 @@ func (c *cuts) checkTables(s *sourceCut) error {
 
 // describe updates m.table if its document has changed. A table that does not fit is compared each time, because
 // the reason may be the sink of a reader, which can be deleted.
-func (c *cuts) describe(s *sourceCut, m *cutMember) error {
+func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {
 		return err

@@ -1,4 +1,4 @@
-package engine
+package cuts
 
 import (
 	"context"
@@ -32,16 +32,16 @@ import (
 //  2. The cut counts as reached only if it is whole, and each reader is exactly at its end there.
 //  3. The clock of a cut is used only while that cut is reached.
 
-// cutCheck is the longest time that a job waits for a document with a cut to change. It may have moved to another shard
+// CheckInterval is the longest time that a job waits for a document with a cut to change. It may have moved to another shard
 // in the meantime.
-const cutCheck = time.Second
+const CheckInterval = time.Second
 
-// cuts are the readers of a job that follow cuts, with the cut that the job has taken. A nil *cuts has none.
-type cuts struct {
-	topics   Topics
-	docs     Documents
+// Follower are the readers of a job that follow cuts, with the cut that the job has taken. A nil *cuts has none.
+type Follower struct {
+	topics   input.Topics
+	docs     moments.Documents
 	chooser  chooser
-	stream   bool // see cutScope.stream
+	stream   bool // see Scope.Stream
 	members  []*cutMember
 	byReader []*cutMember // nil for the readers that follow no cuts
 	sources  []*sourceCut
@@ -59,7 +59,7 @@ type cutMember struct {
 }
 
 // add makes a reader follow the cuts. It reads nothing until one has been taken.
-func (c *cuts) add(r *input.Reader, number int, topicID uint64) *cutMember {
+func (c *Follower) add(r *input.Reader, number int, topicID uint64) *cutMember {
 	m := &cutMember{Reader: r, number: number, topicID: topicID}
 	r.Limit, c.members = r.Next, append(c.members, m)
 	if r.Source.Cuts && r.Source.Writer == nil {
@@ -72,20 +72,20 @@ func (c *cuts) add(r *input.Reader, number int, topicID uint64) *cutMember {
 	return m
 }
 
-// followerConfig is what a follower of cuts needs from its job.
-type followerConfig struct {
-	topics Topics
-	docs   Documents
-	finder *moments.Finder
-	clock  moments.Clock
-	// pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job stops at none.
-	pinned func() []int64
+// FollowerConfig is what a follower of cuts needs from its job.
+type FollowerConfig struct {
+	Topics input.Topics
+	Docs   moments.Documents
+	Finder *moments.Finder
+	Clock  moments.Clock
+	// Pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job stops at none.
+	Pinned func() []int64
 }
 
-// newFollower makes the readers in scope follow cuts. from is the checkpoint from which the readers were created.
-func newFollower(c followerConfig, scope cutScope, readers []*input.Reader, from *checkpoint.Checkpoint) *cuts {
-	all := &cuts{topics: c.topics, docs: c.docs, stream: scope.stream, byReader: make([]*cutMember, len(readers))}
-	all.chooser = chooser{seeker: moments.Seeker{Finder: c.finder, Clock: c.clock}, stream: scope.stream, pinned: c.pinned}
+// NewFollower makes the readers in scope follow cuts. from is the checkpoint from which the readers were created.
+func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *checkpoint.Checkpoint) *Follower {
+	all := &Follower{topics: c.Topics, docs: c.Docs, stream: scope.Stream, byReader: make([]*cutMember, len(readers))}
+	all.chooser = chooser{seeker: moments.Seeker{Finder: c.Finder, Clock: c.Clock}, stream: scope.Stream, pinned: c.Pinned}
 	for number, r := range readers {
 		if scope.has(r.Source) {
 			all.byReader[number] = all.add(r, number, from.Sources[r.Input].TopicID)
@@ -98,7 +98,7 @@ func newFollower(c followerConfig, scope cutScope, readers []*input.Reader, from
 
 // skipPinsBeforeTrims is for a job that has not ended a round. The rows that a view has kept of trimmed results lack
 // those that were replaced before the trim, so they do not lead to the moments that are pinned already.
-func (c *cuts) skipPinsBeforeTrims() {
+func (c *Follower) skipPinsBeforeTrims() {
 	isTrimmed := func(m *cutMember) bool { return m.Source.Writer != nil && m.Source.Table && m.First != 0 }
 	if pending := c.chooser.pending(); pending != nil && slices.ContainsFunc(c.members, isTrimmed) {
 		c.chooser.doneMs = slices.Max(pending)
@@ -106,7 +106,7 @@ func (c *cuts) skipPinsBeforeTrims() {
 }
 
 // take lets the readers go on to the next cut if there is one, and stores their limits in ends.
-func (c *cuts) take(ctx context.Context, ends []log.Offset) error {
+func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {
 		return nil
 	}
@@ -125,7 +125,7 @@ func (c *cuts) take(ctx context.Context, ends []log.Offset) error {
 
 // takeBacklog lets the readers of a stream go on to the ends of their partitions, if more records than most are left
 // and no moment is pinned. It reports whether it has. So a partition with a backlog does not delay the others.
-func (c *cuts) takeBacklog(ends []log.Offset, most int) bool {
+func (c *Follower) takeBacklog(ends []log.Offset, most int) bool {
 	if c == nil || !c.stream {
 		return false
 	}
@@ -133,7 +133,7 @@ func (c *cuts) takeBacklog(ends []log.Offset, most int) bool {
 	for _, m := range c.members {
 		left += int(m.End - m.Next)
 	}
-	if left <= most || c.chooser.pending() != nil || c.momentMs() != 0 && !c.areReached() {
+	if left <= most || c.chooser.pending() != nil || c.MomentMs() != 0 && !c.IsReached() {
 		return false
 	}
 	c.moveToEnds()
@@ -141,7 +141,7 @@ func (c *cuts) takeBacklog(ends []log.Offset, most int) bool {
 	return true
 }
 
-func (c *cuts) storeLimits(ends []log.Offset) {
+func (c *Follower) storeLimits(ends []log.Offset) {
 	for _, m := range c.members {
 		ends[m.number] = m.Limit
 		if m.Finished() {
@@ -163,7 +163,7 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 
 // canTake reports whether the job can reach a cut. For a stream, the newest cut does not count if the job is there
 // already while a query has written more. The job would otherwise wait without a limit for that query to end a round.
-func (c *cuts) canTake(cut *moments.Cut) bool {
+func (c *Follower) canTake(cut *moments.Cut) bool {
 	if !c.canReach(cut) {
 		return false
 	}
@@ -180,7 +180,7 @@ func (c *cuts) canTake(cut *moments.Cut) bool {
 // canReach reports whether no reader has passed a cut. The newest cut of a source always counts, because a table that
 // is being copied is read beyond it. So do the present ends of a topic, beyond which a query may have been told to
 // start.
-func (c *cuts) canReach(cut *moments.Cut) bool {
+func (c *Follower) canReach(cut *moments.Cut) bool {
 	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		end, ok := m.endIn(cut)
 		return !m.Finished() && (!ok || end < m.Next && (cut.Ms != 0 || m.Source.Writer != nil))
@@ -188,7 +188,7 @@ func (c *cuts) canReach(cut *moments.Cut) bool {
 }
 
 // moveTo sets the limits of the readers to a cut.
-func (c *cuts) moveTo(cut *moments.Cut) error {
+func (c *Follower) moveTo(cut *moments.Cut) error {
 	c.taken = cut
 	for _, s := range c.sources {
 		if err := c.load(s, cut.Sources[s.name]); err != nil {
@@ -211,7 +211,7 @@ func (c *cuts) moveTo(cut *moments.Cut) error {
 }
 
 // moveToEnds sets the limits of the readers to the ends of their partitions, which are no cut.
-func (c *cuts) moveToEnds() {
+func (c *Follower) moveToEnds() {
 	c.taken = nil
 	for _, m := range c.members {
 		m.Limit = max(m.Limit, m.End)
@@ -219,7 +219,7 @@ func (c *cuts) moveToEnds() {
 }
 
 // checkGaps finds out whether compaction may have caused the gaps that the readers have passed.
-func (c *cuts) checkGaps() error {
+func (c *Follower) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
 		if m := c.members[i]; m.Gap && m.of == nil {
 			if err := c.checkCompaction(m); err != nil {
@@ -232,7 +232,7 @@ func (c *cuts) checkGaps() error {
 
 // checkCompaction sets m.gap to whether records from the limit of a reader on may have replaced earlier ones. Otherwise
 // its gaps are aborted records, or those that were replaced before the cut.
-func (c *cuts) checkCompaction(m *cutMember) error {
+func (c *Follower) checkCompaction(m *cutMember) error {
 	p, err := c.topics.Partition(m.Topic, m.Partition)
 	if err != nil {
 		return fmt.Errorf("look at %s: %w", m, err)
@@ -241,8 +241,8 @@ func (c *cuts) checkCompaction(m *cutMember) error {
 	return nil
 }
 
-// areReached reports whether the readers have read exactly the records of a whole cut.
-func (c *cuts) areReached() bool {
+// IsReached reports whether the readers have read exactly the records of a whole cut.
+func (c *Follower) IsReached() bool {
 	return c == nil || c.taken != nil && haveReached(c.members)
 }
 
@@ -257,19 +257,19 @@ func (m *cutMember) hasReached() bool {
 	return m.Next == m.Limit && !m.Gap && m.RereadUntil == 0 && (m.of == nil || m.of.isWhole(m))
 }
 
-// momentMs returns the moment of the cut that the job has taken, or 0 if that has none.
-func (c *cuts) momentMs() int64 {
+// MomentMs returns the moment of the cut that the job has taken, or 0 if that has none.
+func (c *Follower) MomentMs() int64 {
 	if c == nil || c.taken == nil {
 		return 0
 	}
 	return c.taken.Ms
 }
 
-// hasNextMoment reports whether the job has taken the cut of a pinned moment, and another pinned moment is waiting.
-func (c *cuts) hasNextMoment() bool { return c.momentMs() != 0 && c.chooser.pending() != nil }
+// HasNextMoment reports whether the job has taken the cut of a pinned moment, and another pinned moment is waiting.
+func (c *Follower) HasNextMoment() bool { return c.MomentMs() != 0 && c.chooser.pending() != nil }
 
 // endBounded is called when the cuts have been reached. The sources with "until": "end" end there.
-func (c *cuts) endBounded() {
+func (c *Follower) endBounded() {
 	if c == nil {
 		return
 	}
@@ -281,7 +281,7 @@ func (c *cuts) endBounded() {
 }
 
 // holdsBack reports whether only a newer cut can let a reader go on, and no further record would announce that.
-func (c *cuts) holdsBack(m *cutMember) bool {
+func (c *Follower) holdsBack(m *cutMember) bool {
 	switch {
 	case m.Next < m.Limit || m.End <= m.Next:
 		return false
@@ -294,7 +294,7 @@ func (c *cuts) holdsBack(m *cutMember) bool {
 }
 
 // wantsCut reports whether the job has something to do that only a newer cut allows.
-func (c *cuts) wantsCut() bool {
+func (c *Follower) wantsCut() bool {
 	return c.taken == nil || slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		return !m.Finished() && (!m.hasReached() || m.End > m.Next)
 	})
@@ -303,7 +303,7 @@ func (c *cuts) wantsCut() bool {
 // changes returns channels of which one is closed when there may be a newer cut that no new record announces, and the
 // time after which the job has to look again anyway. There are none while all partitions end at a whole cut, so that
 // the documents of other queries do not wake an idle one. outdated is true if there may be a newer cut already.
-func (c *cuts) changes(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
+func (c *Follower) changes(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	if !c.wantsCut() {
 		c.chooser.seeker.Done()
 		return nil, 0, false, nil
@@ -314,8 +314,8 @@ func (c *cuts) changes(ctx context.Context) (list []<-chan struct{}, most time.D
 	return c.chooser.await(ctx)
 }
 
-// wait returns what the job waits for.
-func (c *cuts) wait() (partial activity.CutWait) {
+// Wait returns what the job waits for.
+func (c *Follower) Wait() (partial activity.CutWait) {
 	if c == nil {
 		return partial
 	}
@@ -335,8 +335,8 @@ func (c *cuts) wait() (partial activity.CutWait) {
 	return partial
 }
 
-// clockOf returns the clock of the cut that a source of the plan has reached, 0 if it has not or follows no database.
-func (c *cuts) clockOf(from *plan.Source) (ms int64) {
+// ClockOf returns the clock of the cut that a source of the plan has reached, 0 if it has not or follows no database.
+func (c *Follower) ClockOf(from *plan.Source) (ms int64) {
 	if c == nil || c.taken == nil || !from.Cuts {
 		return 0
 	}
@@ -351,17 +351,17 @@ func (c *cuts) clockOf(from *plan.Source) (ms int64) {
 	return ms
 }
 
-// clockOfAll returns the lowest clockOf of the sources.
-func (c *cuts) clockOfAll(sources []plan.Source) dataflow.Time {
+// ClockOfAll returns the lowest clockOf of the sources.
+func (c *Follower) ClockOfAll(sources []plan.Source) dataflow.Time {
 	clock := dataflow.MaxTime
 	for i := range sources {
-		clock = min(clock, dataflow.Time(c.clockOf(&sources[i])))
+		clock = min(clock, dataflow.Time(c.ClockOf(&sources[i])))
 	}
 	return clock
 }
 
-// close releases the moment that the job has pinned.
-func (c *cuts) close() {
+// Close releases the moment that the job has pinned.
+func (c *Follower) Close() {
 	if c != nil {
 		c.chooser.seeker.Done()
 	}

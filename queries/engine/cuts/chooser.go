@@ -1,4 +1,4 @@
-package engine
+package cuts
 
 import (
 	"context"
@@ -31,7 +31,7 @@ type chooser struct {
 	seeker moments.Seeker
 	// aligns is false if the newest round of each input is enough. That is so for the results of a single query.
 	aligns bool
-	stream bool           // see cutScope.stream
+	stream bool           // see Scope.Stream
 	pinned func() []int64 // the moments that are pinned for the job, ascending; nil unless it is in step
 
 	doneMs  int64        // the last pinned moment that has been taken or given up
@@ -123,7 +123,7 @@ func (c *chooser) isImpatient() bool {
 	return c.lacking.Ms == 0 || !slices.Contains(c.pending(), c.lacking.Ms)
 }
 
-// await is cuts.changes for a job that wants a newer cut.
+// await is Follower.changes for a job that wants a newer cut.
 func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	switch {
 	case c.lacking != nil && (c.aligns || c.stream):
@@ -133,7 +133,7 @@ func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.
 		return nil, 0, true, nil
 	}
 	list, outdated, err = c.seeker.Finder.Changes(c.last)
-	return list, cutCheck, outdated, err
+	return list, CheckInterval, outdated, err
 }
 
 // wait says what the next cut lacks, once that has lasted for some time.

@@ -1,0 +1,7 @@
+// Package cuts makes a job emit results only when its inputs are consistent with each other.
+//
+// A cut is a set of offsets at which the inputs show a state that they really had at the same time; package moments
+// finds cuts. A Follower stops the job's readers at one cut after another. CatchUp tells the job when it has reached a
+// cut, or has read its initial backlog, and may emit changes. Rounds records in the checkpoint where the results of
+// each cut end, so that readers of the results can stop there too.
+package cuts
