@@ -14,6 +14,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/cuts"
 	"leat/queries/engine/epochstore"
+	"leat/queries/engine/eventtime"
 	"leat/queries/engine/input"
 	"leat/queries/plan"
 	"leat/queries/results/output"
@@ -38,7 +39,7 @@ type claimEnv struct {
 	topics    Topics
 	store     *epochstore.Store
 	growth    *input.TopicWatch
-	eventTime *tracker
+	eventTime *eventtime.Tracker
 
 	origin    json.RawMessage                  // Config.Origin
 	skips     bool                             // Config.SkipDeleted
@@ -73,12 +74,12 @@ func (c *claimer) try(ctx context.Context) error {
 	found, err := c.store.Load(ctx, c.plan.Topics()...)
 	if err == nil && !found {
 		var now *checkpoint.NowProgress
-		if now, err = c.eventTime.fixedNow(ctx); err != nil {
+		if now, err = c.eventTime.FixedNow(ctx); err != nil {
 			return err
 		}
 		c.store.Saved, err = input.FirstCheckpoint(c.topics, c.plan, !c.transient)
 		c.store.Saved.Now = now
-		c.eventTime.guide(ctx, &c.store.Saved)
+		c.eventTime.Guide(ctx, &c.store.Saved)
 	}
 	if err != nil || c.store.Saved.Completed {
 		return err

@@ -16,6 +16,7 @@ import (
 	"leat/queries/engine/cuts"
 	"leat/queries/engine/epoch"
 	"leat/queries/engine/epochstore"
+	"leat/queries/engine/eventtime"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
 	"leat/queries/engine/state"
@@ -36,7 +37,7 @@ type Config struct {
 	Docs   Documents
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
-	Writers Writers
+	Writers eventtime.Writers
 	// Mirrors has the confirmations for the topics of Kafka sources; nil = there are none.
 	Mirrors *mirrors.Reader
 	// Moments finds the cuts of the inputs. If it is nil or has no moments, only the tables of sources have cuts.
@@ -110,9 +111,9 @@ type Job struct {
 
 	// Deciding when the operators emit.
 	watermarks watermarks
-	eventTime  *tracker
+	eventTime  *eventtime.Tracker
 	readers    readers
-	time       timeKeeper
+	time       eventtime.NowKeeper
 	changes    changes
 	scope      cuts.Scope
 	catchUp    cuts.CatchUp
@@ -234,9 +235,9 @@ func (j *Job) run(ctx context.Context) (err error) {
 		}
 		j.turn.update()
 		if j.readers.notice() {
-			j.eventTime.noteReader()
+			j.eventTime.NoteReader()
 		}
-		j.eventTime.checkWriters(ctx, j.flow.isLarge)
+		j.eventTime.CheckWriters(ctx, j.flow.isLarge)
 		if err := j.watermarks.advanceIfDue(ctx); err != nil {
 			return err
 		}
@@ -370,7 +371,7 @@ func (j *Job) followCuts(ctx context.Context) error {
 }
 
 func (j *Job) finish(ctx context.Context) error {
-	if err := j.time.follow(ctx); err != nil { // it may have read a query that has completed
+	if err := j.time.Follow(ctx); err != nil { // it may have read a query that has completed
 		return err
 	}
 	if err := j.watermarks.advance(ctx); err != nil {

@@ -9,11 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/eventtime"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
@@ -90,7 +90,7 @@ func (r *timedRig) start() {
 func (r *timedRig) at(minute int64) {
 	r.minute = minute
 	r.SetTime(minute * 60_000)
-	time.Sleep(maxTimeCheck)
+	time.Sleep(eventtime.MaxTimeCheck)
 	synctest.Wait()
 }
 
@@ -377,93 +377,4 @@ func TestOtherQueriesAskForNoTime(t *testing.T) {
 			t.Errorf("%d questions, time %v", r.AskedQuiet(), r.checkpoint().Now)
 		}
 	})
-}
-
-// timedJob is the environment of a timeKeeper: a source, and operators in which one row waits.
-type timedJob struct {
-	answer    completeness
-	err       error
-	questions int
-	due       dataflow.Time
-	now       dataflow.Now // of the operators
-	changes   bool
-}
-
-func (j *timedJob) completeUpTo(context.Context, []checkpoint.Position, dataflow.Time) (completeness, error) {
-	j.questions++
-	return j.answer, j.err
-}
-
-func (j *timedJob) SetNow(now dataflow.Now)     { j.now = now }
-func (j *timedJob) Due() (dataflow.Time, error) { return j.due, nil }
-
-// keeper returns a timeKeeper at the time 10 with the given sources.
-func (j *timedJob) keeper(sources ...timeSource) *timeKeeper {
-	j.now = dataflow.Now{Time: 10, Settled: 10}
-	return &timeKeeper{Now: j.now, env: timeEnv{
-		operators: j, sources: sources, clock: bubbleClock{}, noteDue: func() { j.changes = true },
-		positions: func() [][]checkpoint.Position { return make([][]checkpoint.Position, len(sources)) },
-	}}
-}
-
-func TestTimeFollowsTheSlowestSource(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		job, other := &timedJob{due: 40}, &timedJob{answer: completeness{time: 50}}
-		k := job.keeper(job, other)
-		follow := func(answer, want dataflow.Time) {
-			t.Helper()
-			job.answer.time = answer
-			if err := k.follow(t.Context()); err != nil || job.now != (dataflow.Now{Time: want, Settled: 10}) || job.changes != (want >= 40) {
-				t.Fatalf("after %d: now is %+v, changes %v, error %v", answer, job.now, job.changes, err)
-			}
-		}
-		follow(30, 30)
-		follow(dataflow.MinTime, 30)
-		other.err = fault.New(fault.Unavailable, "no_leader", "no leader")
-		follow(60, 30)
-		other.err = nil
-		follow(60, 30) // it does not wait for that source in every epoch
-		time.Sleep(timeAnswered)
-		follow(60, 50)
-		k.settle()
-		if job.now != (dataflow.Now{Time: 50, Settled: 50}) {
-			t.Errorf("now is %+v after the changes", job.now)
-		}
-		if p, err := k.progress(); err != nil || p.Time != 50 || p.Settled != 50 || p.Due == nil || *p.Due != 40 {
-			t.Errorf("progress %+v, error %v", p, err)
-		}
-		other.err = fault.New(fault.Corrupt, "corrupt_record", "damaged")
-		if k.follow(t.Context()) == nil {
-			t.Error("a lasting error only holds the time back")
-		}
-	})
-}
-
-func TestWaitingForTheNextRow(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct {
-		job       timedJob
-		due       bool
-		wait      time.Duration
-		questions int
-	}{
-		"no row waits":         {job: timedJob{due: dataflow.MaxTime}},
-		"it was due before":    {job: timedJob{due: 10}, due: true},
-		"it has become due":    {job: timedJob{due: 20, answer: completeness{20, 20}}, due: true, questions: 1},
-		"in a moment":          {job: timedJob{due: 21, answer: completeness{20, 20}}, wait: minTimeCheck, questions: 1},
-		"in a second":          {job: timedJob{due: 1020, answer: completeness{20, 20}}, wait: time.Second, questions: 1},
-		"much later":           {job: timedJob{due: 1 << 50, answer: completeness{20, 20}}, wait: maxTimeCheck, questions: 1},
-		"the source is behind": {job: timedJob{due: 30, answer: completeness{20, 9000}}, wait: timeAnswered / 4, questions: 1},
-		"the source is down": {
-			job:  timedJob{due: 20, answer: completeness{20, 20}, err: fault.New(fault.Unavailable, "no_leader", "no leader")},
-			wait: timeAnswered, questions: 1,
-		},
-	} {
-		k := c.job.keeper(&c.job)
-		due, err := k.await(t.Context())
-		if err != nil || due != c.due || c.job.changes != c.due || k.wait != c.wait || c.job.questions != c.questions {
-			t.Errorf("%s: due %v, wait %v, %d questions, error %v", name, due, k.wait, c.job.questions, err)
-		}
-	}
 }

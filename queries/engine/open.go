@@ -82,7 +82,7 @@ func (j *Job) build(ctx context.Context) error {
 	}
 	j.catchUp.SetReaders(j.flow.sources.Readers)
 	j.schedule = input.NewScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
-	j.eventTime.open(j.flow.sources, j.flow.graph)
+	j.eventTime.Open(j.flow.sources, j.flow.graph)
 	j.epoch = epoch.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
@@ -109,7 +109,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 		Draining: func() bool { return j.drainer.active },
 		Held:     j.holdsOutput,
 		Pinned:   pinned,
-		Clock:    func() dataflow.Time { return min(j.time.limit(), j.cuts.ClockOfAll(j.plan.Sources)) },
+		Clock:    func() dataflow.Time { return min(j.time.Limit(), j.cuts.ClockOfAll(j.plan.Sources)) },
 		Tables:   j.tables,
 	}, saved, p.Next)
 	if j.plan.StopOnError && !j.scope.Stream { // a row that only a part of a transaction has must not stop the query
@@ -126,10 +126,10 @@ func (j *Job) resumeTime(ctx context.Context) error {
 		return nil
 	}
 	saved := &j.store.Saved
-	j.time = j.eventTime.newNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.Counted = true, true })
-	err := j.time.follow(ctx)
+	j.time = j.eventTime.NewNowKeeper(j.flow.graph, saved.Now, func() { j.changes.pending, j.epoch.Counted = true, true })
+	err := j.time.Follow(ctx)
 	if saved.Rows.In == 0 {
-		j.time.settle()
+		j.time.Settle()
 	}
 	return err
 }

@@ -213,7 +213,7 @@ func (j *Job) flush(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := j.time.follow(ctx); err != nil {
+	if err := j.time.Follow(ctx); err != nil {
 		return err
 	}
 	if j.changes.due() {
@@ -231,7 +231,7 @@ func (j *Job) flush(ctx context.Context) error {
 		}
 		j.changes.noteEmitted(began, j.flow.takeRescanned())
 		j.catchUp.NoteEmitted()
-		j.time.settle()
+		j.time.Settle()
 		j.rounds.End()
 	} else if !j.catchUp.IsConsistent() && !j.scope.Stream || j.time.Fixed {
 		// A join or a filter may get the rows of a stream meanwhile.

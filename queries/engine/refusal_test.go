@@ -19,6 +19,7 @@ import (
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/queries/engine/activity"
+	"leat/queries/engine/eventtime"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/spec"
@@ -223,7 +224,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 			r.check(r.AppendBlock(topic, 0, refusalRecords(random, 40*round)))
 			synctest.Wait()
 		}
-		time.Sleep(maxTimeCheck)
+		time.Sleep(eventtime.MaxTimeCheck)
 		want := plain.outcome(sized, ordered)
 		for i, q := range runs {
 			if got := q.outcome(sized, ordered); got != want {

@@ -22,7 +22,7 @@ func (j *Job) rest(ctx context.Context) error {
 	if j.flow.lease.IsHeld() && j.flow.lease.ShouldYield() { // rewriting or loading the state may take long
 		j.shrinkBuffers()
 	}
-	if due, err := j.time.await(ctx); err == nil && due && j.changes.due() {
+	if due, err := j.time.Await(ctx); err == nil && due && j.changes.due() {
 		return j.flush(ctx)
 	} else if err != nil {
 		return err
@@ -31,8 +31,8 @@ func (j *Job) rest(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	markers, err := j.eventTime.newMarkers(ctx)
-	if err == nil && markers == nil && j.eventTime.isLogTimeBlocked() { // the other source may just have been found idle
+	markers, err := j.eventTime.NewMarkers(ctx)
+	if err == nil && markers == nil && j.eventTime.IsLogTimeBlocked() { // the other source may just have been found idle
 		if moved, err := j.followLogTime(ctx); moved || err != nil {
 			return err
 		}
@@ -97,10 +97,10 @@ func (j *Job) wait(ctx context.Context) error {
 	j.status.report(activity.Resting)
 	defer j.status.report(activity.Working)
 	const woken = 0
-	idle, logTime, writers := j.eventTime.timers()
+	idle, logTime, writers := j.eventTime.Timers()
 	events := slices.Grow([]any{
 		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.readers.first,
-		j.changes.timer(), j.time.timer(), j.quiet.timer(), j.account.Pressed(),
+		j.changes.timer(), j.time.Timer(), j.quiet.timer(), j.account.Pressed(),
 	}, len(news))
 	for _, changed := range news {
 		events = append(events, changed)

@@ -13,7 +13,7 @@ import (
 // prepareCommit is called first in each commit. It returns the idle markers to commit with the epoch.
 func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	j.store.SetCrowded(j.flow.lease.IsCrowded())
-	markers, err := j.eventTime.newMarkers(ctx)
+	markers, err := j.eventTime.NewMarkers(ctx)
 	if err == nil {
 		j.recomputation.end()
 	}
@@ -58,7 +58,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	j.warnings.record(&next, j.store.Latest())
 	next.Warnings = j.withLimitWarnings(next.Warnings)
 	var err error
-	if next.Now, err = j.time.progress(); err != nil {
+	if next.Now, err = j.time.Progress(); err != nil {
 		return next, err
 	}
 	if next.LogTime, err = j.logTimeProgress(); err != nil {

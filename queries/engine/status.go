@@ -7,6 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/eventtime"
 	"leat/queries/engine/input"
 	"leat/queries/plan"
 )
@@ -27,7 +28,7 @@ type statusEnv struct {
 	send      func(activity.Activity) // Config.Report
 	plan      *plan.Plan
 	flow      *flow
-	eventTime *tracker
+	eventTime *eventtime.Tracker
 	rows      *checkpoint.RowCounts  // including the current epoch
 	saved     *checkpoint.Checkpoint // always the last one that is durable
 
@@ -71,7 +72,7 @@ func (s *status) reportChange(change string) {
 func (s *status) lull() activity.Lull {
 	w := s.flow.sources.LowestByEvents()
 	waits, span := s.plan.Waits()
-	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.advancesWhenIdle() ||
+	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.AdvancesWhenIdle() ||
 		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
 		return activity.Lull{}
 	}
@@ -79,7 +80,7 @@ func (s *status) lull() activity.Lull {
 		return activity.Lull{}
 	}
 	return activity.Lull{
-		Waits: true, Watermark: w, Due: s.flow.sources.HighestWatermark().Plus(span), Idle: s.eventTime.allIdle(),
+		Waits: true, Watermark: w, Due: s.flow.sources.HighestWatermark().Plus(span), Idle: s.eventTime.AllIdle(),
 		NoRows: s.rows.Out == 0,
 	}
 }
@@ -94,7 +95,7 @@ func (s *status) hold() (h activity.Hold) {
 		}
 		w, idleMs := s.flow.sources.Times[i].Watermark(i), r.Source.IdleTimeout
 		highest = max(highest, w, s.flow.sources.Times[i].Reached(i))
-		idle := s.eventTime.isIdle(i) || r.Source.FollowsLogTime()
+		idle := s.eventTime.IsIdle(i) || r.Source.FollowsLogTime()
 		lacks := !r.Ready && !r.Withheld && !r.Finished() // the status reports open transactions by itself
 		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && idleMs == 0) {
 			h = activity.Hold{Topic: r.Topic, Partition: r.Partition, Watermark: w, IdleMs: idleMs, Guided: r.Guided}

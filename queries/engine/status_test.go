@@ -6,6 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/eventtime"
 	"leat/queries/querytest"
 )
 
@@ -35,8 +36,8 @@ func TestWhatTheStatusWaitsFor(t *testing.T) {
 		saved, from := startSources(t, b, p)
 		from.Times[0].SetHighest(0, hour)
 		from.Times[1].SetHighest(1, c.other)
-		times := newTracker(trackerConfig{plan: p, clock: querytest.Clock{}, hasReader: func() bool { return false }, readerWaits: func() bool { return false }})
-		times.open(from, &dataflow.Graph{})
+		times := eventtime.NewTracker(eventtime.Config{Plan: p, Clock: querytest.Clock{}, HasReader: func() bool { return false }, ReaderWaits: func() bool { return false }})
+		times.Open(from, &dataflow.Graph{})
 		var got activity.Activity
 		s := &status{statusEnv: statusEnv{
 			send: func(a activity.Activity) { got = a }, plan: p, flow: &flow{sources: from}, eventTime: times, rows: &saved.Rows, saved: saved,

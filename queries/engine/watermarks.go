@@ -84,10 +84,10 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 // followLogTime reports whether the log time has moved a watermark.
 func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
 	if j.turn.isAwaited() {
-		j.eventTime.stopLogTimer() // the end of the wait wakes the job
+		j.eventTime.StopLogTimer() // the end of the wait wakes the job
 		return false, nil
 	}
-	if moved, err = j.eventTime.followLogTime(ctx); moved {
+	if moved, err = j.eventTime.FollowLogTime(ctx); moved {
 		j.deferral.owed = true // a recomputation would not find the markers in the records
 	}
 	return moved, err
@@ -99,5 +99,5 @@ func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
 	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.Watermark() {
 		return checkpoint.LogTimeProgress{}, nil
 	}
-	return j.eventTime.logTimeProgress()
+	return j.eventTime.LogTimeProgress()
 }

@@ -7,6 +7,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/epochstore"
+	"leat/queries/engine/eventtime"
 	"leat/queries/engine/input"
 	"leat/queries/engine/state"
 	"leat/queries/engine/statebudget"
@@ -68,10 +69,10 @@ func (j *Job) connectProcessing(c *Config) {
 	j.flow = flow{
 		plan: c.Plan, options: &j.options, topics: c.Topics, values: c.Values, clock: c.Clock, account: j.account,
 	}
-	j.eventTime = newTracker(trackerConfig{
-		plan: c.Plan, topics: c.Topics, clock: c.Clock, finder: j.finder, writers: c.Writers, mirrors: c.Mirrors,
-		transient: c.Transient, hasReader: func() bool { return j.readers.exist }, readerWaits: j.readers.waitForWatermark,
-		releasableBytes: j.flow.releasableBytes, cutClock: func(s *plan.Source) int64 { return j.cuts.ClockOf(s) },
+	j.eventTime = eventtime.NewTracker(eventtime.Config{
+		Plan: c.Plan, Topics: c.Topics, Clock: c.Clock, Finder: j.finder, Writers: c.Writers, Mirrors: c.Mirrors,
+		Transient: c.Transient, HasReader: func() bool { return j.readers.exist }, ReaderWaits: j.readers.waitForWatermark,
+		ReleasableBytes: j.flow.releasableBytes, CutClock: func(s *plan.Source) int64 { return j.cuts.ClockOf(s) },
 	})
 	j.watermarks.watermarksEnv = watermarksEnv{
 		flow: &j.flow, epoch: &j.epoch, changes: &j.changes, limits: j.limits, deferral: &j.deferral,

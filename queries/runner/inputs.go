@@ -13,6 +13,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/eventtime"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
 	"leat/queries/runner/failure"
@@ -118,7 +119,7 @@ func errOutdated(writer string) error {
 // openSources waits until the job of r can read its upstream queries, and returns its topics and writers. A query over
 // tables also waits until they have caught up, because it must not emit results of half a table. So does a rebuild at
 // its first start, because it must not replace the current version before it has all rows.
-func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, engine.Writers, error) {
+func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, eventtime.Writers, error) {
 	ctx := r.Context()
 	if p.Tables || starts && r.query.Role == catalogue.Building {
 		if err := u.awaitCaughtUp(ctx, r, r.query, map[string]bool{}); err != nil {
@@ -135,11 +136,11 @@ func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, 
 	return topics, jobWriters{found}, nil
 }
 
-// jobWriters implements engine.Writers.
+// jobWriters implements eventtime.Writers.
 type jobWriters struct{ *writers.OfJob }
 
-// Writer implements engine.Writers.
-func (w jobWriters) Writer(ctx context.Context, source int) (engine.Writer, error) {
+// Writer implements eventtime.Writers.
+func (w jobWriters) Writer(ctx context.Context, source int) (eventtime.Writer, error) {
 	return w.OfJob.Writer(ctx, source)
 }
 

@@ -23,7 +23,7 @@ type PartitionProgress struct {
 	Stop    *log.Offset `json:"stop,omitempty"`     // end of a bounded run
 	Highest *int64      `json:"max_time,omitempty"` // highest event time, absent before the first
 	Idle    *IdleMarker `json:"idle,omitempty"`     // absent if it never was
-	// Guided means that only idle markers move the watermark, see engine.Writers.
+	// Guided means that only idle markers move the watermark, see eventtime.Writers.
 	Guided bool `json:"guided,omitempty"`
 	// AheadSince is the result of operators.EventTime.AheadSince; absent for MinTime.
 	AheadSince *int64 `json:"ahead_since,omitempty"`

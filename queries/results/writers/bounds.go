@@ -170,7 +170,7 @@ func (w *writer) recordsBefore(p int32, end log.Offset) (values [][]byte) {
 }
 
 // relay passes the bounds of an earlier query through a writer without state, which reads the topic of that query and
-// has no idle markers of its own. It takes the same three steps as a reader of that topic, see engine.Writers. Each
+// has no idle markers of its own. It takes the same three steps as a reader of that topic, see eventtime.Writers. Each
 // step may have to wait for a later call. The zero relay has no earlier query, and knows no bounds.
 type relay struct {
 	writer *writer // the earlier query

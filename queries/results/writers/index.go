@@ -1,5 +1,5 @@
 // Package writers tells a query how far event time has advanced in the query that writes its source topic. With that,
-// a partition without new records does not hold back the watermark. See engine.Writers. It also opens the results
+// a partition without new records does not hold back the watermark. See eventtime.Writers. It also opens the results
 // of the queries that a query reads directly.
 package writers
 
@@ -168,7 +168,7 @@ func (x *Index) Passes(ctx context.Context, topic string, p int32) bool {
 	return false
 }
 
-// Writer is a query that writes a source of a job. It has the methods of engine.Writer, which explains them.
+// Writer is a query that writes a source of a job. It has the methods of eventtime.Writer, which explains them.
 type Writer interface {
 	Unordered() bool
 	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
@@ -176,7 +176,7 @@ type Writer interface {
 	Written(ctx context.Context, rows log.Offset) (bool, error)
 }
 
-// OfJob finds the writers of the sources of one job, see engine.Writers.
+// OfJob finds the writers of the sources of one job, see eventtime.Writers.
 type OfJob struct {
 	index   *Index
 	reader  *plan.Plan

@@ -1,4 +1,4 @@
-package engine
+package eventtime
 
 import (
 	"context"
@@ -19,7 +19,7 @@ import (
 const (
 	// The time between two questions while rows wait. The upper limit is for clocks that jump.
 	minTimeCheck = 50 * time.Millisecond
-	maxTimeCheck = 5 * time.Second
+	MaxTimeCheck = 5 * time.Second
 	// timeAnswered is how long the sources have to answer, and the pause after they have failed to.
 	timeAnswered = time.Second
 )
@@ -43,8 +43,8 @@ func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	switch {
 	case clock > due.Plus(timeAnswered.Milliseconds()): // a source holds the time back
 		return timeAnswered / 4
-	case due > clock.Plus(maxTimeCheck.Milliseconds()):
-		return maxTimeCheck
+	case due > clock.Plus(MaxTimeCheck.Milliseconds()):
+		return MaxTimeCheck
 	}
 	return max(minTimeCheck, time.Duration(due-clock)*time.Millisecond)
 }

@@ -1,4 +1,4 @@
-package engine
+package eventtime
 
 import (
 	"context"
@@ -94,31 +94,31 @@ type promise struct {
 
 // follows reports whether a source takes markers from a writer. With "idle_timeout" the user decides instead.
 // Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
-func (c *trackerConfig) follows(source int) bool {
-	waits, _ := c.plan.Waits()
-	waits = waits || c.plan.Window != nil && !c.plan.Tables || c.readerWaits()
-	from := &c.plan.Sources[source]
+func (c *Config) follows(source int) bool {
+	waits, _ := c.Plan.Waits()
+	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
+	from := &c.Plan.Sources[source]
 	needsWriter := waits && from.IdleTimeout == 0 && !from.Apart && !from.FollowsLogTime()
-	return c.writers != nil && (from.Writer != nil || needsWriter)
+	return c.Writers != nil && (from.Writer != nil || needsWriter)
 }
 
-// guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
+// Guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
 // user has said how far rows are out of order.
-func (t *tracker) guide(ctx context.Context, first *checkpoint.Checkpoint) {
+func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	c := &t.config
 	for i := range first.Sources {
-		if !c.follows(i) || c.plan.Sources[i].WatermarkDelay() > 0 {
+		if !c.follows(i) || c.Plan.Sources[i].WatermarkDelay() > 0 {
 			continue
 		}
-		w, _ := c.writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
+		w, _ := c.Writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
 		for p := range first.Sources[i].Partitions {
 			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
 		}
 	}
 }
 
-func (c *trackerConfig) newUpstream(of *timedSources) upstream {
-	u := upstream{timedSources: of, writers: c.writers, topics: c.topics, clock: c.clock, read: -1}
+func (c *Config) newUpstream(of *timedSources) upstream {
+	u := upstream{timedSources: of, writers: c.Writers, topics: c.Topics, clock: c.Clock, read: -1}
 	from := 0
 	for i, s := range of.Partitions {
 		l := link{source: i, from: from, to: from + s.Count}

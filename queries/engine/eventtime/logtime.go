@@ -1,4 +1,4 @@
-package engine
+package eventtime
 
 import (
 	"context"
@@ -48,17 +48,17 @@ type watermarkSource interface {
 		list []promise, clock dataflow.Time, err error)
 }
 
-func newLogTimeFollower(c *trackerConfig, of *timedSources, operators waitingOperators, stateful bool) logTimeFollower {
-	f := logTimeFollower{plan: c.plan, clock: c.clock, sources: of, operators: operators, stateful: stateful}
-	env := timeSourceEnv{topics: c.topics, writers: c.writers}
-	for i := range c.plan.Sources {
-		s := &c.plan.Sources[i]
+func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators, stateful bool) logTimeFollower {
+	f := logTimeFollower{plan: c.Plan, clock: c.Clock, sources: of, operators: operators, stateful: stateful}
+	env := timeSourceEnv{topics: c.Topics, writers: c.Writers}
+	for i := range c.Plan.Sources {
+		s := &c.Plan.Sources[i]
 		readsStream := s.Writer != nil && !s.Writer.Table && env.writers != nil
 		if s.Apart || s.UntilEnd || !s.FollowsLogTime() && !readsStream {
 			continue
 		}
 		if f.inputs == nil {
-			f.inputs = make([]watermarkSource, len(c.plan.Sources))
+			f.inputs = make([]watermarkSource, len(c.Plan.Sources))
 			f.promises = slices.Repeat([]promise{{watermark: dataflow.MinTime}}, len(of.timed))
 		}
 		f.inputs[i] = env.watermarkOf(s)
@@ -171,7 +171,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	})
 	f.due, f.asked = due, f.clock.Now()
 	if !answered || clock == dataflow.MinTime {
-		f.backoff = min(max(2*f.backoff, minTimeCheck), maxTimeCheck)
+		f.backoff = min(max(2*f.backoff, minTimeCheck), MaxTimeCheck)
 		f.next = f.asked.Add(f.backoff)
 	} else {
 		f.backoff = 0

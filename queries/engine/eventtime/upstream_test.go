@@ -1,4 +1,4 @@
-package engine
+package eventtime
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 
 	"leat/dataflow"
 	"leat/log"
+	"leat/operators"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/input"
 	"leat/queries/querytest"
@@ -49,7 +50,13 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &upstreamRig{t: t, bus: querytest.Bus(t, nil, nil), writer: w}
-		_, s := startSources(t, r.bus, querytest.Plan(t, r.bus, liveSpec))
+		p := querytest.Plan(t, r.bus, `{"name":"q","source":{"topic":"in","event_time":"t"},"group_by":["k"],"window":{"tumbling":10},"aggregate":{"n":"count()"}}`)
+		saved, err := input.FirstCheckpoint(r.bus, p, false)
+		if err != nil {
+			t.Fatal(err)
+		}
+		times := operators.NewEventTime(operators.EventTimeConfig{Partitions: 2})
+		s := input.NewSources(p, []*operators.EventTime{times, times}, &saved)
 		s.Times[0].SetHighest(0, 1000)
 		s.Times[0].SetGuided(guided)
 		s.Readers[0].Guided, s.Readers[1].Guided, r.sparse = guided, guided, s.Readers[1]

@@ -1,4 +1,4 @@
-package engine
+package eventtime
 
 import (
 	"context"
@@ -22,7 +22,7 @@ import (
 //  1. Time never decreases, and moves only to a time that all sources have confirmed.
 //  2. Settled is not after Time. It moves only when the operators hold back no changes.
 
-// timeEnv is what a timeKeeper needs from its job.
+// timeEnv is what a NowKeeper needs from its job.
 type timeEnv struct {
 	operators timedOperators                 // nil if the query does not use now()
 	sources   timeSources                    // nil if the time does not move, or is not used
@@ -37,31 +37,31 @@ type timedOperators interface {
 	Due() (dataflow.Time, error)
 }
 
-// timeKeeper has the value of now(). The zero value is that of a query without now().
-type timeKeeper struct {
+// NowKeeper has the value of now(). The zero value is that of a query without now().
+type NowKeeper struct {
 	dataflow.Now
 	env    timeEnv
 	paused time.Time     // the sources are not asked before changes are emitted until then
 	wait   time.Duration // until they are asked again if there is nothing to read; 0 = they are not
 }
 
-// newNowKeeper returns the timeKeeper for operators that use now(), and gives them the saved time, which may be nil.
+// NewNowKeeper returns the NowKeeper for operators that use now(), and gives them the saved time, which may be nil.
 // The keeper calls noteDue when the operators have changes because rows have become due.
-func (t *tracker) newNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) timeKeeper {
+func (t *Tracker) NewNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) NowKeeper {
 	c := &t.config
-	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.clock, noteDue: noteDue}
-	if !hasFixedTime(c.plan, c.transient) {
+	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.Clock, noteDue: noteDue}
+	if !hasFixedTime(c.Plan, c.Transient) {
 		of := timeSourceEnv{
-			topics: c.topics, finder: c.finder, clock: c.clock, writers: c.writers, mirrors: c.mirrors, cutClock: c.cutClock,
+			topics: c.Topics, finder: c.Finder, clock: c.Clock, writers: c.Writers, mirrors: c.Mirrors, cutClock: c.CutClock,
 		}
-		env.sources = of.open(c.plan.Sources)
+		env.sources = of.open(c.Plan.Sources)
 	}
 	now := dataflow.Now{Time: dataflow.MinTime, Settled: dataflow.MinTime}
 	if saved != nil {
-		now = dataflow.Now{Time: saved.Time, Settled: saved.Settled, Fixed: c.transient}
+		now = dataflow.Now{Time: saved.Time, Settled: saved.Settled, Fixed: c.Transient}
 	}
 	operators.SetNow(now)
-	return timeKeeper{Now: now, env: env}
+	return NowKeeper{Now: now, env: env}
 }
 
 // hasFixedTime reports whether now() does not move during a run.
@@ -71,7 +71,7 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 
 // ask moves the time to where all sources are complete, and returns the estimate of their clocks; MinTime if a source
 // has not answered.
-func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
+func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
 	var all completeness
 	answered, err := askSources(ctx, func(ctx context.Context) (err error) {
 		all, err = k.env.sources.completeUpTo(ctx, k.env.positions(), wanted)
@@ -85,8 +85,8 @@ func (k *timeKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataf
 	return all.clock, nil
 }
 
-// follow updates the time before changes are emitted.
-func (k *timeKeeper) follow(ctx context.Context) error {
+// Follow updates the time before changes are emitted.
+func (k *NowKeeper) Follow(ctx context.Context) error {
 	if k.env.sources == nil || !k.paused.IsZero() && k.env.clock.Now().Before(k.paused) {
 		return nil
 	}
@@ -99,7 +99,7 @@ func (k *timeKeeper) follow(ctx context.Context) error {
 
 // pass gives the time to the operators, and notes that they have changes if rows are due by then. It returns when the
 // first row is due.
-func (k *timeKeeper) pass() (due dataflow.Time, err error) {
+func (k *NowKeeper) pass() (due dataflow.Time, err error) {
 	k.env.operators.SetNow(k.Now)
 	if due, err = k.env.operators.Due(); err == nil && due <= k.Time {
 		k.env.noteDue()
@@ -107,24 +107,24 @@ func (k *timeKeeper) pass() (due dataflow.Time, err error) {
 	return due, err
 }
 
-// settle is called when the operators hold back no changes.
-func (k *timeKeeper) settle() {
+// Settle is called when the operators hold back no changes.
+func (k *NowKeeper) Settle() {
 	if k.env.sources != nil {
 		k.Settled = k.Time
 		k.env.operators.SetNow(k.Now)
 	}
 }
 
-// limit returns the time up to which the results follow now(); MaxTime if the query does not use it.
-func (k *timeKeeper) limit() dataflow.Time {
+// Limit returns the time up to which the results follow now(); MaxTime if the query does not use it.
+func (k *NowKeeper) Limit() dataflow.Time {
 	if k.env.operators == nil {
 		return dataflow.MaxTime
 	}
 	return k.Time
 }
 
-// await is called when there is nothing to read. It reports whether rows are due. Otherwise it sets the timer.
-func (k *timeKeeper) await(ctx context.Context) (isDue bool, err error) {
+// Await is called when there is nothing to read. It reports whether rows are due. Otherwise it sets the timer.
+func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	k.wait = 0
 	if k.env.sources == nil {
 		return false, nil
@@ -150,16 +150,16 @@ func (k *timeKeeper) await(ctx context.Context) (isDue bool, err error) {
 	return false, err
 }
 
-// timer fires when a row may be due while there is nothing to read; nil if no row waits for the time.
-func (k *timeKeeper) timer() <-chan time.Time {
+// Timer fires when a row may be due while there is nothing to read; nil if no row waits for the time.
+func (k *NowKeeper) Timer() <-chan time.Time {
 	if k.wait == 0 {
 		return nil
 	}
 	return k.env.clock.After(k.wait)
 }
 
-// progress returns the time for the next checkpoint; nil if the query does not use it.
-func (k *timeKeeper) progress() (*checkpoint.NowProgress, error) {
+// Progress returns the time for the next checkpoint; nil if the query does not use it.
+func (k *NowKeeper) Progress() (*checkpoint.NowProgress, error) {
 	if k.env.operators == nil {
 		return nil, nil
 	}
@@ -171,19 +171,19 @@ func (k *timeKeeper) progress() (*checkpoint.NowProgress, error) {
 	return p, err
 }
 
-// fixedNow returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
+// FixedNow returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
 // before the ends of the partitions are taken, so that these include all records before it.
-func (t *tracker) fixedNow(ctx context.Context) (*checkpoint.NowProgress, error) {
+func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error) {
 	c := &t.config
-	if !c.plan.Timed() || !hasFixedTime(c.plan, c.transient) {
+	if !c.Plan.Timed() || !hasFixedTime(c.Plan, c.Transient) {
 		return nil, nil
 	}
 	now := dataflow.MinTime
-	if len(c.plan.Sources) == 0 {
-		now = dataflow.Time(c.clock.Now().UnixMilli())
+	if len(c.Plan.Sources) == 0 {
+		now = dataflow.Time(c.Clock.Now().UnixMilli())
 	}
-	for _, topic := range c.plan.Topics() {
-		times, err := c.topics.LogTimes(ctx, topic, int64(dataflow.MinTime))
+	for _, topic := range c.Plan.Topics() {
+		times, err := c.Topics.LogTimes(ctx, topic, int64(dataflow.MinTime))
 		if err != nil {
 			return nil, fmt.Errorf("ask for the log time of topic %q: %w", topic, err)
 		}
@@ -197,17 +197,17 @@ func (t *tracker) fixedNow(ctx context.Context) (*checkpoint.NowProgress, error)
 
 // limitToCuts returns now() for a bounded run. It is not after the clock of a source that the run reads, if that is
 // known.
-func (c *trackerConfig) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
-	for _, name := range c.plan.Topics() {
-		topic, _ := c.topics.Topic(name)
-		if !topic.Owned || c.transient {
+func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
+	for _, name := range c.Plan.Topics() {
+		topic, _ := c.Topics.Topic(name)
+		if !topic.Owned || c.Transient {
 			continue
 		}
-		p, err := c.topics.Partition(name, 0)
+		p, err := c.Topics.Partition(name, 0)
 		if err != nil {
 			return 0, fmt.Errorf("look at %s: %w", name, err)
 		}
-		cut, err := c.finder.CutOf(p.Shard, topic.Source())
+		cut, err := c.Finder.CutOf(p.Shard, topic.Source())
 		if err != nil {
 			return 0, fmt.Errorf("ask for the time of source %q: %w", topic.Source(), err)
 		}

@@ -1,0 +1,32 @@
+// Package eventtime advances the time of a job when its records do not.
+//
+// The watermark of a job is the minimum over its partitions, so a partition without records would hold it back. A
+// Tracker gives such a partition an idle marker, which raises its watermark. It has three reasons to do so: the
+// partition has reached its "idle_timeout" (idle.go), the query that writes the topic has promised that no older rows
+// will come (upstream.go), or the event time is the append time and the log time has moved on (logtime.go).
+//
+// A NowKeeper computes now(), the time up to which the job has read all changes of its sources.
+package eventtime
+
+import (
+	"context"
+	"time"
+
+	"leat/log"
+	"leat/log/bus"
+)
+
+// Topics is the part of the replicated log that knows about time, see engine.Topics.
+type Topics interface {
+	Topic(name string) (bus.Topic, bool)
+	Partition(topic string, p int32) (bus.Partition, error)
+	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
+	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
+	LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error)
+}
+
+// Clock is the node's clock. It schedules checks.
+type Clock interface {
+	Now() time.Time
+	After(d time.Duration) <-chan time.Time
+}

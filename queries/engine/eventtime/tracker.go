@@ -1,0 +1,134 @@
+package eventtime
+
+import (
+	"context"
+	"time"
+
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/engine/checkpoint"
+	"leat/queries/engine/input"
+	"leat/queries/mirrors"
+	"leat/queries/moments"
+	"leat/queries/plan"
+)
+
+// Config is what a tracker needs from its job.
+type Config struct {
+	Plan      *plan.Plan
+	Topics    Topics
+	Clock     Clock
+	Finder    *moments.Finder
+	Writers   Writers // nil if there are none
+	Mirrors   *mirrors.Reader
+	Transient bool // no job continues from the checkpoints of this one
+
+	HasReader       func() bool  // another query reads the results
+	ReaderWaits     func() bool  // such a query needs the watermark of the job to move
+	ReleasableBytes func() int64 // size of the state that waits for the watermark
+	// CutClock returns the database's time at the cut that a source has reached, or 0 if that is unknown.
+	CutClock func(*plan.Source) (ms int64)
+}
+
+// Tracker advances the watermarks of a job's partitions while no records do. Only the job's goroutine may use it.
+type Tracker struct {
+	config   Config
+	sources  *timedSources
+	idle     idleDetector
+	upstream upstream
+	logTime  logTimeFollower
+}
+
+// timedSources are the source partitions with the tracker's state for each.
+type timedSources struct {
+	*input.Sources
+	timed []*timedPartition // by reader
+}
+
+// timedPartition is a source partition with the state from which its idle markers are computed.
+type timedPartition struct {
+	*input.Reader
+	quietAt   log.Offset // the end offset at which the partition was found idle, or neverQuiet
+	promise   *promise   // from the query that writes the topic; nil if there is none
+	confirmed confirmedIdle
+}
+
+// waitingOperators is the part of dataflow.Graph that holds rows until the watermark reaches them.
+type waitingOperators interface {
+	Stateful() bool
+	NextWatermark() (dataflow.Time, error)
+}
+
+// NewTracker returns a tracker without partitions. Only guide and fixedNow may be called before open.
+func NewTracker(c Config) *Tracker { return &Tracker{config: c} }
+
+// Open starts to track new readers and operators, and forgets the previous ones.
+func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
+	c, stateful := &t.config, operators.Stateful()
+	t.sources = &timedSources{Sources: from}
+	for _, r := range from.Readers {
+		t.sources.timed = append(t.sources.timed, &timedPartition{Reader: r, quietAt: neverQuiet})
+	}
+	t.idle = idleDetector{
+		timedSources: t.sources, topics: c.Topics, clock: c.Clock, stateful: stateful || c.HasReader(),
+		mirrors: c.Mirrors, openedMs: c.Clock.Now().UnixMilli(),
+		silence: silence{holds: func() bool { return c.ReaderWaits() || c.ReleasableBytes() > 0 }},
+	}
+	t.upstream = c.newUpstream(t.sources)
+	if !c.Transient {
+		t.logTime = newLogTimeFollower(c, t.sources, operators, stateful)
+	}
+}
+
+// NoteReader is called when the results get their first reader. From then on even a stateless job needs a watermark.
+func (t *Tracker) NoteReader() { t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources) }
+
+// NewMarkers returns the idle markers to commit with the next epoch, indexed by reader. An element is nil if that
+// partition has no new marker, and the list is nil if none has.
+func (t *Tracker) NewMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
+	markers, err := t.idle.newMarkers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return t.upstream.addMarkers(markers)
+}
+
+// CheckWriters asks the queries that write the source topics for their progress, if that is due. isLarge reports
+// whether the job's state is above its soft limit.
+func (t *Tracker) CheckWriters(ctx context.Context, isLarge func() bool) {
+	t.upstream.check(ctx, isLarge)
+}
+
+// FollowLogTime advances watermarks to the log time if a row waits for that, and reports whether any has moved.
+func (t *Tracker) FollowLogTime(ctx context.Context) (moved bool, err error) {
+	if moved, err = t.logTime.follow(ctx); moved {
+		t.StopLogTimer()
+	}
+	return moved, err
+}
+
+// StopLogTimer disables the timer for the log time until the next call of followLogTime.
+func (t *Tracker) StopLogTimer() { t.logTime.next = time.Time{} }
+
+// IsLogTimeBlocked reports whether the last call of followLogTime found that another source holds the watermark back.
+func (t *Tracker) IsLogTimeBlocked() bool { return t.logTime.blocked }
+
+// LogTimeProgress returns Checkpoint.LogTime for a job whose results are read by other queries.
+func (t *Tracker) LogTimeProgress() (checkpoint.LogTimeProgress, error) { return t.logTime.progress() }
+
+// Timers returns the channels that have to wake a job with nothing to read. Each is nil if it is not needed.
+func (t *Tracker) Timers() (idle, logTime, writers <-chan time.Time) {
+	return t.idle.timer(), t.logTime.timer(), t.upstream.timer()
+}
+
+// IsIdle reports whether the partition of a reader has reached its "idle_timeout".
+func (t *Tracker) IsIdle(reader int) bool {
+	r := t.sources.timed[reader]
+	return r.Source.IdleTimeout > 0 && r.quietAt == r.Next
+}
+
+// AllIdle reports whether all partitions were idle at the last call of newMarkers.
+func (t *Tracker) AllIdle() bool { return t.idle.allIdle }
+
+// AdvancesWhenIdle reports whether "idle_advance" moves the watermark once all partitions are idle.
+func (t *Tracker) AdvancesWhenIdle() bool { return t.idle.silence.applies(&t.idle) }
