@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine/input"
 	"leat/queries/engine/state"
 	"leat/queries/engine/statebudget"
+	"leat/queries/engine/tablewatch"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -107,7 +108,7 @@ type Job struct {
 	workers  []*worker // as many as the largest step so far had sources
 	aheads   *aheads
 	growth   input.TopicWatch
-	watch    tableWatch
+	watch    tablewatch.Watch
 
 	// Deciding when the operators emit.
 	watermarks watermarks
@@ -152,7 +153,7 @@ type Job struct {
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
 	if !j.transient {
-		j.watch = newTableWatch(j.plan, j.topics, j.docs)
+		j.watch = tablewatch.New(j.plan, j.topics, j.docs)
 	}
 	return j.awaitTables(ctx, j.runUntil(ctx, func() error { return context.Cause(ctx) }))
 }
@@ -412,7 +413,7 @@ const tableCheck = 250 * time.Millisecond
 
 // checkTables returns ErrTablesChanged if the job cannot continue with its tables.
 func (j *Job) checkTables() error {
-	changed, err := j.watch.check()
+	changed, err := j.watch.Check()
 	if changed {
 		return ErrTablesChanged
 	}
@@ -425,9 +426,9 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
 		return cause
 	}
-	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.watch.change != "" {
+	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.watch.Change != "" {
 		cause = ErrTablesChanged
-		j.status.reportChange(j.watch.change)
+		j.status.reportChange(j.watch.Change)
 		select {
 		case <-ctx.Done():
 		case <-j.clock.After(tableCheck):

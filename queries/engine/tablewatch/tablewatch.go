@@ -1,4 +1,5 @@
-package engine
+// Package tablewatch notices when the tables of a source no longer fit the plan of a running job.
+package tablewatch
 
 import (
 	"fmt"
@@ -6,6 +7,7 @@ import (
 
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/moments"
 	"leat/queries/plan"
 	"leat/queries/plan/sourcetable"
 	tablestore "leat/queries/source/store"
@@ -22,13 +24,13 @@ import (
 // A label may be renamed and get its name back while the job reads the records in between. So every change of a label
 // ends the job. The next one begins at a newer cut, and waits until the queries that it reads have passed the change.
 
-// tableWatch compares a plan with the descriptions of its tables. The zero value has no tables.
-type tableWatch struct {
+// Watch compares a plan with the descriptions of its tables. The zero value has no tables.
+type Watch struct {
 	plan   *plan.Plan
-	topics Topics
-	docs   Documents
+	topics moments.Topics
+	docs   moments.Documents
 	tables []watchedTable
-	change string // the result of the last comparison, see CutWait.Change
+	Change string // the result of the last comparison, see CutWait.Change
 	// fitted means that a comparison has found no change, and that the writers had the present labels then.
 	fitted bool
 }
@@ -40,8 +42,8 @@ type watchedTable struct {
 	present        *spec.SourceTable // nil if the table has no columns yet
 }
 
-func newTableWatch(p *plan.Plan, topics Topics, docs Documents) tableWatch {
-	w := tableWatch{plan: p, topics: topics, docs: docs}
+func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
+	w := Watch{plan: p, topics: topics, docs: docs}
 	for _, name := range p.TopicsToWatch(true) {
 		if topic, ok := topics.Topic(name); ok && topic.Owned {
 			w.tables = append(w.tables, watchedTable{topic: topic})
@@ -50,10 +52,10 @@ func newTableWatch(p *plan.Plan, topics Topics, docs Documents) tableWatch {
 	return w
 }
 
-// check reports whether a table does not fit the plan. Like Follower.describe, it compares such a table each
+// Check reports whether a table does not fit the plan. Like Follower.describe, it compares such a table each
 // time.
-func (w *tableWatch) check() (changed bool, _ error) {
-	compare, relabeled := !w.fitted || w.change != "", false
+func (w *Watch) Check() (changed bool, _ error) {
+	compare, relabeled := !w.fitted || w.Change != "", false
 	for i := range w.tables {
 		t := &w.tables[i]
 		labelChanges := len(t.stored.LabelChanges)
@@ -72,20 +74,20 @@ func (w *tableWatch) check() (changed bool, _ error) {
 			present = append(present, *t.present)
 		}
 	}
-	w.change = w.plan.ChangeOfTables(present, true).String()
-	if w.change == "" && !w.fitted {
+	w.Change = w.plan.ChangeOfTables(present, true).String()
+	if w.Change == "" && !w.fitted {
 		var err error
-		if w.change, err = w.laggingWriter(); err != nil {
+		if w.Change, err = w.laggingWriter(); err != nil {
 			return false, err
 		}
-		w.fitted, relabeled = w.change == "", false
+		w.fitted, relabeled = w.Change == "", false
 	}
-	return w.change != "" || relabeled && len(w.plan.Strings()) > 0, nil
+	return w.Change != "" || relabeled && len(w.plan.Strings()) > 0, nil
 }
 
 // laggingWriter describes a query that the job reads, and whose results may still have former labels. It returns "" if
 // there is none.
-func (w *tableWatch) laggingWriter() (string, error) {
+func (w *Watch) laggingWriter() (string, error) {
 	for _, t := range w.tables {
 		if !leftForLabels(&t.stored) {
 			continue
@@ -118,7 +120,7 @@ func leftForLabels(t *tablestore.Table) bool {
 }
 
 // load updates a description, and reports whether its document has changed.
-func (w *tableWatch) load(t *watchedTable) (newer bool, err error) {
+func (w *Watch) load(t *watchedTable) (newer bool, err error) {
 	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID { // the query that reads it fails
 		return false, nil
 	}
