@@ -31,9 +31,9 @@ func TestChangesBeyondAnEpoch(t *testing.T) {
 	}
 }
 
-// TestEmptyRecordsArePassedOver: what a query with changes has written where a row was
+// TestEmptyRecordsAreSkipped: what a query with changes has written where a row was
 // withdrawn is no dead letter for the next one, and stops it as little.
-func TestEmptyRecordsArePassedOver(t *testing.T) {
+func TestEmptyRecordsAreSkipped(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"t":1,"k":"a","v":1}`, "", `{"t":2,"k":"a","v":2}`, ""})
 	got := runTrial(t, b, strings.Replace(countSpec, `"group_by"`, `"on_error":"stop","group_by"`, 1), Options{})

@@ -35,17 +35,17 @@ const maxClaims = 3
 
 // claimEnv is what a claimer needs from its job.
 type claimEnv struct {
-	plan      *plan.Plan
-	topics    Topics
-	store     *epochstore.Store
-	growth    *input.TopicWatch
-	eventTime *eventtime.Tracker
+	plan       *plan.Plan
+	topics     Topics
+	store      *epochstore.Store
+	topicWatch *input.TopicWatch
+	eventTime  *eventtime.Tracker
 
 	origin    json.RawMessage                  // Config.Origin
 	skips     bool                             // Config.SkipDeleted
 	once      bool                             // Config.ReadOnce
 	transient bool                             // Config.Transient
-	cutScope  func(context.Context) cuts.Scope // see Job.presentScope
+	cutScope  func(context.Context) cuts.Scope // see Job.currentScope
 }
 
 // claimer claims the query of a job. It keeps what it has found out about the sources at that moment.
@@ -84,11 +84,11 @@ func (c *claimer) try(ctx context.Context) error {
 	if err != nil || c.store.Saved.Completed {
 		return err
 	}
-	if err := cmp.Or(c.growth.CheckTopics(), c.checkOrigin()); err != nil {
+	if err := cmp.Or(c.topicWatch.CheckTopics(), c.checkOrigin()); err != nil {
 		return err
 	}
 	next := c.store.Saved
-	if next.Sources, err = c.growth.WithNewPartitions(); err != nil {
+	if next.Sources, err = c.topicWatch.WithNewPartitions(); err != nil {
 		return err
 	}
 	if c.skips {

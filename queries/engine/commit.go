@@ -97,7 +97,7 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 		return err
 	}
 	var txn bus.Txn
-	next.Deferred, c.deferral.owed = nil, false
+	next.Deferred, c.deferral.mustSave = nil, false
 	if defers {
 		next.Deferred = c.deferral.next(c.pace.lastCommit)
 	} else if saves {
@@ -127,7 +127,7 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 
 // commitState commits the epoch together with the state, even if that could be deferred.
 func (c *committer) commitState(ctx context.Context) error {
-	c.deferral.owed = true
+	c.deferral.mustSave = true
 	return c.commit(ctx, false)
 }
 

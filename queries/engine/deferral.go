@@ -52,9 +52,9 @@ type deferralEnv struct {
 // deferral decides which commits of a job leave out the state.
 type deferral struct {
 	deferralEnv
-	enabled bool
-	since   time.Time // when the work began whose state has not been saved
-	owed    bool      // the next commit has to save the state
+	enabled  bool
+	since    time.Time // when the work began whose state has not been saved
+	mustSave bool      // the next commit has to save the state
 
 	// unsaved is true from before a commit without the state until the next save is durable. Another goroutine reads it
 	// when the job is stopped.
@@ -89,7 +89,7 @@ func (d *deferral) isActive() bool { return d.latest().Deferred != nil }
 // isAllowed reports whether the job is working off a backlog, and need not save its state yet.
 func (d *deferral) isAllowed() bool {
 	switch {
-	case !d.enabled || d.owed || d.stopped() != nil:
+	case !d.enabled || d.mustSave || d.stopped() != nil:
 		return false
 	case d.isActive() && d.flow.clock.Now().Sub(d.since) >= d.flow.options.SaveInterval:
 		return false
@@ -136,10 +136,10 @@ func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 // noteSaves is called when commits have become durable.
 func (d *deferral) noteSaves() { d.unsaved.Store(d.saved.Deferred != nil || d.isActive()) }
 
-// outlast returns the context for the work of a job. It ends with ctx, unless the job has state to save: the operators
+// withTimeToSave returns the context for the work of a job. It ends with ctx, unless the job has state to save: the operators
 // cannot be saved once they have been interrupted. The job then has maxSaveTime to find out from stopped that it should
 // end. Call release when it has.
-func (d *deferral) outlast(ctx context.Context) (work context.Context, release func()) {
+func (d *deferral) withTimeToSave(ctx context.Context) (work context.Context, release func()) {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	done := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {

@@ -27,7 +27,7 @@ type drainEnv struct {
 	pace          *pacer
 	commits       *committer
 	recomputation *recomputation
-	workspace     *workspace
+	lease         *leaseHolder
 	pause         func(context.Context) error // is called between two calls of the operators
 }
 
@@ -41,7 +41,7 @@ type drainer struct {
 // drain calls emit until the operators hold no more output, over as many epochs as that takes.
 func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, moved bool, err error)) error {
 	if !d.flow.lease.IsHeld() && d.flow.graph.SpilledBytes() > 0 {
-		if err := d.workspace.beforeDisk(ctx); err != nil {
+		if err := d.lease.beforeDisk(ctx); err != nil {
 			return err
 		}
 	}
@@ -58,7 +58,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 				return err
 			}
 		}
-		d.output.SetRoom(d.epoch.Bytes(), d.workspace.outputLimit())
+		d.output.SetRoom(d.epoch.Bytes(), d.lease.outputLimit())
 		d.output.Begin(0)
 		changed := d.keyed.ChangedBytes()
 		done, moved, err := emit(&d.output)
@@ -72,7 +72,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 			return err
 		}
 		progress := moved || d.output.HasRejects() || d.output.HasResults() || d.keyed.ChangedBytes() != changed
-		d.deferral.owed = d.deferral.owed || d.output.HasRejects() // their order depends on the epochs
+		d.deferral.mustSave = d.deferral.mustSave || d.output.HasRejects() // their order depends on the epochs
 		d.output.End()
 		d.recomputation.takeOutput(&d.output)
 		switch {

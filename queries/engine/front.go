@@ -88,7 +88,7 @@ func (f *front) After(p operators.TimeProgress) {
 }
 
 // prepare decodes the records and passes them through the copy of the graph.
-func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
+func (f *front) prepare(ctx context.Context, of *flow, a *aheadQueue) {
 	defer close(f.prepared)
 	defer func() {
 		fault.LogPanic(of.options.Logger, "preparing a batch", recover())
@@ -112,7 +112,7 @@ func (f *front) prepare(ctx context.Context, of *flow, a *ahead) {
 }
 
 // decode returns false if a schema is missing.
-func (f *front) decode(ctx context.Context, a *ahead) bool {
+func (f *front) decode(ctx context.Context, a *aheadQueue) bool {
 	d := &f.decoders[a.input]
 	if d.Decoder == nil {
 		d.Decoder, d.framed = a.from.Decoder()

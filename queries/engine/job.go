@@ -101,19 +101,19 @@ type Job struct {
 	finder    *moments.Finder
 
 	// Reading the sources.
-	flow     flow
-	random   *rand.Rand // nil: partitions are read by watermark
-	schedule input.Scheduler
-	parallel int       // maximum number of sources in a step
-	workers  []*worker // as many as the largest step so far had sources
-	aheads   *aheads
-	growth   input.TopicWatch
-	watch    tablewatch.Watch
+	flow       flow
+	random     *rand.Rand // nil: partitions are read by watermark
+	schedule   input.Scheduler
+	parallel   int       // maximum number of sources in a step
+	workers    []*worker // as many as the largest step so far had sources
+	readAhead  *readAhead
+	topicWatch input.TopicWatch
+	tableWatch tablewatch.Watch
 
 	// Deciding when the operators emit.
 	watermarks watermarks
 	eventTime  *eventtime.Tracker
-	readers    readers
+	downstream downstream
 	time       eventtime.NowKeeper
 	changes    changes
 	scope      cuts.Scope
@@ -140,7 +140,7 @@ type Job struct {
 	account       *statebudget.Account
 	meter         jobMeter
 	limits        *state.Limits // a part of state
-	workspace     workspace
+	lease         leaseHolder
 	claimer       claimer
 	recomputation recomputation
 }
@@ -153,7 +153,7 @@ type Job struct {
 // checkpoint.
 func (j *Job) Run(ctx context.Context) error {
 	if !j.transient {
-		j.watch = tablewatch.New(j.plan, j.topics, j.docs)
+		j.tableWatch = tablewatch.New(j.plan, j.topics, j.docs)
 	}
 	return j.awaitTables(ctx, j.runUntil(ctx, func() error { return context.Cause(ctx) }))
 }
@@ -176,7 +176,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	j.deferral.stopped = stopped
 	if j.deferral.isPossible() {
 		var release func()
-		work, release = j.deferral.outlast(ctx)
+		work, release = j.deferral.withTimeToSave(ctx)
 		defer release()
 	}
 	j.flow.lease = j.admission.NewLease()
@@ -226,16 +226,16 @@ func (j *Job) run(ctx context.Context) (err error) {
 		if err := j.stopIfAsked(ctx); err != nil {
 			return err
 		}
-		if j.growth.HasNewPartitions() || j.gainsMoments(ctx) {
+		if j.topicWatch.HasNewPartitions() || j.momentsBecameAvailable(ctx) {
 			if err := j.grow(ctx); err != nil || j.store.Saved.Completed { // see Retire
 				return err
 			}
 		}
-		if err := j.fitState(ctx); err != nil {
+		if err := j.evictIfNeeded(ctx); err != nil {
 			return err
 		}
 		j.turn.update()
-		if j.readers.notice() {
+		if j.downstream.notice() {
 			j.eventTime.NoteReader()
 		}
 		j.eventTime.CheckWriters(ctx, j.flow.isLarge)
@@ -309,14 +309,14 @@ func (j *Job) grow(ctx context.Context) error {
 	return j.open(ctx)
 }
 
-// fitState moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
-func (j *Job) fitState(ctx context.Context) error {
+// evictIfNeeded moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
+func (j *Job) evictIfNeeded(ctx context.Context) error {
 	k := j.keyed
 	k.FollowVersion()
-	if j.recomputation.active || !k.IsCramped() { // nothing can be committed during a recomputation
+	if j.recomputation.active || !k.IsOverLimit() { // nothing can be committed during a recomputation
 		return nil
 	}
-	if err := j.workspace.beforeDisk(ctx); err != nil {
+	if err := j.lease.beforeDisk(ctx); err != nil {
 		return err
 	}
 	canEvict, unsaved, err := j.state.Spill()
@@ -341,13 +341,13 @@ func (j *Job) pause(ctx context.Context) error {
 		return err
 	}
 	j.meterOutput()
-	if err := j.account.Correct(j.limits.ResidentBytes()); err != nil { // an operator may keep the output of another
+	if err := j.account.Remeasure(j.limits.ResidentBytes()); err != nil { // an operator may keep the output of another
 		return err
 	}
-	if err := j.fitState(ctx); err != nil {
+	if err := j.evictIfNeeded(ctx); err != nil {
 		return err
 	}
-	return j.workspace.duringOutput(ctx)
+	return j.lease.duringOutput(ctx)
 }
 
 // largeBacklogs is the multiple of Options.Backlog from which a stream does not stop at cuts.
@@ -383,8 +383,8 @@ func (j *Job) finish(ctx context.Context) error {
 
 // stopWorkers returns when no other goroutine works with the operators or the readers.
 func (j *Job) stopWorkers() {
-	if j.aheads != nil {
-		j.aheads.stop()
+	if j.readAhead != nil {
+		j.readAhead.stop()
 	}
 }
 
@@ -395,7 +395,7 @@ func (j *Job) explainLoss(err error) error {
 	if f == nil || f.Kind != fault.NotFound {
 		return err
 	}
-	if gone := j.growth.CheckTopics(); gone != nil {
+	if gone := j.topicWatch.CheckTopics(); gone != nil {
 		return gone
 	}
 	if f.Code == spec.CodeUnknownTopic {
@@ -413,7 +413,7 @@ const tableCheck = 250 * time.Millisecond
 
 // checkTables returns ErrTablesChanged if the job cannot continue with its tables.
 func (j *Job) checkTables() error {
-	changed, err := j.watch.Check()
+	changed, err := j.tableWatch.Check()
 	if changed {
 		return ErrTablesChanged
 	}
@@ -426,9 +426,9 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
 		return cause
 	}
-	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.watch.Change != "" {
+	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.tableWatch.Change != "" {
 		cause = ErrTablesChanged
-		j.status.reportChange(j.watch.Change)
+		j.status.reportChange(j.tableWatch.Change)
 		select {
 		case <-ctx.Done():
 		case <-j.clock.After(tableCheck):
@@ -437,14 +437,14 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	return cause
 }
 
-// gainsMoments reports whether the last node has got moments since the job began.
-func (j *Job) gainsMoments(ctx context.Context) bool {
+// momentsBecameAvailable reports whether the last node has got moments since the job began.
+func (j *Job) momentsBecameAvailable(ctx context.Context) bool {
 	return j.scope.AwaitsMoments && j.finder.HasMoments(ctx)
 }
 
-// presentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
+// currentScope returns which inputs would follow cuts if the job began now. A run that stores nothing follows none: it
 // reads what it is given, and waits for nothing.
-func (j *Job) presentScope(ctx context.Context) cuts.Scope {
+func (j *Job) currentScope(ctx context.Context) cuts.Scope {
 	if j.transient {
 		return cuts.Scope{}
 	}

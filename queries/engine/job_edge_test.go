@@ -385,9 +385,9 @@ func (c *hookClock) After(d time.Duration) <-chan time.Time {
 	return c.Clock.After(d)
 }
 
-// TestClaimsAreToldApart: an owner that does not know the outcome of its claim does
+// TestConcurrentClaimsAreDistinguished: an owner that does not know the outcome of its claim does
 // not take another's claim, of the same generation, for its own.
-func TestClaimsAreToldApart(t *testing.T) {
+func TestConcurrentClaimsAreDistinguished(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"t":1,"k":"a"}`})
 	b.Interfere(func(call int, _ bus.Txn) fakebus.Outcome {

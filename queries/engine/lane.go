@@ -15,11 +15,11 @@ import (
 type lane struct {
 	*input.Reader
 
-	ahead      *ahead     // nil unless the partition is being read ahead
-	aloneUntil log.Offset // it is not read ahead before this offset
+	ahead        *aheadQueue // nil unless the partition is being read ahead
+	noAheadUntil log.Offset  // it is not read ahead before this offset
 
-	fitting int // maximum records in a batch after dataflow.ErrLargeBatch; 0 if there is no such limit
-	fanOut  int // rows that unnest has recently made of a record, see noteFanOut; 0 if unknown
+	maxRecords int // maximum records in a batch after dataflow.ErrLargeBatch; 0 if there is no such limit
+	fanOut     int // rows that unnest has recently made of a record, see noteFanOut; 0 if unknown
 }
 
 // readBatch fills b with at most rows records and, after the first record, at most bytes bytes.
@@ -53,7 +53,7 @@ func (r *lane) putBack(b *input.Batch) {
 func (r *lane) consume(b *input.Batch) {
 	r.Advance(b)
 	if r.ahead != nil {
-		r.pass(len(b.Values))
+		r.consumeFront(len(b.Values))
 	}
 }
 

@@ -125,9 +125,9 @@ func TestLookups(t *testing.T) {
 	}
 }
 
-// TestLookupOwnMember: where rows are whole records, what is looked up takes the place
+// TestLookupOwnField: where rows are whole records, what is looked up takes the place
 // of a member of that name, and expressions see it and not the record's own.
-func TestLookupOwnMember(t *testing.T) {
+func TestLookupOwnField(t *testing.T) {
 	t.Parallel()
 	got := lookupTrial(t, querytest.Bus(t, []string{`{ "airport" : [1, {"airport":2}] , "o":"JFK","t":1, "airpor\u0074":5, "z":{"airport": 1}}`, `{"t":2,"o":"EWR","airport":{"size":7}}`}),
 		airports(), lookupSource+`},"filter":"airport.size < 7"}`, Options{})

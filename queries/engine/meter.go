@@ -43,7 +43,7 @@ func (j *Job) meterInput() error {
 		batch = max(batch, min(rows, int64(j.options.BatchRows))*rowBytes)
 	}
 	bytes := max(allocated, min(forecast, maxForecastBytes)) + batch
-	if len(j.aheads.active) > 0 {
+	if len(j.readAhead.active) > 0 {
 		bytes += minFronts * batch
 	}
 	m.input = max(m.input, bytes)

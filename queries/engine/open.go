@@ -47,7 +47,7 @@ func (j *Job) restore(ctx context.Context) error {
 		j.commits.mode.overlap = j.options.Commits - 1
 	}
 	j.status.report(activity.Restoring)
-	if err := j.workspace.beforeRestore(ctx); err != nil {
+	if err := j.lease.beforeRestore(ctx); err != nil {
 		return err
 	}
 	if err := j.state.Restore(ctx); err != nil {
@@ -72,8 +72,8 @@ func (j *Job) build(ctx context.Context) error {
 			return fault.New(fault.Corrupt, "corrupt_record", "restore query %q: %w", j.plan.Name, err)
 		}
 	}
-	j.aheads = newAheads(ctx, &j.flow, j.keyed)
-	j.flow.setOperators(ctx, &built, j.aheads)
+	j.readAhead = newReadAhead(ctx, &j.flow, j.keyed)
+	j.flow.setOperators(ctx, &built, j.readAhead)
 	j.state.Open(&built, j.flow.crew, j.options.forState(j.plan))
 	j.flow.setSources(&built, saved, j.claimer.deletions, j.feeds)
 	j.parallel = min(j.options.Workers, len(j.flow.sources.Readers))

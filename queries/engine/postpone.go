@@ -29,7 +29,7 @@ func (m *watermarks) postponesResults() bool {
 
 // advanceJoins passes the watermark to the operators up to the last join.
 func (m *watermarks) advanceJoins(ctx context.Context) error {
-	m.gathered = gatheredSteps{}
+	m.coalesced = coalescedSteps{}
 	for w := m.flow.sources.Watermark(); w > max(m.joined, m.advanced); w = m.flow.sources.Watermark() {
 		err := m.drainer.drain(ctx, func(sink dataflow.Sink) (done, moved bool, err error) {
 			done, moved, err = m.flow.graph.AdvanceHolders(w, sink)
@@ -46,5 +46,5 @@ func (m *watermarks) advanceJoins(ctx context.Context) error {
 
 // hasPostponed reports whether some operators may not have got the watermark of the sources.
 func (m *watermarks) hasPostponed() bool {
-	return m.joined > m.advanced || m.gathered.steps > 0 || m.owesPairs
+	return m.joined > m.advanced || m.coalesced.steps > 0 || m.mustPair
 }

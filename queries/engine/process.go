@@ -22,7 +22,7 @@ func (j *Job) pick() ([]int, error) {
 		return nil, nil
 	}
 	large, most := j.flow.isLarge(), j.parallel
-	if len(j.aheads.active) > 0 {
+	if len(j.readAhead.active) > 0 {
 		most = 1
 	}
 	sources, err := j.schedule.Pick(most, large)
@@ -40,17 +40,17 @@ func (j *Job) emitsEarly() bool {
 
 // step processes some batches of each source, and then the watermark that all sources have reached.
 func (j *Job) step(ctx context.Context, sources []int) error {
-	if interrupted, err := j.workspace.beforeStep(ctx); interrupted {
+	if interrupted, err := j.lease.beforeStep(ctx); interrupted {
 		return err
 	}
-	if j.growth.HasNewPartitions() { // the job may have waited since its last check, and these rows would move the watermark
+	if j.topicWatch.HasNewPartitions() { // the job may have waited since its last check, and these rows would move the watermark
 		return nil
 	}
 	before := j.epoch.Rows.In
 	if err := j.process(ctx, sources); err != nil {
 		return err
 	}
-	j.watermarks.gathered.add(j.epoch.Rows.In - before)
+	j.watermarks.coalesced.add(j.epoch.Rows.In - before)
 	j.watermarks.noteRows()
 	if err := j.watermarks.advanceIfDue(ctx); err != nil {
 		return err
@@ -78,12 +78,12 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 
 // process passes some batches of each source to the operators, and adds their output to the epoch.
 func (j *Job) process(ctx context.Context, sources []int) error {
-	j.aheads.start()
+	j.readAhead.start()
 	if err := j.meterInput(); err != nil {
 		return err
 	}
 	defer j.meterOutput()
-	if len(j.aheads.active) > 0 {
+	if len(j.readAhead.active) > 0 {
 		sources = sources[:1]
 	}
 	if err := j.runWorkers(ctx, sources); err != nil {
@@ -102,14 +102,14 @@ func (j *Job) readNext(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return more, err
 	}
-	j.keyed.Claim() // a recomputation cannot move state to disk, but the other queries can
+	j.keyed.UpdateAllowance() // a recomputation cannot move state to disk, but the other queries can
 	return more, j.limits.Check()
 }
 
-// shareOf divides a step among n sources. The epoch must have room for the rejected rows of all
+// quotaFor divides a step among n sources. The epoch must have room for the rejected rows of all
 // batches that are processed at the same time, so more sources mean smaller batches.
-func (j *Job) shareOf(n int) share {
-	s := share{alone: n == 1}
+func (j *Job) quotaFor(n int) stepQuota {
+	s := stepQuota{alone: n == 1}
 	parts := n
 	if j.flow.lease.IsCrowded() {
 		parts = max(n, crowdedDivisor)
@@ -133,11 +133,11 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	for len(j.workers) < len(sources) {
 		j.workers = append(j.workers, &worker{flow: &j.flow, output: j.flow.newOutputBuffer(j.flow.graph)})
 	}
-	share := j.shareOf(len(sources))
+	share := j.quotaFor(len(sources))
 	var others sync.WaitGroup
 	for i, source := range sources {
 		w := j.workers[i]
-		w.source, w.share = source, share
+		w.source, w.quota = source, share
 		w.output.SetConcurrency(len(sources))
 		if i > 0 {
 			others.Go(func() { w.run(ctx) })
@@ -168,7 +168,7 @@ func (j *Job) take(ctx context.Context, source int, o *epoch.Buffer) error {
 	}
 	j.changes.pending = j.changes.pending || o.MayHaveUsedRows()
 	j.recomputation.takeOutput(o)
-	if j.flow.sources.Cover(source) { // perhaps past hidden records only
+	if j.flow.sources.MarkProcessed(source) { // perhaps past hidden records only
 		j.epoch.Counted = true
 		j.catchUp.NoteRead()
 		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
@@ -242,10 +242,10 @@ func (j *Job) flush(ctx context.Context) error {
 	if j.catchUp.IsConsistent() {
 		j.rounds.NoteMoment(j.cuts.MomentMs())
 	}
-	if j.epoch.Empty() && !j.owesWhole() {
+	if j.epoch.Empty() && !j.needsRoundCommit() {
 		return nil
 	}
-	j.turn.owed = true
+	j.turn.mustReserve = true
 	err := j.quiet.endEpoch(ctx)
 	// An epoch with idle markers is not pending, and may close windows.
 	if j.store.NumPending() > 0 && !j.changes.held() {

@@ -102,23 +102,23 @@ func (q *quietEpochs) hurry() {
 	}
 }
 
-// owed returns the time until the extended epoch or the skipped ones have to be committed; false if there are none.
-func (q *quietEpochs) owed() (time.Duration, bool) {
+// untilCommit returns the time until the extended epoch or the skipped ones have to be committed; false if there are none.
+func (q *quietEpochs) untilCommit() (time.Duration, bool) {
 	if q.epoch.Extended {
 		return q.left(), true
 	}
 	return q.next.Sub(q.clock.Now()), q.commits.skipped != nil
 }
 
-// owesCommit reports whether it is time to commit the extended epoch or the skipped ones.
-func (q *quietEpochs) owesCommit() bool {
-	left, owed := q.owed()
+// needsCommit reports whether it is time to commit the extended epoch or the skipped ones.
+func (q *quietEpochs) needsCommit() bool {
+	left, owed := q.untilCommit()
 	return owed && left <= 0
 }
 
 // timer fires when owesCommit becomes true; nil if it never does.
 func (q *quietEpochs) timer() <-chan time.Time {
-	left, owed := q.owed()
+	left, owed := q.untilCommit()
 	if !owed {
 		return nil
 	}

@@ -36,12 +36,12 @@ func TestWhichEpochsAreExtended(t *testing.T) {
 			c.change(q)
 			r.check(q.endEpoch(r.t.Context()))
 			r.check(r.finish(0))
-			if extended := r.store.Saved.Epoch == 1; extended != c.extended || r.skipped != nil || q.owesCommit() {
-				r.t.Errorf("%s: extended %v, skipped %v, a commit is due %v", name, extended, r.skipped, q.owesCommit())
+			if extended := r.store.Saved.Epoch == 1; extended != c.extended || r.skipped != nil || q.needsCommit() {
+				r.t.Errorf("%s: extended %v, skipped %v, a commit is due %v", name, extended, r.skipped, q.needsCommit())
 			}
 			time.Sleep(longest)
-			if q.owesCommit() != c.extended {
-				r.t.Errorf("%s: after the interval, a commit is due %v", name, q.owesCommit())
+			if q.needsCommit() != c.extended {
+				r.t.Errorf("%s: after the interval, a commit is due %v", name, q.needsCommit())
 			}
 		})
 	}
@@ -69,12 +69,12 @@ func TestWhichEpochsAreSkipped(t *testing.T) {
 			c.change(q)
 			r.check(q.endEpoch(r.t.Context()))
 			r.check(r.finish(0))
-			if skipped := r.store.Saved.Epoch == quietBurst; skipped != c.skipped || q.owesCommit() {
-				r.t.Errorf("%s: skipped %v, a commit is due %v", name, skipped, q.owesCommit())
+			if skipped := r.store.Saved.Epoch == quietBurst; skipped != c.skipped || q.needsCommit() {
+				r.t.Errorf("%s: skipped %v, a commit is due %v", name, skipped, q.needsCommit())
 			}
 			time.Sleep(time.Second)
-			if q.owesCommit() != c.skipped {
-				r.t.Errorf("%s: after the interval, a commit is due %v", name, q.owesCommit())
+			if q.needsCommit() != c.skipped {
+				r.t.Errorf("%s: after the interval, a commit is due %v", name, q.needsCommit())
 			}
 		})
 	}

@@ -62,7 +62,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 	if target.Advanced != nil {
 		r.ceiling = dataflow.Time(*target.Advanced)
 	}
-	r.deferral.owed = true
+	r.deferral.mustSave = true
 	r.epoch.RewindSteps(r.flow.graph.Steps(), &target) // the steps count these rows a second time
 	if err := r.readAgainTo(ctx, &target); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 		}
 	}
 	r.end()
-	if r.deferral.isActive() && r.deferral.owed { // otherwise phase 2 has saved the state
+	if r.deferral.isActive() && r.deferral.mustSave { // otherwise phase 2 has saved the state
 		return r.commits.commit(ctx, false)
 	}
 	return nil

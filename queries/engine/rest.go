@@ -42,11 +42,11 @@ func (j *Job) rest(ctx context.Context) error {
 		return err
 	case markers != nil,
 		!j.options.FixedEpochs && !j.epoch.Extended && j.limits.StateBytes() != j.store.Saved.StateBytes,
-		!j.options.FixedEpochs && j.readers.lackWatermark(j.watermarks.advanced, j.commits.latest()),
-		j.state.OwesCommit(), j.owesLimitWarning(), j.owesEmitted(), j.owesWhole(),
+		!j.options.FixedEpochs && j.downstream.lackWatermark(j.watermarks.advanced, j.commits.latest()),
+		j.state.NeedsCommit(), j.hasStaleLimitWarnings(), j.needsEmittedCommit(), j.needsRoundCommit(),
 		j.catchUp.EndedAfter(&j.store.Saved), logTime.Follows && logTime != j.store.Saved.LogTime:
 		return j.commits.commit(ctx, false)
-	case j.quiet.owesCommit():
+	case j.quiet.needsCommit():
 		return j.quiet.endEpoch(ctx)
 	case j.keyed.CanFill():
 		j.status.report(activity.Resting)
@@ -55,10 +55,10 @@ func (j *Job) rest(ctx context.Context) error {
 	return j.wait(ctx)
 }
 
-// owesEmitted reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
+// needsEmittedCommit reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
 // so do the age of a result that follows cuts and a SELECT that waits for the view.
-func (j *Job) owesEmitted() bool {
-	needed := j.readers.exist || j.cuts != nil || !j.options.FixedEpochs
+func (j *Job) needsEmittedCommit() bool {
+	needed := j.downstream.exist || j.cuts != nil || !j.options.FixedEpochs
 	return needed && (j.store.Saved.Draining || !j.holdsOutput() && j.store.Saved.HoldsChanges())
 }
 
@@ -68,8 +68,8 @@ func (j *Job) holdsOutput() bool {
 	return j.changes.held() || j.scope.Stream && j.catchUp.IsBetweenCuts()
 }
 
-// owesWhole reports whether a round has ended after the last epoch.
-func (j *Job) owesWhole() bool { return j.rounds.EndedAfter(j.store.Latest()) }
+// needsRoundCommit reports whether a round has ended after the last epoch.
+func (j *Job) needsRoundCommit() bool { return j.rounds.EndedAfter(j.store.Latest()) }
 
 // maxAwaited is how many partitions a job waits for, because one select has at most 65,536 cases. It polls the others.
 const maxAwaited = 65_000
@@ -80,13 +80,13 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.limits.Check(); err != nil { // windows may have closed since the last step
 		return err
 	}
-	if err := j.growth.CheckTopics(); err != nil {
+	if err := j.topicWatch.CheckTopics(); err != nil {
 		return err
 	}
 	if err := j.checkTables(); err != nil { // an enum may get another order although no row changes
 		return err
 	}
-	news, check, arrived, err := j.news(ctx)
+	news, check, arrived, err := j.wakeups(ctx)
 	if err != nil || arrived {
 		return err
 	}
@@ -99,8 +99,8 @@ func (j *Job) wait(ctx context.Context) error {
 	const woken = 0
 	idle, logTime, writers := j.eventTime.Timers()
 	events := slices.Grow([]any{
-		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.readers.first,
-		j.changes.timer(), j.time.Timer(), j.quiet.timer(), j.account.Pressed(),
+		woken: j.turn.woken(), ctx.Done(), check, idle, logTime, writers, j.downstream.first,
+		j.changes.timer(), j.time.Timer(), j.quiet.timer(), j.account.Pressure(),
 	}, len(news))
 	for _, changed := range news {
 		events = append(events, changed)
@@ -112,10 +112,10 @@ func (j *Job) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// news returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to look
+// wakeups returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to look
 // at its sources anyway. arrived is true if there is a new cut already. A job that waits for its turn gets only the
 // timer.
-func (j *Job) news(ctx context.Context) (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
+func (j *Job) wakeups(ctx context.Context) (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
 	if j.turn.isAwaited() {
 		return nil, j.turn.timer(), false, nil
 	}

@@ -13,9 +13,9 @@ import (
 	"leat/queries/results/output"
 )
 
-// TestTailOfAnotherTime: a query goes on after epochs that were cut off, in which
+// TestRestoreIgnoresUncommittedTail: a query goes on after epochs that were cut off, in which
 // two sessions are one that were still two when the last epoch was committed.
-func TestTailOfAnotherTime(t *testing.T) {
+func TestRestoreIgnoresUncommittedTail(t *testing.T) {
 	t.Parallel()
 	const spec = `{"name":"q","source":{"topic":"in","event_time":"t","until":"end","max_out_of_orderness":1000},` +
 		`"group_by":["k"],"window":{"session":5},"aggregate":{"n":"count()"}}`

@@ -10,9 +10,9 @@ import (
 	"leat/queries/engine/activity"
 )
 
-// TestJobTellsRoundsThatItDrains: epochs that end in the middle of the operators' output are not whole, even if the job
+// TestRoundIsIncompleteWhileDraining: epochs that end in the middle of the operators' output are not whole, even if the job
 // knows of no changes that they hold back.
-func TestJobTellsRoundsThatItDrains(t *testing.T) {
+func TestRoundIsIncompleteWhileDraining(t *testing.T) {
 	t.Parallel()
 	withBank(t, func(r *bankRig) {
 		r.copied(1)

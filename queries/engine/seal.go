@@ -21,7 +21,7 @@ func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, erro
 }
 
 // checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.
-func (j *Job) checkInputs() error { return cmp.Or(j.growth.CheckReplaced(), j.checkTables()) }
+func (j *Job) checkInputs() error { return cmp.Or(j.topicWatch.CheckReplaced(), j.checkTables()) }
 
 // seal makes the operators flush their caches, and returns the checkpoint to commit with the epoch. It lacks only the
 // position of the state.
@@ -54,7 +54,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 	next.Epoch++
 	next.Rows, next.CatchUp = j.epoch.Rows, j.catchUp.Saved()
 	next.StateBytes = j.limits.StateBytes()
-	next.Draining = (j.drainer.active || j.watermarks.owesPairs) && !j.changes.held()
+	next.Draining = (j.drainer.active || j.watermarks.mustPair) && !j.changes.held()
 	j.warnings.record(&next, j.store.Latest())
 	next.Warnings = j.withLimitWarnings(next.Warnings)
 	var err error
@@ -95,7 +95,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 
 // mustCommit reports whether the epoch has to be committed, however recent the last commit is.
 func (j *Job) mustCommit() bool {
-	return j.options.QuietInterval == 0 || j.epoch.Bytes() > 0 || j.owesWhole() || j.deferral.isActive()
+	return j.options.QuietInterval == 0 || j.epoch.Bytes() > 0 || j.needsRoundCommit() || j.deferral.isActive()
 }
 
 // longestExtension returns how long after a commit an epoch without output may stay open.
@@ -112,7 +112,7 @@ func (j *Job) quietInterval() time.Duration {
 	if j.plan.ReadAfterWrite {
 		return j.options.QuietInterval / 20
 	}
-	if j.readers.useCheckpoints() {
+	if j.downstream.useCheckpoints() {
 		return j.options.QuietInterval / 4
 	}
 	return j.options.QuietInterval

@@ -71,7 +71,7 @@ func (c steadyClock) Now() time.Time {
 	return *c.now
 }
 
-func TestBusyFades(t *testing.T) {
+func TestBusyTimeDecays(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"a":1}`})
 	c := trialConfig(b, querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`), Options{Workers: 1})

@@ -29,8 +29,8 @@ type turn struct {
 	flow  *flow
 	pace  *pacer
 
-	owed bool      // an epoch has ended since the last turn was reserved
-	due  time.Time // the end of the wait; zero if there is none
+	mustReserve bool      // an epoch has ended since the last turn was reserved
+	due         time.Time // the end of the wait; zero if there is none
 }
 
 // reserve begins the wait for the next turn, if an epoch has ended and the job has caught up.
@@ -39,10 +39,10 @@ func (t *turn) reserve() {
 		beyondCut := r.Limit >= 0 && int(r.End-r.Next) >= t.flow.options.Backlog
 		return (r.Backlog() > 0 || beyondCut) && !r.HeldBack
 	}
-	if t.turns == nil || !t.owed || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.Readers, isBehind) {
+	if t.turns == nil || !t.mustReserve || !t.due.IsZero() || slices.ContainsFunc(t.flow.sources.Readers, isBehind) {
 		return
 	}
-	t.owed = false
+	t.mustReserve = false
 	now := t.clock.Now()
 	if due := t.turns.Reserve(now); due.After(now) {
 		t.due = due
@@ -63,7 +63,7 @@ func (t *turn) update() {
 func (t *turn) end() {
 	if t.isAwaited() {
 		// The time of the wait must not make the epoch due after its first partition.
-		t.due, t.owed, t.pace.lastCommit = time.Time{}, false, t.clock.Now()
+		t.due, t.mustReserve, t.pace.lastCommit = time.Time{}, false, t.clock.Now()
 	}
 }
 

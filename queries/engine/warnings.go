@@ -99,8 +99,8 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 	return all
 }
 
-// owesLimitWarning reports whether the checkpoint has outdated warnings about the limits, as after an edit.
-func (j *Job) owesLimitWarning() bool {
+// hasStaleLimitWarnings reports whether the checkpoint has outdated warnings about the limits, as after an edit.
+func (j *Job) hasStaleLimitWarnings() bool {
 	saved := j.store.Saved.Warnings
 	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))
 }

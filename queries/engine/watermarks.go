@@ -31,11 +31,11 @@ type watermarksEnv struct {
 // watermarks passes the watermark of the sources to the operators.
 type watermarks struct {
 	watermarksEnv
-	advanced      dataflow.Time // the watermark that the operators have fully acted on
-	advancedApart dataflow.Time // the same for the sources with plan.Source.Apart
-	joined        dataflow.Time // if it is later than advanced, the joins have acted on it
-	gathered      gatheredSteps // since the operators last got a watermark
-	owesPairs     bool          // a join may have rows to pair, so the watermark is due even if it has not moved
+	advanced      dataflow.Time  // the watermark that the operators have fully acted on
+	advancedApart dataflow.Time  // the same for the sources with plan.Source.Apart
+	joined        dataflow.Time  // if it is later than advanced, the joins have acted on it
+	coalesced     coalescedSteps // since the operators last got a watermark
+	mustPair      bool           // a join may have rows to pair, so the watermark is due even if it has not moved
 }
 
 // reset is called for new operators, which have not had a watermark.
@@ -45,7 +45,7 @@ func (m *watermarks) reset() {
 }
 
 // noteRows is called when the operators have got rows.
-func (m *watermarks) noteRows() { m.owesPairs = m.flow.plan.PairsOnArrival }
+func (m *watermarks) noteRows() { m.mustPair = m.flow.plan.PairsOnArrival }
 
 // advance passes the watermark to the operators, over as many epochs as their output takes. The
 // idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
@@ -59,11 +59,11 @@ func (m *watermarks) advance(ctx context.Context) error {
 
 // advanceAll is advance without postponing results.
 func (m *watermarks) advanceAll(ctx context.Context) error {
-	m.gathered = gatheredSteps{}
+	m.coalesced = coalescedSteps{}
 	for {
 		w := min(m.flow.sources.Watermark(), m.ceiling())
 		apart := max(m.advancedApart, m.flow.sources.WatermarkApart())
-		if w <= m.advanced && apart == m.advancedApart && !m.owesPairs {
+		if w <= m.advanced && apart == m.advancedApart && !m.mustPair {
 			break
 		}
 		m.flow.graph.SetApart(apart)
@@ -75,7 +75,7 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		m.advanced, m.advancedApart, m.owesPairs = w, apart, false
+		m.advanced, m.advancedApart, m.mustPair = w, apart, false
 	}
 	m.limits.NoteWatermark()
 	return nil
@@ -88,7 +88,7 @@ func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
 		return false, nil
 	}
 	if moved, err = j.eventTime.FollowLogTime(ctx); moved {
-		j.deferral.owed = true // a recomputation would not find the markers in the records
+		j.deferral.mustSave = true // a recomputation would not find the markers in the records
 	}
 	return moved, err
 }
@@ -96,7 +96,7 @@ func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
 // logTimeProgress returns Checkpoint.LogTime. Only the readers of the results need it. It is known only when the
 // operators have acted on the present watermark.
 func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
-	if !j.readers.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.Watermark() {
+	if !j.downstream.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.Watermark() {
 		return checkpoint.LogTimeProgress{}, nil
 	}
 	return j.eventTime.LogTimeProgress()

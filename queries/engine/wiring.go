@@ -30,9 +30,9 @@ func NewJob(c Config) *Job {
 		}),
 		deferral: deferral{stopped: func() error { return nil }},
 	}
-	j.readers = readers{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
+	j.downstream = downstream{first: c.Read, topic: c.Plan.WritesTopic(), changes: c.Plan.Changes}
 	j.changes = changes{plan: c.Plan, clock: c.Clock, consistent: j.catchUp.IsConsistent}
-	j.growth = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.Saved}
+	j.topicWatch = input.TopicWatch{Plan: c.Plan, Topics: c.Topics, Saved: &j.store.Saved}
 	if seed := c.Options.ReadSeed; seed != 0 {
 		j.random = rand.New(rand.NewPCG(seed, seed))
 	}
@@ -71,7 +71,7 @@ func (j *Job) connectProcessing(c *Config) {
 	}
 	j.eventTime = eventtime.NewTracker(eventtime.Config{
 		Plan: c.Plan, Topics: c.Topics, Clock: c.Clock, Finder: j.finder, Writers: c.Writers, Mirrors: c.Mirrors,
-		Transient: c.Transient, HasReader: func() bool { return j.readers.exist }, ReaderWaits: j.readers.waitForWatermark,
+		Transient: c.Transient, HasReader: func() bool { return j.downstream.exist }, ReaderWaits: j.downstream.waitForWatermark,
 		ReleasableBytes: j.flow.releasableBytes, CutClock: func(s *plan.Source) int64 { return j.cuts.ClockOf(s) },
 	})
 	j.watermarks.watermarksEnv = watermarksEnv{
@@ -80,9 +80,9 @@ func (j *Job) connectProcessing(c *Config) {
 	}
 	j.drainer.drainEnv = drainEnv{
 		flow: &j.flow, epoch: &j.epoch, keyed: j.keyed, limits: j.limits, deferral: &j.deferral, pace: &j.pace,
-		commits: &j.commits, recomputation: &j.recomputation, workspace: &j.workspace, pause: j.pause,
+		commits: &j.commits, recomputation: &j.recomputation, lease: &j.lease, pause: j.pause,
 	}
-	j.workspace.workspaceEnv = workspaceEnv{
+	j.lease.leaseEnv = leaseEnv{
 		flow: &j.flow, epoch: &j.epoch, keyed: j.keyed, commits: &j.commits, deferral: &j.deferral,
 		recomputation: &j.recomputation, freeBuffers: j.freeBuffers, report: j.status.report,
 	}
@@ -95,8 +95,8 @@ func (j *Job) connectState(c *Config) {
 		origin: c.Origin, transient: c.Transient,
 	}
 	j.claimer.claimEnv = claimEnv{
-		plan: c.Plan, topics: c.Topics, store: j.store, growth: &j.growth, eventTime: j.eventTime,
-		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, cutScope: j.presentScope,
+		plan: c.Plan, topics: c.Topics, store: j.store, topicWatch: &j.topicWatch, eventTime: j.eventTime,
+		origin: c.Origin, skips: c.SkipDeleted, once: c.ReadOnce, transient: c.Transient, cutScope: j.currentScope,
 	}
 	j.recomputation.recomputeEnv = recomputeEnv{
 		flow: &j.flow, epoch: &j.epoch, deferral: &j.deferral, commits: &j.commits, warnings: &j.warnings,
@@ -114,7 +114,7 @@ func (j *Job) connectEpochs(c *Config) {
 		prepare: j.prepareCommit, checkInputs: j.checkInputs, seal: j.seal, snapshot: j.state.Snapshot,
 		applyMarkers: func() { j.flow.sources.ApplyIdleMarkers() },
 		isBehind:     func() bool { return j.drainer.active || j.flow.hasBacklog() },
-		help:         func(done <-chan struct{}) { j.aheads.help(done) },
+		help:         func(done <-chan struct{}) { j.readAhead.help(done) },
 		report:       j.status.report,
 	}
 	j.quiet.quietEnv = quietEnv{

@@ -22,7 +22,7 @@ import (
 type worker struct {
 	flow    *flow
 	source  int
-	share   share
+	quota   stepQuota
 	retries bool // the source has asked for a step of its own, because its next record needs all the room
 	records input.Batch
 	output  epoch.Buffer
@@ -31,8 +31,8 @@ type worker struct {
 	panic any
 }
 
-// share is how much one source may do in a step.
-type share struct {
+// stepQuota is how much one source may do in a step.
+type stepQuota struct {
 	rows  int // limit of rows to process
 	bytes int // and of the bytes of their records; the last batch may exceed both
 	wide  int // further limit of the rows of a batch, see Keyed.RowsOfWideState
@@ -78,10 +78,10 @@ func (w *worker) run(ctx context.Context) {
 // rows, or the buffer is full.
 func (w *worker) process(ctx context.Context) error {
 	r := w.flow.lanes[w.source]
-	w.retries, r.Alone = r.Alone, false
+	w.retries, r.NeedsOwnStep = r.NeedsOwnStep, false
 	defer w.output.Enter(w.output.Enter(w.flow.graph.EntryStep(w.source)))
-	most, read := min(w.share.batch.rows, w.share.wide), 0
-	for r.Next < r.Bound() && w.output.RowsIn() < w.share.rows && read < w.share.bytes {
+	most, read := min(w.quota.batch.rows, w.quota.wide), 0
+	for r.Next < r.Bound() && w.output.RowsIn() < w.quota.rows && read < w.quota.bytes {
 		if f := w.usableFront(r); f != nil {
 			if w.output.Bytes() > 0 { // the epoch has room for the output of one batch
 				return nil
@@ -93,8 +93,8 @@ func (w *worker) process(ctx context.Context) error {
 			continue
 		}
 		rows, bytes := w.nextBatchSize(most)
-		if r.fitting > 0 {
-			rows = min(rows, r.fitting)
+		if r.maxRecords > 0 {
+			rows = min(rows, r.maxRecords)
 		}
 		if rows == 0 {
 			return nil
@@ -108,9 +108,9 @@ func (w *worker) process(ctx context.Context) error {
 		if n == 0 {
 			return nil
 		}
-		if w.records.Bytes > bytes && !w.share.alone {
+		if w.records.Bytes > bytes && !w.quota.alone {
 			r.putBack(&w.records)
-			r.Alone = w.output.RowsIn() == 0
+			r.NeedsOwnStep = w.output.RowsIn() == 0
 			return nil
 		}
 		if d := w.flow.decoders[w.source]; d != nil && !w.records.Rows.Decoded {
@@ -146,14 +146,14 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		r.consume(&w.records)
 		runtime.Gosched() // the epoch before is being committed
 		// Batches of large values end the step, so that the state is measured.
-		ends := r.fitting > 0 || w.flow.account.EndsStep()
-		if r.fitting += (r.fitting + 3) / 4; r.fitting >= w.flow.options.BatchRows {
-			r.fitting = 0
+		ends := r.maxRecords > 0 || w.flow.account.EndsStep()
+		if r.maxRecords += (r.maxRecords + 3) / 4; r.maxRecords >= w.flow.options.BatchRows {
+			r.maxRecords = 0
 		}
 		return most, ends, nil
 	case large && n > 1:
 		r.putBack(&w.records)
-		r.fitting = n / 2
+		r.maxRecords = n / 2
 		return most, false, nil
 	case large:
 		return most, false, w.rejectRecord(r, "the values that are computed for its rows take too much memory")
@@ -165,7 +165,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 		return n / 2, false, nil
 	case errors.Is(result, dataflow.ErrManyRows) && !w.retries:
 		r.putBack(&w.records)
-		r.Alone = true
+		r.NeedsOwnStep = true
 		return most, true, nil
 	case errors.Is(result, dataflow.ErrManyRows):
 		return most, false, w.rejectRecord(r, fmt.Sprintf("its nested arrays give more than %d rows, or too many copies "+
@@ -203,9 +203,9 @@ func (w *worker) usableFront(r *lane) *front {
 	r.ReportPosition()
 	times := w.flow.sources.Times[w.source]
 	switch {
-	case !f.usable || len(f.Values) > w.share.wide || f.timed && f.before.progress != times.Progress(w.source):
+	case !f.usable || len(f.Values) > w.quota.wide || f.timed && f.before.progress != times.Progress(w.source):
 		r.ahead.end()
-		r.aloneUntil = r.Next + log.Offset(retryAfterRows/max(1, r.fanOut))
+		r.noAheadUntil = r.Next + log.Offset(retryAfterRows/max(1, r.fanOut))
 		return nil
 	case f.timed && f.rule != w.flow.timeRule(w.source):
 		return nil
@@ -251,7 +251,7 @@ func (w *worker) refreshValues(ctx context.Context) error {
 // nextBatchSize returns the size of the next batch, of at most most rows; 0 if there is no room
 // for one.
 func (w *worker) nextBatchSize(most int) (rows, bytes int) {
-	rows, bytes = w.share.batch.rows, w.share.batch.bytes
+	rows, bytes = w.quota.batch.rows, w.quota.batch.bytes
 	switch used := w.output.Bytes(); {
 	case used == 0:
 		return min(rows, most), bytes
@@ -264,7 +264,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 		if 2*left < all {
 			return 0, 0
 		}
-		return min(rows*left/all, w.share.wide), bytes * left / all
+		return min(rows*left/all, w.quota.wide), bytes * left / all
 	}
 	return min(rows, most), bytes
 }
@@ -273,8 +273,8 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 // changed, and they can be read again.
 func (w *worker) processBatch() error {
 	w.output.Begin(len(w.records.Values))
-	maxRows := w.share.batch.rows
-	if w.share.alone {
+	maxRows := w.quota.batch.rows
+	if w.quota.alone {
 		maxRows = operators.MaxElements
 	}
 	return w.operate(&w.output, func() error {

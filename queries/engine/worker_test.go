@@ -196,9 +196,9 @@ func (b panicky) Read(topic string, p int32, from log.Offset, maxBytes int, buf 
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }
 
-// TestAWorkersPanicIsTheJobs: whoever runs a job can recover what goes wrong in any of
+// TestWorkerPanicReachesTheJob: whoever runs a job can recover what goes wrong in any of
 // its goroutines.
-func TestAWorkersPanicIsTheJobs(t *testing.T) {
+func TestWorkerPanicReachesTheJob(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"t":1}`}, []string{`{"t":1}`}, []string{`{"t":1}`})
 	for _, p := range []int32{0, 2} {

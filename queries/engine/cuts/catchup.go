@@ -128,13 +128,13 @@ func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 		if err := c.cuts.checkGaps(); err != nil {
 			return false, err
 		}
-		gains := false
+		shrinks := false
 		if c.starting {
-			if gains, err = c.takeEnds(); err != nil {
+			if shrinks, err = c.takeEnds(); err != nil {
 				return false, err
 			}
 		}
-		if !gains && c.cuts.IsReached() {
+		if !shrinks && c.cuts.IsReached() {
 			c.reading, c.starting, c.unaligned = false, false, false
 			c.cuts.endBounded()
 			return true, nil
@@ -148,7 +148,7 @@ func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 
 // takeEnds sets ends to the present ends of the partitions. It reports whether there is a backlog that is smaller than
 // the one before.
-func (c *CatchUp) takeEnds() (gains bool, err error) {
+func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	before := c.backlog
 	c.backlog = 0
 	for i, r := range c.readers {

@@ -18,12 +18,12 @@ import (
 //  2. Each pinned moment is taken or given up once, in ascending order.
 
 const (
-	// pinPatience is how long a pinned moment may keep a job from a newer cut.
-	pinPatience = 3 * time.Second
-	// A stream waits for a cut for streamPatience. It then reads without one until streamRetry has passed.
-	streamPatience, streamRetry = time.Second, 10 * time.Second
-	// lackReportedAfter is the time after which the status says what a cut lacks.
-	lackReportedAfter = time.Second
+	// pinTimeout is how long a pinned moment may keep a job from a newer cut.
+	pinTimeout = 3 * time.Second
+	// A stream waits for a cut for streamTimeout. It then reads without one until streamRetry has passed.
+	streamTimeout, streamRetry = time.Second, 10 * time.Second
+	// reportWaitAfter is the time after which the status says what a cut lacks.
+	reportWaitAfter = time.Second
 )
 
 // chooser decides which cut a job takes next.
@@ -34,9 +34,9 @@ type chooser struct {
 	stream bool           // see Scope.Stream
 	pinned func() []int64 // the moments that are pinned for the job, ascending; nil unless it is in step
 
-	doneMs  int64        // the last pinned moment that has been taken or given up
-	last    *moments.Cut // the result of the last search
-	lacking *moments.Cut // the same if that was no cut that the job could take, and otherwise nil
+	doneMs   int64        // the last pinned moment that has been taken or given up
+	last     *moments.Cut // the result of the last search
+	unusable *moments.Cut // the same if that was no cut that the job could take, and otherwise nil
 }
 
 // pending returns the pinned moments that the job has yet to take.
@@ -52,7 +52,7 @@ func (c *chooser) pending() []int64 {
 
 // next returns the cut to take, or nil if there is none now.
 func (c *chooser) next(ctx context.Context, canTake func(*moments.Cut) bool) (_ *moments.Cut, err error) {
-	if c.isImpatient() && c.seeker.Waited() >= streamRetry {
+	if c.hasTimedOut() && c.seeker.Waited() >= streamRetry {
 		c.seeker.Done()
 	}
 	newest, err := c.newest(ctx)
@@ -66,13 +66,13 @@ func (c *chooser) next(ctx context.Context, canTake func(*moments.Cut) bool) (_ 
 		if c.last.IsWhole() {
 			c.seeker.Unpin()
 		}
-		c.lacking = c.last
+		c.unusable = c.last
 		return nil, nil
 	}
 	if c.last == newest || newest.IsWhole() && newest.Ms == 0 {
 		c.seeker.Done()
 	}
-	c.lacking = nil
+	c.unusable = nil
 	return c.last, nil
 }
 
@@ -81,7 +81,7 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	switch {
 	case !c.aligns:
 		return finder.Newest(c.seeker.Topics)
-	case c.isImpatient(): // it would pass its own pin
+	case c.hasTimedOut(): // it would pass its own pin
 		c.seeker.Unpin()
 		return finder.At(ctx, c.seeker.Topics, 0)
 	}
@@ -104,7 +104,7 @@ func (c *chooser) pinnedBefore(
 		case cut.IsWhole() && canTake(cut):
 			c.doneMs = ms
 			return cut, nil
-		case cut.IsWhole(), cut.Lost, c.seeker.Waited() >= pinPatience && (newest.IsWhole() || c.stream):
+		case cut.IsWhole(), cut.Lost, c.seeker.Waited() >= pinTimeout && (newest.IsWhole() || c.stream):
 			c.doneMs = ms
 		case c.aligns:
 			return cut, nil
@@ -115,19 +115,19 @@ func (c *chooser) pinnedBefore(
 	return newest, nil
 }
 
-// isImpatient reports whether a stream should read on although it has no cut.
-func (c *chooser) isImpatient() bool {
-	if !c.stream || c.lacking == nil || c.seeker.Waited() < streamPatience {
+// hasTimedOut reports whether a stream should read on although it has no cut.
+func (c *chooser) hasTimedOut() bool {
+	if !c.stream || c.unusable == nil || c.seeker.Waited() < streamTimeout {
 		return false
 	}
-	return c.lacking.Ms == 0 || !slices.Contains(c.pending(), c.lacking.Ms)
+	return c.unusable.Ms == 0 || !slices.Contains(c.pending(), c.unusable.Ms)
 }
 
 // await is Follower.changes for a job that wants a newer cut.
 func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	switch {
-	case c.lacking != nil && (c.aligns || c.stream):
-		list, most, err = c.seeker.Await(ctx, c.lacking)
+	case c.unusable != nil && (c.aligns || c.stream):
+		list, most, err = c.seeker.Await(ctx, c.unusable)
 		return list, most, most == 0, err
 	case c.last == nil || c.last.Ms != 0:
 		return nil, 0, true, nil
@@ -138,8 +138,8 @@ func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.
 
 // wait says what the next cut lacks, once that has lasted for some time.
 func (c *chooser) wait() (w activity.CutWait) {
-	switch cut := c.lacking; {
-	case c.stream || c.seeker.Waited() < lackReportedAfter:
+	switch cut := c.unusable; {
+	case c.stream || c.seeker.Waited() < reportWaitAfter:
 	case cut.Behind != nil:
 		w.Query = cut.Behind[0].Name
 	case cut.Undecided != nil:

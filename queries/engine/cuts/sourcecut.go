@@ -25,7 +25,7 @@ type sourceCut struct {
 	shard, version uint64 // of the document with the cut; version is 0 if there is none
 	cut            bus.Cut
 	wait           activity.CutWait // why the cut is not whole; zero if it is
-	unsure         bool             // the description of a table was not that of the cut, so both have to be read again
+	mustReload     bool             // the description of a table was not that of the cut, so both have to be read again
 }
 
 // sourceOf returns the source that owns a topic, and adds it if it is new.
@@ -42,7 +42,7 @@ func (c *Follower) sourceOf(topic string) *sourceCut {
 
 // load gives a source another cut, and checks its tables.
 func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
-	if next.Version == s.version && next.Shard == s.shard && next.Version > 0 && !s.unsure {
+	if next.Version == s.version && next.Shard == s.shard && next.Version > 0 && !s.mustReload {
 		return nil
 	}
 	if next.Shard != s.shard {

@@ -29,7 +29,7 @@ type describedTable struct {
 // checkTables compares the plan with the tables of a source as of the job's cut, and sets s.wait if they differ.
 func (c *Follower) checkTables(s *sourceCut) error {
 	var change tablechange.Change
-	s.unsure = false
+	s.mustReload = false
 	for _, m := range s.members {
 		m.table.held = false
 		if m.Finished() {
@@ -41,7 +41,7 @@ func (c *Follower) checkTables(s *sourceCut) error {
 		// The description may be newer than the cut, or older if another replica has answered.
 		at := s.cut.Topics[m.topicID]
 		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
-		m.table.held, s.unsure = unsure || m.table.changed, unsure || s.unsure
+		m.table.held, s.mustReload = unsure || m.table.changed, unsure || s.mustReload
 		if m.table.changed && !m.table.stopped {
 			change.Compare(m.Source.Expects(), m.table.present)
 			s.wait = activity.CutWait{Source: s.name, Topic: m.Topic, Table: m.table.present.Name, Change: change.String()}

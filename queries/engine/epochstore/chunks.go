@@ -28,10 +28,10 @@ const (
 
 // chunkQueue has the chunks that are being written, one transaction after the other.
 type chunkQueue struct {
-	gathered []bus.Append // the chunks of the next transaction
-	writes   []*chunkWrite
-	spare    [][]byte // buffers of chunks that have been written
-	crowded  bool     // see crowdedChunkWrites
+	unsent  []bus.Append // the chunks of the next transaction
+	writes  []*chunkWrite
+	spare   [][]byte // buffers of chunks that have been written
+	crowded bool     // see crowdedChunkWrites
 }
 
 // chunkWrite is a transaction with chunks.
@@ -46,17 +46,17 @@ type chunkWrite struct {
 // chunk.
 func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block) error {
 	q, bytes := &s.chunks, len(chunk.Bytes)
-	for _, other := range q.gathered {
+	for _, other := range q.unsent {
 		bytes += len(other.Block.Bytes)
 	}
 	if bytes > maxWriteBytes {
-		s.writeGathered(ctx)
+		s.sendChunks(ctx)
 	}
 	most := maxChunkWrites
 	if q.crowded {
 		most = crowdedChunkWrites
 	}
-	if err := q.shorten(most - 1); err != nil {
+	if err := q.waitUntilAtMost(most - 1); err != nil {
 		return err
 	}
 	copied := bus.Append{Topic: to.Topic(s.ID)}
@@ -64,8 +64,8 @@ func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block)
 		copied.Block.Bytes, q.spare = q.spare[last], q.spare[:last]
 	}
 	copied.Block.Append(&chunk)
-	if q.gathered = append(q.gathered, copied); len(q.gathered) == chunksPerWrite {
-		s.writeGathered(ctx)
+	if q.unsent = append(q.unsent, copied); len(q.unsent) == chunksPerWrite {
+		s.sendChunks(ctx)
 	}
 	return nil
 }
@@ -76,16 +76,16 @@ func (s *Store) SetCrowded(crowded bool) { s.chunks.crowded = crowded }
 // FreeBuffers frees the buffers that are kept for later chunks.
 func (s *Store) FreeBuffers() { s.chunks.spare = nil }
 
-// writeGathered begins the transaction of the gathered chunks, if there are any.
-func (s *Store) writeGathered(ctx context.Context) {
+// sendChunks begins the transaction of the gathered chunks, if there are any.
+func (s *Store) sendChunks(ctx context.Context) {
 	q := &s.chunks
-	if len(q.gathered) == 0 {
+	if len(q.unsent) == 0 {
 		return
 	}
-	w, before := &chunkWrite{chunks: q.gathered, done: make(chan struct{})}, q.last()
-	q.gathered, q.writes = nil, append(q.writes, w)
+	w, before := &chunkWrite{chunks: q.unsent, done: make(chan struct{})}, q.last()
+	q.unsent, q.writes = nil, append(q.writes, w)
 	txn := bus.Txn{Shard: s.Shard, Fence: &bus.Fence{Key: checkpoint.Key(s.ID), Version: s.version}, Appends: w.chunks}
-	go func() { // chunkQueue.shorten waits for done
+	go func() { // chunkQueue.waitUntilAtMost waits for done
 		defer close(w.done)
 		defer func() {
 			if w.panic = recover(); fault.LogPanic(s.Logger, "writing state", w.panic) {
@@ -128,8 +128,8 @@ func (q *chunkQueue) last() *chunkWrite {
 	return q.writes[len(q.writes)-1]
 }
 
-// shorten waits until at most so many writes are left. After an error, none is.
-func (q *chunkQueue) shorten(most int) (err error) {
+// waitUntilAtMost waits until at most so many writes are left. After an error, none is.
+func (q *chunkQueue) waitUntilAtMost(most int) (err error) {
 	for len(q.writes) > most || err != nil && len(q.writes) > 0 {
 		w := q.writes[0]
 		err, q.writes[0], q.writes = w.wait(), nil, q.writes[1:]

@@ -33,8 +33,8 @@ import (
 const (
 	// MaxInFlight is how many of the pending commits are sent at once. More gain little, because the disk is busy.
 	MaxInFlight = 2
-	// politeCommits is how many commits are sent one at a time after another write of the shard.
-	politeCommits = 32
+	// serialCommits is how many commits are sent one at a time after another write of the shard.
+	serialCommits = 32
 )
 
 // pendingCommit is a commit in progress. The data of its transaction must not change until it is done.
@@ -43,9 +43,9 @@ type pendingCommit struct {
 	value []byte // next, encoded
 	txn   bus.Txn
 
-	sent      chan struct{} // closed before the first attempt, or before done if there is none
-	disturbed atomic.Bool   // an attempt has failed, so one of the next commit would probably fail too
-	done      chan struct{} // closed when the following fields are set
+	sent          chan struct{} // closed before the first attempt, or before done if there is none
+	attemptFailed atomic.Bool   // an attempt has failed, so one of the next commit would probably fail too
+	done          chan struct{} // closed when the following fields are set
 
 	version uint64       // of the checkpoint; it may be that of a later one if an outcome was unknown
 	bases   []log.Offset // nil if the commit was found to be applied after an error
@@ -83,11 +83,11 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
 	before, turn := s.pendingAt(1), s.pendingAt(MaxInFlight) // p is sent when turn is done
-	if s.polite > 0 {
+	if s.serial > 0 {
 		turn = before
 	}
 	s.pending = append(s.pending, p)
-	s.writeGathered(ctx)
+	s.sendChunks(ctx)
 	lastChunk, version := s.chunks.last(), s.version
 	go func() { // finishOldest waits for done
 		defer close(p.done)
@@ -129,7 +129,7 @@ func isClosed(c <-chan struct{}) bool {
 // writeAfter writes a commit that was begun while the one before it was pending.
 func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
-	overlaps := !isClosed(before.done) && !before.disturbed.Load()
+	overlaps := !isClosed(before.done) && !before.attemptFailed.Load()
 	if overlaps {
 		txn := p.txn
 		txn.Follows = &bus.Doc{Key: checkpoint.Key(s.ID), Value: before.value}
@@ -150,7 +150,7 @@ func (s *Store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 	p.markSent()
 	result, err := s.Docs.Transact(ctx, txn)
 	if err != nil {
-		p.disturbed.Store(true)
+		p.attemptFailed.Store(true)
 		return err
 	}
 	p.version, p.bases, p.entry = result.Versions[0], result.Bases, result.Entry
@@ -208,16 +208,16 @@ func (s *Store) FinishOldest() error {
 		s.pending = s.pending[:1]
 	}
 	s.pending[0], s.pending = nil, s.pending[1:]
-	_ = s.chunks.shorten(0) // p has the error
+	_ = s.chunks.waitUntilAtMost(0) // p has the error
 	if p.panic != nil {
 		panic(p.panic) // where the owner of the job can recover it
 	}
 	if p.err != nil {
 		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.Query, p.err)
 	}
-	s.polite = max(0, s.polite-1)
+	s.serial = max(0, s.serial-1)
 	if s.entry != 0 && p.entry > s.entry+1 {
-		s.polite = politeCommits
+		s.serial = serialCommits
 	}
 	s.Saved, s.version, s.entry = p.next, p.version, p.entry
 	return s.followState(p.txn, p.bases)
@@ -230,8 +230,8 @@ func (s *Store) Finish() error {
 			return err
 		}
 	}
-	s.chunks.gathered = nil // there are chunks if a snapshot has failed
-	return s.chunks.shorten(0)
+	s.chunks.unsent = nil // there are chunks if a snapshot has failed
+	return s.chunks.waitUntilAtMost(0)
 }
 
 func (s *Store) Commit(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) error {

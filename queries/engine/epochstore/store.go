@@ -28,7 +28,7 @@ type Store struct {
 	KeyedEnd, KeyedNext log.Offset
 	pending             []*pendingCommit // the oldest first
 	entry               uint64           // bus.TxnResult.Entry of saved; 0 if it is not known
-	polite              int              // further commits that are sent one at a time, see politeCommits
+	serial              int              // further commits that are sent one at a time, see serialCommits
 	chunks              chunkQueue
 	confirmed           atomic.Uint64 // a version of the checkpoint that checkOwner has found to have this owner
 }

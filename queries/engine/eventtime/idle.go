@@ -24,8 +24,8 @@ import (
 // So results depend only on the logs and the markers. Without "idle_timeout", no marker makes a row late; see
 // logtime.go and upstream.go. idlemirrors.go has further rules for the topics of Kafka sources.
 
-// neverQuiet is an offset that no reader can reach.
-const neverQuiet log.Offset = -1
+// notIdle is an offset that no reader can reach.
+const notIdle log.Offset = -1
 
 // The time between two checks for idle partitions. A partition may be found idle that much later.
 const (
@@ -43,7 +43,7 @@ type idleDetector struct {
 	// stateful is true if the operators keep state. Without state, no row waits for a watermark.
 	stateful  bool
 	nextCheck time.Time
-	silence   silence
+	advance   idleAdvance
 	allIdle   bool // at the last call of newMarkers
 }
 
@@ -61,7 +61,7 @@ func (d *idleDetector) check(ctx context.Context) error {
 	}
 	soonest := maxIdleCheck.Milliseconds()
 	for _, r := range d.timed {
-		if !d.mayIdle(r) || r.quietAt == r.Next {
+		if !d.mayIdle(r) || r.idleAt == r.Next {
 			continue
 		}
 		soonest = min(soonest, r.Source.IdleTimeout)
@@ -78,7 +78,7 @@ func (d *idleDetector) check(ctx context.Context) error {
 			return fmt.Errorf("ask since when %s is quiet: %w", r, err)
 		case end != r.Next:
 		case left <= 0:
-			r.quietAt = r.Next
+			r.idleAt = r.Next
 		default:
 			soonest = min(soonest, left)
 		}
@@ -118,17 +118,17 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 			return nil, err
 		}
 		if !end {
-			r.quietAt = neverQuiet
+			r.idleAt = notIdle
 		}
 		d.reconfirm(r)
-		if idle[i] = r.quietAt == r.Next; !idle[i] {
+		if idle[i] = r.idleAt == r.Next; !idle[i] {
 			w, active = min(w, d.Times[i].Watermark(i)), true
 		}
 	}
 	if active {
-		d.silence.forget()
+		d.advance.reset()
 	} else {
-		if w, err = d.silence.watermark(ctx, d); err != nil {
+		if w, err = d.advance.watermark(ctx, d); err != nil {
 			return nil, err
 		}
 		w = max(w, d.HighestWatermark())
@@ -153,9 +153,9 @@ func (d *idleDetector) timer() <-chan time.Time {
 		return d.clock.After(wait)
 	}
 	for _, r := range d.timed {
-		if d.mayIdle(r) && r.quietAt != r.Next {
+		if d.mayIdle(r) && r.idleAt != r.Next {
 			return d.clock.After(max(0, d.nextCheck.Sub(d.clock.Now())))
 		}
 	}
-	return d.silence.timer(d)
+	return d.advance.timer(d)
 }

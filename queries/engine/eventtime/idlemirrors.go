@@ -21,13 +21,13 @@ type confirmedIdle struct {
 
 // reconfirm ends the idleness of a partition after an interruption, or if it has records that this node has yet to see.
 func (d *idleDetector) reconfirm(r *timedPartition) {
-	if r.quietAt == r.Next {
+	if r.idleAt == r.Next {
 		c, needed := d.mirrors.Confirmed(r.Topic, r.Partition)
 		if needed && c.End <= r.Next && c.UntilIdleMs(r.Source.IdleTimeout) <= 0 {
 			r.confirmed.atMs = c.AtMs
 			return
 		} else if needed {
-			r.quietAt = neverQuiet
+			r.idleAt = notIdle
 		}
 	}
 	r.confirmed = confirmedIdle{}

@@ -122,7 +122,7 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 		if w < due && r.Source.IdleTimeout == 0 {
 			return dataflow.MinTime
 		}
-		advances := r.Source.IdleAdvance && r.quietAt == r.Next
+		advances := r.Source.IdleAdvance && r.idleAt == r.Next
 		highest, mayIdle = max(highest, w), mayIdle || r.Source.IdleTimeout > 0 && !advances
 	}
 	if mayIdle {

@@ -78,7 +78,7 @@ func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock datafl
 		return err
 	})
 	if !answered {
-		k.paused = k.env.clock.Now().Add(timeAnswered)
+		k.paused = k.env.clock.Now().Add(sourceTimeout)
 		return dataflow.MinTime, err
 	}
 	k.Time, k.paused = max(k.Time, all.time), time.Time{}
@@ -143,7 +143,7 @@ func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	case due <= k.Time:
 		return true, err
 	case clock == dataflow.MinTime:
-		k.wait = timeAnswered
+		k.wait = sourceTimeout
 	default:
 		k.wait = nextTimeCheck(due, clock)
 	}

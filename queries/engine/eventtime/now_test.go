@@ -57,7 +57,7 @@ func TestTimeFollowsTheSlowestSource(t *testing.T) {
 		follow(60, 30)
 		other.err = nil
 		follow(60, 30) // it does not wait for that source in every epoch
-		time.Sleep(timeAnswered)
+		time.Sleep(sourceTimeout)
 		follow(60, 50)
 		k.Settle()
 		if job.now != (dataflow.Now{Time: 50, Settled: 50}) {
@@ -87,10 +87,10 @@ func TestWaitingForTheNextRow(t *testing.T) {
 		"in a moment":          {job: timedJob{due: 21, answer: completeness{20, 20}}, wait: minTimeCheck, questions: 1},
 		"in a second":          {job: timedJob{due: 1020, answer: completeness{20, 20}}, wait: time.Second, questions: 1},
 		"much later":           {job: timedJob{due: 1 << 50, answer: completeness{20, 20}}, wait: MaxTimeCheck, questions: 1},
-		"the source is behind": {job: timedJob{due: 30, answer: completeness{20, 9000}}, wait: timeAnswered / 4, questions: 1},
+		"the source is behind": {job: timedJob{due: 30, answer: completeness{20, 9000}}, wait: sourceTimeout / 4, questions: 1},
 		"the source is down": {
 			job:  timedJob{due: 20, answer: completeness{20, 20}, err: fault.New(fault.Unavailable, "no_leader", "no leader")},
-			wait: timeAnswered, questions: 1,
+			wait: sourceTimeout, questions: 1,
 		},
 	} {
 		k := c.job.keeper(&c.job)

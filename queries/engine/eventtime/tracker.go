@@ -48,7 +48,7 @@ type timedSources struct {
 // timedPartition is a source partition with the state from which its idle markers are computed.
 type timedPartition struct {
 	*input.Reader
-	quietAt   log.Offset // the end offset at which the partition was found idle, or neverQuiet
+	idleAt    log.Offset // the end offset at which the partition was found idle, or notIdle
 	promise   *promise   // from the query that writes the topic; nil if there is none
 	confirmed confirmedIdle
 }
@@ -67,12 +67,12 @@ func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
 	c, stateful := &t.config, operators.Stateful()
 	t.sources = &timedSources{Sources: from}
 	for _, r := range from.Readers {
-		t.sources.timed = append(t.sources.timed, &timedPartition{Reader: r, quietAt: neverQuiet})
+		t.sources.timed = append(t.sources.timed, &timedPartition{Reader: r, idleAt: notIdle})
 	}
 	t.idle = idleDetector{
 		timedSources: t.sources, topics: c.Topics, clock: c.Clock, stateful: stateful || c.HasReader(),
 		mirrors: c.Mirrors, openedMs: c.Clock.Now().UnixMilli(),
-		silence: silence{holds: func() bool { return c.ReaderWaits() || c.ReleasableBytes() > 0 }},
+		advance: idleAdvance{holds: func() bool { return c.ReaderWaits() || c.ReleasableBytes() > 0 }},
 	}
 	t.upstream = c.newUpstream(t.sources)
 	if !c.Transient {
@@ -124,11 +124,11 @@ func (t *Tracker) Timers() (idle, logTime, writers <-chan time.Time) {
 // IsIdle reports whether the partition of a reader has reached its "idle_timeout".
 func (t *Tracker) IsIdle(reader int) bool {
 	r := t.sources.timed[reader]
-	return r.Source.IdleTimeout > 0 && r.quietAt == r.Next
+	return r.Source.IdleTimeout > 0 && r.idleAt == r.Next
 }
 
 // AllIdle reports whether all partitions were idle at the last call of newMarkers.
 func (t *Tracker) AllIdle() bool { return t.idle.allIdle }
 
 // AdvancesWhenIdle reports whether "idle_advance" moves the watermark once all partitions are idle.
-func (t *Tracker) AdvancesWhenIdle() bool { return t.idle.silence.applies(&t.idle) }
+func (t *Tracker) AdvancesWhenIdle() bool { return t.idle.advance.applies(&t.idle) }

@@ -184,7 +184,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	if u.timed[l.from].Source.Writer != nil { // the watermark of the results counts, whatever rows there are
 		seen = dataflow.MaxTime
 	}
-	if !u.gains(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
+	if !u.raisesWatermark(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
 		return nil
 	}
 	w, err := u.writers.Writer(ctx, l.source)
@@ -206,7 +206,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 		if from := u.timed[l.from].Source; from.Writer != nil && bounds != nil {
 			bounds[0] = bounds[0].Minus(from.WatermarkDelay())
 		}
-		if err != nil || !u.gains(l, bounds) {
+		if err != nil || !u.raisesWatermark(l, bounds) {
 			return err
 		}
 		if l.rows, err = w.Computed(ctx); err != nil {
@@ -220,8 +220,8 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	return u.noteEnds(l)
 }
 
-// gains reports whether bounds would raise the watermark of a partition of a source.
-func (u *upstream) gains(l *link, bounds []dataflow.Time) bool {
+// raisesWatermark reports whether bounds would raise the watermark of a partition of a source.
+func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	for p, bound := range bounds {
 		if i := l.from + p; !u.timed[i].Finished() && bound > u.Times[i].Watermark(i) {
 			return true

@@ -43,7 +43,7 @@ type Reader struct {
 	size, grown, recordBytes int64
 
 	// Progress of the current epoch: the offset after the last record, and what operators.EventTime knows there.
-	covered    log.Offset
+	processed  log.Offset
 	highest    dataflow.Time
 	aheadSince dataflow.Time
 
@@ -56,17 +56,17 @@ type Reader struct {
 	AppendedMs int64 // append time of the last record that this job has processed
 
 	// For the scheduler.
-	Ready    bool // there are rows to read
-	HeldBack bool // but they have to wait: see Scheduler.findReady
-	chosen   bool // for the next step
-	Alone    bool // the next record is too large for a share of a step
-	skipped  int  // steps of other readers while this one was ready
+	Ready        bool // there are rows to read
+	HeldBack     bool // but they have to wait: see Scheduler.findReady
+	chosen       bool // for the next step
+	NeedsOwnStep bool // the next record is too large for a share of a step
+	skipped      int  // steps of other readers while this one was ready
 }
 
 // NewReader returns a reader that begins at offset from, and has no end.
 func NewReader(source *plan.Source, partition int32, from log.Offset) *Reader {
 	return &Reader{
-		Source: source, Topic: source.Topic, Partition: partition, Next: from, covered: from, Stop: -1, Limit: -1,
+		Source: source, Topic: source.Topic, Partition: partition, Next: from, processed: from, Stop: -1, Limit: -1,
 		highest: dataflow.MinTime, headers: source.ReadsHeaders(), keys: source.ReadsKeys(),
 	}
 }

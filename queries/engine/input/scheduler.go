@@ -53,12 +53,12 @@ func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
 	picked := s.picked[:0]
 	for len(picked) < most {
 		best := s.best()
-		if best < 0 || s.sources.Readers[best].Alone && len(picked) > 0 {
+		if best < 0 || s.sources.Readers[best].NeedsOwnStep && len(picked) > 0 {
 			break
 		}
 		picked = append(picked, best)
 		s.sources.Readers[best].chosen = true
-		if s.sources.Readers[best].Alone {
+		if s.sources.Readers[best].NeedsOwnStep {
 			break
 		}
 	}

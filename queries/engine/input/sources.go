@@ -104,11 +104,11 @@ func (s *Sources) HighestWatermark() dataflow.Time {
 	return w
 }
 
-// Cover notes that the epoch has the records of a source up to its next one. It reports whether that has moved.
-func (s *Sources) Cover(source int) (moved bool) {
+// MarkProcessed notes that the epoch has the records of a source up to its next one. It reports whether that has moved.
+func (s *Sources) MarkProcessed(source int) (moved bool) {
 	r, times := s.Readers[source], s.Times[source]
-	moved = r.Next > r.covered
-	r.covered, r.highest, r.aheadSince = r.Next, times.Highest(source), times.AheadSince(source)
+	moved = r.Next > r.processed
+	r.processed, r.highest, r.aheadSince = r.Next, times.Highest(source), times.AheadSince(source)
 	return moved
 }
 
@@ -134,7 +134,7 @@ func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) 
 				list[p].Stop = new(r.Stop)
 			}
 			list[p].NoteEmitted(held)
-			list[p].Offset, list[p].Idle, list[p].Guided = r.covered, r.Marker, r.Guided
+			list[p].Offset, list[p].Idle, list[p].Guided = r.processed, r.Marker, r.Guided
 			t := int64(r.highest)
 			if r.highest != dataflow.MinTime {
 				list[p].Highest = &t
@@ -153,7 +153,7 @@ func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) 
 func (s *Sources) Positions() [][]checkpoint.Position {
 	at := make([][]checkpoint.Position, len(s.Partitions))
 	for _, r := range s.Readers {
-		at[r.Input] = append(at[r.Input], checkpoint.Position{Next: r.covered, Finished: r.Finished()})
+		at[r.Input] = append(at[r.Input], checkpoint.Position{Next: r.processed, Finished: r.Finished()})
 	}
 	return at
 }

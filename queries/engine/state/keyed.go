@@ -162,9 +162,9 @@ func (k *Keyed) measure(p *checkpoint.KeyedProgress) {
 	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.IsBehind()
 }
 
-// owesCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
+// needsCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
 // rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
-func (k *Keyed) owesCommit() bool {
+func (k *Keyed) needsCommit() bool {
 	saved := k.Logs.Saved.Keyed
 	if k.store == nil || k.Transient {
 		return false

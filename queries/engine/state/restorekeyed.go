@@ -33,7 +33,7 @@ func (k *Keyed) restore(ctx context.Context) error {
 	k.misses = saved.Misses
 	var copied log.Offset
 	if k.copy != nil {
-		k.allow(saved.Bytes, 0)
+		k.setAllowance(saved.Bytes, 0)
 		if copied, err = k.copy.Open(ctx); err != nil {
 			return fmt.Errorf("open the state on disk: %w", err)
 		}

@@ -74,10 +74,10 @@ func (k *Keyed) RowsOfWideState() int {
 	return math.MaxInt
 }
 
-// allow sets the memory that the keyed state and the Spillers may take: what the limit of the query leaves, and at most
+// setAllowance sets the memory that the keyed state and the Spillers may take: what the limit of the query leaves, and at most
 // their share of the node's budget. wanted is the memory that the keyed state would take if none of it were on disk,
 // and held what it takes now.
-func (k *Keyed) allow(wanted, held int64) {
+func (k *Keyed) setAllowance(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
 	own := max(0, k.Account.MaxBytes()-k.graph.ResidentBytes()+spillable)
@@ -95,20 +95,20 @@ func (k *Keyed) room() int64 {
 	return k.allowance - spillable
 }
 
-// IsCramped reports whether the keyed state and the Spillers take more memory than they may.
-func (k *Keyed) IsCramped() bool {
-	return k.spills() && k.Claim() > k.room()
+// IsOverLimit reports whether the keyed state and the Spillers take more memory than they may.
+func (k *Keyed) IsOverLimit() bool {
+	return k.spills() && k.UpdateAllowance() > k.room()
 }
 
-// Claim tells the budget what the state takes, so that other queries make room for it, and sets the allowance. It
+// UpdateAllowance tells the budget what the state takes, so that other queries make room for it, and sets the allowance. It
 // returns the memory of the keyed state.
-func (k *Keyed) Claim() (held int64) {
+func (k *Keyed) UpdateAllowance() (held int64) {
 	if !k.spills() {
 		return 0
 	}
 	u := k.store.Usage()
 	cached, _ := k.graph.Cached()
-	k.allow(u.Useful+cached, u.Memory+cached)
+	k.setAllowance(u.Useful+cached, u.Memory+cached)
 	return u.Memory + cached
 }
 
@@ -120,7 +120,7 @@ func (k *Keyed) Evict(ctx context.Context) error {
 	cached, _ := k.graph.Cached() // the caches will soon be as large again
 	k.graph.Release()
 	k.store.Evict(k.copy, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
-	k.Claim()
+	k.UpdateAllowance()
 	return nil
 }
 

@@ -102,12 +102,12 @@ func (s *State) Spill() (canEvict, unsaved bool, err error) {
 	if err != nil {
 		return false, false, err
 	}
-	s.log.owesFull = s.log.owesFull || spilled
+	s.log.needsFull = s.log.needsFull || spilled
 	return spilled || k.logged || k.migrates(), spilled || k.ChangedBytes() > 0 || !k.logged, nil
 }
 
-// OwesCommit reports whether the state needs a commit although the job has nothing to read.
-func (s *State) OwesCommit() bool { return s.log.rewriting || s.Keyed.owesCommit() }
+// NeedsCommit reports whether the state needs a commit although the job has nothing to read.
+func (s *State) NeedsCommit() bool { return s.log.rewriting || s.Keyed.needsCommit() }
 
 // BufferBytes returns the memory that freeBuffers frees.
 func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }

@@ -50,7 +50,7 @@ type stateLog struct {
 	keyed *Keyed
 
 	restored    bool  // there has been no snapshot since the restore
-	owesFull    bool  // operators have spilled, so the next snapshot has to be a full one
+	needsFull   bool  // operators have spilled, so the next snapshot has to be a full one
 	uncommitted int64 // bytes at the end of the log that belong to no epoch
 	// inflation is the size of the entries for each byte of memory, as the last rewrite has found it. It is above 1 if
 	// many entries repeat a long group key.
@@ -86,7 +86,7 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	var begins bool
 	if !s.Transient { // otherwise the log is not kept
 		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
-		w.Full, s.owesFull = w.Full || migrates || s.owesFull, false
+		w.Full, s.needsFull = w.Full || migrates || s.needsFull, false
 	}
 	switch err = s.graph.Snapshot(&w); {
 	case err != nil || k.store == nil:

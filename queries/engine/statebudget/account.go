@@ -78,7 +78,7 @@ func (a *Account) EndsStep() bool { return a.grown.Load() > StepGrowth }
 func (a *Account) AdmitReadAhead(maxJobs int) bool { return a.budget.admitAhead(maxJobs) }
 
 // EndReadAhead undoes admitReadAhead.
-func (a *Account) EndReadAhead() { a.budget.resignAhead() }
+func (a *Account) EndReadAhead() { a.budget.releaseAhead() }
 
 // Report passes the current size of the state to the meter, and returns its error.
 func (a *Account) Report() error { return a.reportBytes(a.measured + a.grown.Load()) }
@@ -115,8 +115,8 @@ func (a *Account) Charge(bytes int64) error {
 	return a.check(a.measured + grown)
 }
 
-// Correct replaces the charges since the last call of settle by the real growth of the state.
-func (a *Account) Correct(held int64) error {
+// Remeasure replaces the charges since the last call of settle by the real growth of the state.
+func (a *Account) Remeasure(held int64) error {
 	a.grown.Store(held - a.measured)
 	if err := a.Charge(0); err != nil {
 		return err

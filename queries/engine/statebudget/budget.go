@@ -24,9 +24,9 @@ type Budget struct {
 
 	mu             sync.Mutex
 	reserved, lent int64
-	claims         []*claim // of keyed state, which is not part of reserved
-	wanted         int64    // sum over claims
-	ahead          int      // jobs that read ahead
+	requests       []*shareRequest // of keyed state, which is not part of reserved
+	wanted         int64           // sum over claims
+	ahead          int             // jobs that read ahead
 }
 
 // New returns a budget of at most max bytes within that of a node, which may be nil.
@@ -57,8 +57,8 @@ func (b *Budget) admitAhead(most int) bool {
 	return true
 }
 
-// resignAhead undoes admitAhead.
-func (b *Budget) resignAhead() {
+// releaseAhead undoes admitAhead.
+func (b *Budget) releaseAhead() {
 	if b == nil {
 		return
 	}
@@ -70,11 +70,11 @@ func (b *Budget) resignAhead() {
 // reservation is the part of a budget that a job has reserved. Without a budget there is no
 // limit.
 type reservation struct {
-	budget *Budget
-	bytes  int64
-	lent   int64       // part of bytes that the job yields
-	yields func() bool // nil = never
-	claim  *claim      // nil before the first call of share
+	budget  *Budget
+	bytes   int64
+	lent    int64         // part of bytes that the job yields
+	yields  func() bool   // nil = never
+	request *shareRequest // nil before the first call of share
 }
 
 // resize changes the reservation. It fails, and changes nothing, if the reservation would grow by
@@ -101,7 +101,7 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	b.reserved, r.bytes = others+bytes, bytes
 	b.lent, r.lent = lent+lend, lend
 	if b.wanted > b.shared() {
-		b.divide(r.claim)
+		b.divide(r.request)
 	}
 	return others, true
 }

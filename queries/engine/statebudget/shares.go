@@ -12,10 +12,10 @@ import (
 // minShare is the memory that the keyed state of a query gets even if the budget is used up.
 const minShare = 256 << 10
 
-// claim is what a job asks of the budget for its keyed state, in bytes. It is guarded by the mutex of the budget.
-type claim struct {
+// shareRequest is what a job asks of the budget for its keyed state, in bytes. It is guarded by the mutex of the budget.
+type shareRequest struct {
 	wanted, held int64
-	pressed      chan struct{} // has an element if the job may hold more than its share
+	pressure     chan struct{} // has an element if the job may hold more than its share
 }
 
 // Share records the memory that the keyed state wants and holds, and returns what it may hold.
@@ -26,26 +26,26 @@ func (r *reservation) Share(wanted, held int64) int64 {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if r.claim == nil {
-		r.claim = &claim{pressed: make(chan struct{}, 1)}
-		b.claims = append(b.claims, r.claim)
+	if r.request == nil {
+		r.request = &shareRequest{pressure: make(chan struct{}, 1)}
+		b.requests = append(b.requests, r.request)
 	}
-	b.wanted += wanted - r.claim.wanted
-	b.spillable.Add(held - r.claim.held)
-	r.claim.wanted, r.claim.held = wanted, held
+	b.wanted += wanted - r.request.wanted
+	b.spillable.Add(held - r.request.held)
+	r.request.wanted, r.request.held = wanted, held
 	if spare := b.shared() - b.wanted; spare >= 0 {
 		return max(wanted+spare, minShare)
 	}
-	return b.divide(r.claim)
+	return b.divide(r.request)
 }
 
 // shared returns the memory for the keyed state of all jobs.
 func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
 // divide returns the largest share when the jobs want more than there is. It wakes those that hold more, except one.
-func (b *Budget) divide(except *claim) (share int64) {
-	wanted := make([]int64, len(b.claims))
-	for i, c := range b.claims {
+func (b *Budget) divide(except *shareRequest) (share int64) {
+	wanted := make([]int64, len(b.requests))
+	for i, c := range b.requests {
 		wanted[i] = c.wanted
 	}
 	slices.Sort(wanted)
@@ -57,10 +57,10 @@ func (b *Budget) divide(except *claim) (share int64) {
 		left -= w
 	}
 	share = max(share, minShare)
-	for _, c := range b.claims {
+	for _, c := range b.requests {
 		if c != except && c.held > share {
 			select {
-			case c.pressed <- struct{}{}:
+			case c.pressure <- struct{}{}:
 			default:
 			}
 		}
@@ -68,24 +68,24 @@ func (b *Budget) divide(except *claim) (share int64) {
 	return share
 }
 
-// Pressed returns a channel that gets an element when the job should call share again; nil if it has never called it.
-func (r *reservation) Pressed() <-chan struct{} {
-	if r.claim == nil {
+// Pressure returns a channel that gets an element when the job should call share again; nil if it has never called it.
+func (r *reservation) Pressure() <-chan struct{} {
+	if r.request == nil {
 		return nil
 	}
-	return r.claim.pressed
+	return r.request.pressure
 }
 
 // Release returns all memory of the job to the budget.
 func (r *reservation) Release() {
 	r.resize(0)
 	b := r.budget
-	if r.claim != nil {
+	if r.request != nil {
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		b.wanted -= r.claim.wanted
-		b.spillable.Release(r.claim.held)
-		b.claims = slices.DeleteFunc(b.claims, func(c *claim) bool { return c == r.claim })
-		r.claim = nil
+		b.wanted -= r.request.wanted
+		b.spillable.Release(r.request.held)
+		b.requests = slices.DeleteFunc(b.requests, func(c *shareRequest) bool { return c == r.request })
+		r.request = nil
 	}
 }

@@ -45,7 +45,7 @@ func TestRestingJobIsAskedForItsMemory(t *testing.T) {
 		resting, other := reservation{budget: b}, reservation{budget: b}
 		resting.Share(150*mib, 150*mib)
 		grow(&other)
-		if len(resting.Pressed()) == 0 || resting.Share(150*mib, 150*mib) != 100*mib {
+		if len(resting.Pressure()) == 0 || resting.Share(150*mib, 150*mib) != 100*mib {
 			t.Errorf("%s of another job has grown, and the resting one may keep its memory", name)
 		}
 		other.Release()

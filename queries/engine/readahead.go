@@ -23,28 +23,28 @@ type aheadState interface {
 	IsOnDisk() bool
 }
 
-// aheads has the partitions of a job that are being read ahead.
-type aheads struct {
+// readAhead has the partitions of a job that are being read ahead.
+type readAhead struct {
 	flow   *flow
 	state  aheadState // only the job calls it
 	ctx    context.Context
 	cancel context.CancelFunc
 	// admitted: the budget counts the job among those that read ahead. Only the job uses it.
-	admitted bool
-	cramped  bool // the lease has room for only a few fronts
+	admitted   bool
+	smallLease bool // the lease has room for only a few fronts
 
-	mu      sync.Mutex // guards the fields below, and those of each ahead
-	changed sync.Cond  // a read has ended
-	active  []*ahead   // only the job changes it, so the job may read it without mu
-	queued  int        // fronts in all queues
-	frugal  bool       // memory is short, so few fronts are kept
-	free    []*front
-	buffers [][]byte // not used by any batch
+	mu        sync.Mutex    // guards the fields below, and those of each ahead
+	changed   sync.Cond     // a read has ended
+	active    []*aheadQueue // only the job changes it, so the job may read it without mu
+	queued    int           // fronts in all queues
+	lowMemory bool          // memory is short, so few fronts are kept
+	free      []*front
+	buffers   [][]byte // not used by any batch
 }
 
-// ahead is a partition that is being read ahead.
-type ahead struct {
-	of     *aheads
+// aheadQueue is a partition that is being read ahead.
+type aheadQueue struct {
+	of     *readAhead
 	source int
 	input  int // index in Plan.Sources
 	from   *plan.Source
@@ -80,8 +80,8 @@ const (
 	retryAfterRows = 64 << 10
 )
 
-func newAheads(ctx context.Context, of *flow, state aheadState) *aheads {
-	s := &aheads{flow: of, state: state}
+func newReadAhead(ctx context.Context, of *flow, state aheadState) *readAhead {
+	s := &readAhead{flow: of, state: state}
 	s.changed.L = &s.mu
 	s.ctx, s.cancel = context.WithCancel(ctx)
 	return s
@@ -89,12 +89,12 @@ func newAheads(ctx context.Context, of *flow, state aheadState) *aheads {
 
 // start begins to read ahead in the partitions with a large backlog. While it reads any, a smaller backlog is enough,
 // because the job then takes one partition at a time.
-func (s *aheads) start() {
+func (s *readAhead) start() {
 	if s.flow.crew.Len() == 1 || s.hasTooManyPartitions() {
 		return
 	}
-	if frugal := s.cramped || s.state.IsOnDisk(); frugal || s.frugal {
-		s.setFrugal(frugal)
+	if lowMemory := s.smallLease || s.state.IsOnDisk(); lowMemory || s.lowMemory {
+		s.setLowMemory(lowMemory)
 	}
 	for source, r := range s.flow.lanes {
 		least := max(1, s.flow.options.Backlog/max(1, r.fanOut))
@@ -102,24 +102,24 @@ func (s *aheads) start() {
 			least = max(1, least/8)
 		}
 		// A reader with a shared chunk still has records of it, which would be read again.
-		if r.ahead == nil && r.Backlog() >= least && r.Next >= r.aloneUntil && r.fitting == 0 &&
+		if r.ahead == nil && r.Backlog() >= least && r.Next >= r.noAheadUntil && r.maxRecords == 0 &&
 			!r.UsesFeed() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
 			s.add(source, r)
 		}
 	}
 }
 
-func (s *aheads) hasTooManyPartitions() bool {
+func (s *readAhead) hasTooManyPartitions() bool {
 	readers := s.flow.lanes
 	isMirrored := func(r *lane) bool { return r.Source.Mirrored() }
 	return len(readers) > maxAheadPartitions || len(readers) > maxAheadMirrored && slices.ContainsFunc(readers, isMirrored)
 }
 
-func (s *aheads) setFrugal(frugal bool) {
+func (s *readAhead) setLowMemory(lowMemory bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.frugal = frugal
-	if frugal {
+	s.lowMemory = lowMemory
+	if lowMemory {
 		n := min(len(s.free), max(0, s.room()-s.queued))
 		s.free = slices.Delete(s.free, n, len(s.free))
 		s.buffers = slices.Delete(s.buffers, min(len(s.buffers), s.room()), len(s.buffers))
@@ -127,10 +127,10 @@ func (s *aheads) setFrugal(frugal bool) {
 }
 
 // room returns how many fronts may be queued. The caller holds mu.
-func (s *aheads) room() int { return s.roomFor(len(s.active), s.frugal) }
+func (s *readAhead) room() int { return s.roomFor(len(s.active), s.lowMemory) }
 
-func (s *aheads) roomFor(partitions int, frugal bool) int {
-	if frugal {
+func (s *readAhead) roomFor(partitions int, lowMemory bool) int {
+	if lowMemory {
 		return max(s.flow.crew.Len(), partitions) + 1
 	}
 	return max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*partitions)
@@ -138,32 +138,32 @@ func (s *aheads) roomFor(partitions int, frugal bool) int {
 
 // admit reports whether the job may read ahead. At most as many jobs of a node do so as there are workers. They keep
 // the processors busy, and the fronts of further jobs would only take memory. It adds the fronts to the lease.
-func (s *aheads) admit() bool {
+func (s *readAhead) admit() bool {
 	if s.admitted || !s.flow.account.AdmitReadAhead(s.flow.crew.Len()) {
 		return s.admitted
 	}
-	reserve := func(frugal bool) bool {
-		return s.flow.lease.TryGrow(int64(s.roomFor(len(s.flow.lanes), frugal)) * frontBytes)
+	reserve := func(lowMemory bool) bool {
+		return s.flow.lease.TryGrow(int64(s.roomFor(len(s.flow.lanes), lowMemory)) * frontBytes)
 	}
-	s.admitted, s.cramped = true, !reserve(false)
-	if s.cramped && !reserve(true) {
-		s.resign()
+	s.admitted, s.smallLease = true, !reserve(false)
+	if s.smallLease && !reserve(true) {
+		s.leave()
 	}
-	s.setFrugal(s.cramped || s.state.IsOnDisk())
+	s.setLowMemory(s.smallLease || s.state.IsOnDisk())
 	return s.admitted
 }
 
-// resign lets another job read ahead. This one still takes the fronts of the partitions that it has begun.
-func (s *aheads) resign() {
+// leave lets another job read ahead. This one still takes the fronts of the partitions that it has begun.
+func (s *readAhead) leave() {
 	if s.admitted {
 		s.flow.account.EndReadAhead()
 		s.admitted = false
 	}
 }
 
-func (s *aheads) add(source int, r *lane) {
+func (s *readAhead) add(source int, r *lane) {
 	times, reader := s.flow.sources.Times[source], r.Prefetch()
-	a := &ahead{
+	a := &aheadQueue{
 		of: s, source: source, input: r.Input, rows: min(s.flow.options.BatchRows, max(1, s.state.RowsOfWideState()/2)),
 		rule: s.flow.timeRule(source), last: timeRelayOf(times.Progress(source)),
 		from: r.Source, reader: reader, current: &readBuffer{buf: reader.Buffer(), refs: 1},
@@ -179,17 +179,17 @@ func (s *aheads) add(source int, r *lane) {
 
 // work reads and prepares one batch. It returns false if there is none, or no room for it. It is the background work of
 // the crew.
-func (s *aheads) work() bool { return s.workOn(nil) }
+func (s *readAhead) work() bool { return s.workOn(nil) }
 
 // fillLevel implements crew.Config.FillLevel. It rises from 0 when the queues are half full to 1 when they are full.
-func (s *aheads) fillLevel() float64 {
+func (s *readAhead) fillLevel() float64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return min(1, max(0, 2*float64(s.queued)/float64(s.room())-1))
 }
 
 // workOn is like work, but takes the next batch of a partition first if none of it has been read.
-func (s *aheads) workOn(wanted *ahead) bool {
+func (s *readAhead) workOn(wanted *aheadQueue) bool {
 	a, f := s.claim(wanted)
 	if a == nil {
 		return false
@@ -204,7 +204,7 @@ func (s *aheads) workOn(wanted *ahead) bool {
 }
 
 // claim returns the partition with the fewest fronts for the caller to read, or nil. The front is nil if none is free.
-func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
+func (s *readAhead) claim(wanted *aheadQueue) (best *aheadQueue, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	room := s.room()
@@ -229,7 +229,7 @@ func (s *aheads) claim(wanted *ahead) (best *ahead, f *front) {
 
 // read fills a front with the next records of a partition, and makes one if f is nil. It returns nil at the end, and
 // after an error or a panic. The job then reads on itself, and reports the failure if it recurs.
-func (s *aheads) read(a *ahead, f *front) *front {
+func (s *readAhead) read(a *aheadQueue, f *front) *front {
 	o := s.flow.options
 	defer func() { fault.LogPanic(o.Logger, "reading ahead", recover()) }()
 	if f == nil {
@@ -248,12 +248,12 @@ func (s *aheads) read(a *ahead, f *front) *front {
 
 // batchRows returns the most records of the next front. The rows that unnest makes of them have to fit in one batch,
 // also if their arrays are twice as long as recent ones.
-func (a *ahead) batchRows() int {
+func (a *aheadQueue) batchRows() int {
 	return min(a.rows, max(1, operators.MaxElements/2/max(1, int(a.fanOut.Load()))))
 }
 
 // newFront returns nil if the plan cannot be built.
-func (s *aheads) newFront() *front {
+func (s *readAhead) newFront() *front {
 	built, err := s.flow.plan.Build(s.flow.sources.Partitions, s.flow.values)
 	if err != nil {
 		return nil
@@ -270,7 +270,7 @@ func (s *aheads) newFront() *front {
 }
 
 // nextBuffer returns a buffer that no batch uses, for the next read of a partition.
-func (s *aheads) nextBuffer(a *ahead) []byte {
+func (s *readAhead) nextBuffer(a *aheadQueue) []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.release(a.current)
@@ -281,14 +281,14 @@ func (s *aheads) nextBuffer(a *ahead) []byte {
 	return a.current.buf
 }
 
-func (s *aheads) release(m *readBuffer) {
+func (s *readAhead) release(m *readBuffer) {
 	if m.refs--; m.refs == 0 && m.buf != nil {
 		s.buffers = append(s.buffers, m.buf)
 	}
 }
 
 // enqueue ends a read. If f is nil, the partition is not read any further.
-func (s *aheads) enqueue(a *ahead, f *front) {
+func (s *readAhead) enqueue(a *aheadQueue, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer s.changed.Broadcast()
@@ -325,7 +325,7 @@ func (r *lane) head() *front {
 }
 
 // first returns the first front, or nil. ended reports that none follows those in the queue.
-func (a *ahead) first() (f *front, ended bool) {
+func (a *aheadQueue) first() (f *front, ended bool) {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
 	if len(a.queue) > 0 {
@@ -335,7 +335,7 @@ func (a *ahead) first() (f *front, ended bool) {
 }
 
 // awaitRead waits until the queue has a front, or no worker is reading the partition.
-func (a *ahead) awaitRead() {
+func (a *aheadQueue) awaitRead() {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
 	for a.reading && len(a.queue) == 0 {
@@ -344,7 +344,7 @@ func (a *ahead) awaitRead() {
 }
 
 // help prepares batches until done is closed, or there is no room for more.
-func (s *aheads) help(done <-chan struct{}) {
+func (s *readAhead) help(done <-chan struct{}) {
 	for len(s.active) > 0 {
 		select {
 		case <-done:
@@ -357,8 +357,8 @@ func (s *aheads) help(done <-chan struct{}) {
 	}
 }
 
-// pass counts records of the first front as processed, and frees it after the last one.
-func (r *lane) pass(records int) {
+// consumeFront counts records of the first front as processed, and frees it after the last one.
+func (r *lane) consumeFront(records int) {
 	a, s := r.ahead, r.ahead.of
 	a.fanOut.Store(int64(r.fanOut))
 	s.mu.Lock()
@@ -378,7 +378,7 @@ func (r *lane) pass(records int) {
 }
 
 // end lets no front follow those that have been read.
-func (a *ahead) end() {
+func (a *aheadQueue) end() {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
 	for a.ended = true; a.reading; {
@@ -387,32 +387,32 @@ func (a *ahead) end() {
 }
 
 // remove returns a partition whose fronts have all been processed to its reader.
-func (s *aheads) remove(r *lane) {
+func (s *readAhead) remove(r *lane) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	a := r.ahead
-	s.active = slices.DeleteFunc(s.active, func(other *ahead) bool { return other == a })
+	s.active = slices.DeleteFunc(s.active, func(other *aheadQueue) bool { return other == a })
 	r.Resume(a.reader)
 	r.ahead = nil
 }
 
 // shrink frees the memory that is not in use. It is called before the job waits.
-func (s *aheads) shrink() {
-	s.resign()
+func (s *readAhead) shrink() {
+	s.leave()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.free, s.buffers = nil, nil
 }
 
 // queuedBytes estimates the memory of the fronts that the job has yet to take.
-func (s *aheads) queuedBytes() int64 {
+func (s *readAhead) queuedBytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return int64(s.queued) * frontBytes
 }
 
 // discard drops all fronts. The readers continue after the last record that the job has processed.
-func (s *aheads) discard() {
+func (s *readAhead) discard() {
 	for _, a := range s.active {
 		a.end()
 	}
@@ -430,11 +430,11 @@ func (s *aheads) discard() {
 }
 
 // stop returns when no worker reads or prepares a batch. The readers must not be used after that.
-func (s *aheads) stop() {
+func (s *readAhead) stop() {
 	s.cancel()
 	for _, a := range s.active {
 		a.end()
 	}
 	s.flow.crew.Wait()
-	s.resign()
+	s.leave()
 }

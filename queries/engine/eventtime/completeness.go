@@ -20,13 +20,13 @@ const (
 	// The time between two questions while rows wait. The upper limit is for clocks that jump.
 	minTimeCheck = 50 * time.Millisecond
 	MaxTimeCheck = 5 * time.Second
-	// timeAnswered is how long the sources have to answer, and the pause after they have failed to.
-	timeAnswered = time.Second
+	// sourceTimeout is how long the sources have to answer, and the pause after they have failed to.
+	sourceTimeout = time.Second
 )
 
 // askSources calls ask with a timeout. A source that cannot answer at present is no error: it holds the time back.
 func askSources(ctx context.Context, ask func(context.Context) error) (answered bool, err error) {
-	asking, stop := context.WithTimeout(ctx, timeAnswered)
+	asking, stop := context.WithTimeout(ctx, sourceTimeout)
 	defer stop()
 	switch err = ask(asking); {
 	case ctx.Err() != nil:
@@ -41,8 +41,8 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 // nextTimeCheck returns how long to wait before asking again for the time due. clock is completeness.clock.
 func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	switch {
-	case clock > due.Plus(timeAnswered.Milliseconds()): // a source holds the time back
-		return timeAnswered / 4
+	case clock > due.Plus(sourceTimeout.Milliseconds()): // a source holds the time back
+		return sourceTimeout / 4
 	case due > clock.Plus(MaxTimeCheck.Milliseconds()):
 		return MaxTimeCheck
 	}
@@ -63,8 +63,8 @@ type completeness struct {
 	clock dataflow.Time // an estimate of the present time of the source, which says how long to wait for a later one
 }
 
-// and returns the completeness of two sources together.
-func (c completeness) and(other completeness) completeness {
+// min returns the completeness of two sources together.
+func (c completeness) min(other completeness) completeness {
 	return completeness{min(c.time, other.time), min(c.clock, other.clock)}
 }
 
@@ -123,7 +123,7 @@ func (list timeSources) completeUpTo(
 		if err != nil {
 			return all, err
 		}
-		all = all.and(one)
+		all = all.min(one)
 	}
 	return all, nil
 }
@@ -155,7 +155,7 @@ func (t *topicTime) completeUpTo(
 				return all, err
 			}
 		}
-		all = all.and(one)
+		all = all.min(one)
 	}
 	return all, nil
 }

@@ -6,8 +6,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestMembersOfAggregates: fields below the value of an aggregate are read in every step after the groups.
-func TestMembersOfAggregates(t *testing.T) {
+// TestFieldsOfAggregates: fields below the value of an aggregate are read in every step after the groups.
+func TestFieldsOfAggregates(t *testing.T) {
 	t.Parallel()
 	rows := []string{
 		`{"t":1,"k":"a","home":{"city":"Ulm","rooms":[2,3]}}`, `{"t":2,"k":"a","home":{"city":"Bonn","rooms":[4]}}`,

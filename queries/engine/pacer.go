@@ -43,7 +43,7 @@ type pacer struct {
 // isDue reports whether to commit the epoch. The answer does not affect results.
 func (p *pacer) isDue() bool {
 	o := p.flow.options
-	if p.epoch.Read >= o.EpochRows || p.epoch.Bytes() >= o.EpochBytes || p.keyed.IsCramped() {
+	if p.epoch.Read >= o.EpochRows || p.epoch.Bytes() >= o.EpochBytes || p.keyed.IsOverLimit() {
 		return true
 	}
 	if p.deferral.isAllowed() {

@@ -11,27 +11,27 @@ import (
 	"leat/internal/fault"
 )
 
-// silence advances event time with log time while all partitions are idle, if all sources have "idle_advance". The idle
+// idleAdvance advances event time with log time while all partitions are idle, if all sources have "idle_advance". The idle
 // markers record how far it has advanced, so a job that continues from the checkpoint sees the same times. It moves in
 // steps of the idle timeout, and only while operators hold something.
-type silence struct {
+type idleAdvance struct {
 	holds func() bool
 	ms    int64     // how long no partition has had a new record, as far as is known
 	next  time.Time // when to measure again
 }
 
-// forget is called when a partition is not idle.
-func (s *silence) forget() { s.ms, s.next = 0, time.Time{} }
+// reset is called when a partition is not idle.
+func (s *idleAdvance) reset() { s.ms, s.next = 0, time.Time{} }
 
 // applies reports whether silence moves the watermark of the sources.
-func (s *silence) applies(d *idleDetector) bool {
+func (s *idleAdvance) applies(d *idleDetector) bool {
 	return d.stateful && !slices.ContainsFunc(d.timed, func(r *timedPartition) bool {
 		return !r.Source.IdleAdvance && !r.Source.Apart
 	})
 }
 
 // watermark returns the event time reached while all partitions are idle, MinTime if it has not advanced.
-func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time, error) {
+func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.Time, error) {
 	if !s.applies(d) {
 		return dataflow.MinTime, nil
 	}
@@ -53,7 +53,7 @@ func (s *silence) watermark(ctx context.Context, d *idleDetector) (dataflow.Time
 }
 
 // measure asks whether all partitions have been silent for another idle timeout.
-func (s *silence) measure(ctx context.Context, d *idleDetector, now time.Time) error {
+func (s *idleAdvance) measure(ctx context.Context, d *idleDetector, now time.Time) error {
 	silent, wait := int64(math.MaxInt64), minIdleCheck.Milliseconds()
 	step := wait
 	for _, r := range d.timed {
@@ -82,7 +82,7 @@ func (s *silence) measure(ctx context.Context, d *idleDetector, now time.Time) e
 	return nil
 }
 
-func (s *silence) timer(d *idleDetector) <-chan time.Time {
+func (s *idleAdvance) timer(d *idleDetector) <-chan time.Time {
 	if !s.applies(d) || !s.holds() {
 		return nil
 	}

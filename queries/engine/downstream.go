@@ -15,8 +15,8 @@ import (
 //  1. Once a job has had a reader, it behaves as if it had one until it ends.
 //  2. A job does not come to rest with a watermark that its readers wait for and its checkpoint lacks.
 
-// readers says whether other queries read the rows of a job, and what they need from it.
-type readers struct {
+// downstream says whether other queries read the rows of a job, and what they need from it.
+type downstream struct {
 	topic   bool            // a sink writes a topic, which any query may read
 	changes bool            // the rows change, so they have no watermark
 	first   <-chan struct{} // Config.Read; nil once exist is set
@@ -24,7 +24,7 @@ type readers struct {
 }
 
 // notice reports whether the results have just got their first reader.
-func (r *readers) notice() bool {
+func (r *downstream) notice() bool {
 	select {
 	case <-r.first:
 		r.first, r.exist = nil, true
@@ -35,14 +35,14 @@ func (r *readers) notice() bool {
 }
 
 // useCheckpoints reports whether other queries may ask for the Frontier of the job.
-func (r *readers) useCheckpoints() bool { return r.topic || r.exist }
+func (r *downstream) useCheckpoints() bool { return r.topic || r.exist }
 
 // waitForWatermark reports whether a reader of the results needs the watermark of the job to move.
-func (r *readers) waitForWatermark() bool { return r.exist && !r.changes }
+func (r *downstream) waitForWatermark() bool { return r.exist && !r.changes }
 
 // lackWatermark reports whether the job has acted on a watermark that other queries need and a checkpoint does not
 // have. That happens when the watermark moves without any output.
-func (r *readers) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpoint) bool {
+func (r *downstream) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpoint) bool {
 	return (r.topic || r.waitForWatermark()) && advanced != dataflow.MinTime &&
 		(last.Advanced == nil || *last.Advanced < int64(advanced))
 }

@@ -30,8 +30,8 @@ const (
 	crowdedDivisor = 4
 )
 
-// workspaceEnv is what a workspace needs from its job.
-type workspaceEnv struct {
+// leaseEnv is what a workspace needs from its job.
+type leaseEnv struct {
 	flow          *flow
 	epoch         *epoch.Output
 	keyed         *state.Keyed
@@ -42,18 +42,18 @@ type workspaceEnv struct {
 	report        func(activity.Phase)
 }
 
-// workspace acquires and yields flow.lease.
-type workspace struct {
-	workspaceEnv
-	owesStep bool // it has waited for the next step, so it does not yield before that
+// leaseHolder acquires and yields flow.lease.
+type leaseHolder struct {
+	leaseEnv
+	mustStep bool // it has waited for the next step, so it does not yield before that
 }
 
-func (w *workspace) bytes() int64 {
+func (w *leaseHolder) bytes() int64 {
 	return workspaceBytes + int64(len(w.flow.sources.Readers)*w.flow.options.ReadBytes)
 }
 
 // beforeRestore acquires the lease unless the state is small.
-func (w *workspace) beforeRestore(ctx context.Context) error {
+func (w *leaseHolder) beforeRestore(ctx context.Context) error {
 	saved := w.commits.latest()
 	bytes := saved.StateLogBytes
 	if saved.Keyed != nil {
@@ -74,9 +74,9 @@ func (w *workspace) beforeRestore(ctx context.Context) error {
 
 // beforeStep acquires or yields the lease as the unread records require. If the job was interrupted, it has to choose
 // its sources again.
-func (w *workspace) beforeStep(ctx context.Context) (interrupted bool, err error) {
-	lease, owed := w.flow.lease, w.owesStep
-	w.owesStep = false
+func (w *leaseHolder) beforeStep(ctx context.Context) (interrupted bool, err error) {
+	lease, owed := w.flow.lease, w.mustStep
+	w.mustStep = false
 	if lease.IsHeld() && (owed || !lease.ShouldYield()) {
 		return false, nil
 	}
@@ -91,12 +91,12 @@ func (w *workspace) beforeStep(ctx context.Context) (interrupted bool, err error
 	if err := w.endEpoch(ctx); err != nil {
 		return true, err
 	}
-	w.owesStep = true
-	return true, w.queue(ctx, work, 0, w.flow.account.Pressed()) // state can spill only in a turn
+	w.mustStep = true
+	return true, w.queue(ctx, work, 0, w.flow.account.Pressure()) // state can spill only in a turn
 }
 
 // beforeDisk acquires the lease before state moves to or from the disk.
-func (w *workspace) beforeDisk(ctx context.Context) error {
+func (w *leaseHolder) beforeDisk(ctx context.Context) error {
 	if w.flow.lease.TryAcquire(admission.Brief, w.bytes()) {
 		return nil
 	}
@@ -104,7 +104,7 @@ func (w *workspace) beforeDisk(ctx context.Context) error {
 }
 
 // duringOutput acquires or yields the lease while the operators are in the middle of their output.
-func (w *workspace) duringOutput(ctx context.Context) error {
+func (w *leaseHolder) duringOutput(ctx context.Context) error {
 	lease, work, suspended := w.flow.lease, admission.Long, int64(0)
 	if lease.IsHeld() {
 		if w.recomputation.active || !lease.ShouldYield() {
@@ -129,7 +129,7 @@ func (w *workspace) duringOutput(ctx context.Context) error {
 }
 
 // outputLimit returns the size of the epoch at which the operators interrupt their output.
-func (w *workspace) outputLimit() int {
+func (w *leaseHolder) outputLimit() int {
 	if w.flow.lease.IsHeld() {
 		return w.flow.options.EpochBytes
 	}
@@ -137,7 +137,7 @@ func (w *workspace) outputLimit() int {
 }
 
 // endEpoch commits the output and the state, so that the job can be stopped while it waits.
-func (w *workspace) endEpoch(ctx context.Context) error {
+func (w *leaseHolder) endEpoch(ctx context.Context) error {
 	if w.epoch.Empty() && !w.deferral.isActive() {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (w *workspace) endEpoch(ctx context.Context) error {
 }
 
 // queue frees the buffers, and waits for the next turn unless the work is small. The operators keep suspended bytes.
-func (w *workspace) queue(ctx context.Context, work admission.Work, suspended int64, hurry <-chan struct{}) error {
+func (w *leaseHolder) queue(ctx context.Context, work admission.Work, suspended int64, hurry <-chan struct{}) error {
 	if err := w.commits.finish(0); err != nil {
 		return err
 	}
@@ -162,7 +162,7 @@ func (w *workspace) queue(ctx context.Context, work admission.Work, suspended in
 // shrinkBuffers releases the lease of a job that has nothing to read. It keeps the buffers of a usual step if the node
 // has room for them. No commit may be pending.
 func (j *Job) shrinkBuffers() {
-	j.aheads.shrink()
+	j.readAhead.shrink()
 	j.store.FreeBuffers()
 	j.epoch.Shrink()
 	if !j.flow.lease.Keep(j.bufferBytes()) {
@@ -181,13 +181,13 @@ func (j *Job) bufferBytes() int64 {
 		bytes += rows * (input.RecordOverhead + len(w.records.Rows.Columns.Cols)*dataflow.CellBytes)
 		bytes += w.output.Capacity()
 	}
-	return int64(bytes) + j.aheads.queuedBytes()
+	return int64(bytes) + j.readAhead.queuedBytes()
 }
 
 // freeBuffers frees the memory that the job reuses from step to step. Records that have been read and not processed are
 // read again. No commit may be pending.
 func (j *Job) freeBuffers() {
-	j.aheads.discard()
+	j.readAhead.discard()
 	for _, r := range j.flow.sources.Readers {
 		r.FreeBuffers()
 	}

@@ -116,7 +116,7 @@ func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 		return fmt.Errorf("find offsets at which the inputs belong together: %w", err)
 	case cut != nil:
 		err = c.moveTo(cut)
-	case c.chooser.isImpatient():
+	case c.chooser.hasTimedOut():
 		c.moveToEnds()
 	}
 	c.storeLimits(ends)
@@ -285,7 +285,7 @@ func (c *Follower) holdsBack(m *cutMember) bool {
 	switch {
 	case m.Next < m.Limit || m.End <= m.Next:
 		return false
-	case c.chooser.lacking != nil:
+	case c.chooser.unusable != nil:
 		return true
 	case m.of != nil:
 		return m.of.version == 0 || m.table.held || m.of.cut.Topics[m.topicID].Whole
@@ -308,7 +308,7 @@ func (c *Follower) changes(ctx context.Context) (list []<-chan struct{}, most ti
 		c.chooser.seeker.Done()
 		return nil, 0, false, nil
 	}
-	if c.chooser.isImpatient() && slices.ContainsFunc(c.members, func(m *cutMember) bool { return m.End > m.Limit }) {
+	if c.chooser.hasTimedOut() && slices.ContainsFunc(c.members, func(m *cutMember) bool { return m.End > m.Limit }) {
 		return nil, 0, true, nil
 	}
 	return c.chooser.await(ctx)
@@ -324,7 +324,7 @@ func (c *Follower) Wait() (partial activity.CutWait) {
 			return s.wait
 		}
 	}
-	if c.chooser.lacking != nil {
+	if c.chooser.unusable != nil {
 		return c.chooser.wait()
 	}
 	for _, m := range c.members {

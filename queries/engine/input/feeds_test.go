@@ -8,9 +8,9 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestFinishedKeepsNoChunk: a reader that has reached the end of its bounded run gives back the chunk, although that has
+// TestFinishedReaderReleasesChunk: a reader that has reached the end of its bounded run gives back the chunk, although that has
 // more records.
-func TestFinishedKeepsNoChunk(t *testing.T) {
+func TestFinishedReaderReleasesChunk(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})
 	p := querytest.Plan(t, b, `{"name":"q","source":{"topic":"in","until":"end"}}`)

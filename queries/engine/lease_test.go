@@ -58,8 +58,8 @@ func (s *spillTrial) runInTurns() (got Trial, waits int) {
 	return got, waits
 }
 
-// TestTurnsDoNotChangeResults covers queries in memory that read ahead. checkSpilled covers those on disk.
-func TestTurnsDoNotChangeResults(t *testing.T) {
+// TestLeasesDoNotChangeResults covers queries in memory that read ahead. checkSpilled covers those on disk.
+func TestLeasesDoNotChangeResults(t *testing.T) {
 	t.Parallel()
 	in := spillInput{}
 	for i := range 20_000 {

@@ -10,7 +10,7 @@ import (
 func TestFirstReaderIsNoticedOnce(t *testing.T) {
 	t.Parallel()
 	first := make(chan struct{})
-	r := readers{first: first}
+	r := downstream{first: first}
 	if r.notice() || r.useCheckpoints() {
 		t.Error("there is no reader yet")
 	}
@@ -22,7 +22,7 @@ func TestFirstReaderIsNoticedOnce(t *testing.T) {
 
 func TestWhoNeedsTheWatermark(t *testing.T) {
 	t.Parallel()
-	for r, needs := range map[readers]bool{
+	for r, needs := range map[downstream]bool{
 		{}: false, {exist: true}: true, {exist: true, changes: true}: false, {topic: true}: true, {topic: true, changes: true}: true,
 	} {
 		first, at10 := &checkpoint.Checkpoint{}, &checkpoint.Checkpoint{Advanced: new(int64(10))}

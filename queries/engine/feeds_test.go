@@ -56,9 +56,9 @@ func (b *togetherTopics) Read(topic string, p int32, from log.Offset, maxBytes i
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }
 
-// TestQueriesAtOnce: queries that share what they read have the results that each has alone, also if one fails, and one
+// TestConcurrentQueriesShareFeeds: queries that share what they read have the results that each has alone, also if one fails, and one
 // is stopped and continues.
-func TestQueriesAtOnce(t *testing.T) {
+func TestConcurrentQueriesShareFeeds(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	seed := testenv.Seed(t)
@@ -165,8 +165,8 @@ type panickingValues struct{ *fakebus.Values }
 
 func (panickingValues) Value(string, string) ([]byte, uint64, error) { panic("no value") }
 
-// TestPanicKeepsNoTurn: a query that panics while it processes a shared chunk does not keep the others from going on.
-func TestPanicKeepsNoTurn(t *testing.T) {
+// TestPanicReleasesFeedSlot: a query that panics while it processes a shared chunk does not keep the others from going on.
+func TestPanicReleasesFeedSlot(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})
 	cache := feeds.New(1<<20, nil, nil)

@@ -73,7 +73,7 @@ func TestReadingAheadGivesEachRecordOnce(t *testing.T) {
 			next++
 		}
 		r.consume(&got)
-		j.aheads.start()
+		j.readAhead.start()
 	}
 	if parts == 0 || shared == 0 {
 		t.Errorf("%d batches were divided, and %d came from a shared chunk", parts, shared)
@@ -155,7 +155,7 @@ func TestFewJobsReadAhead(t *testing.T) {
 	budget, rows := statebudget.New(1<<30, nil), randomRows(testenv.Rand(t), 500)
 	begins := func() (*Job, bool) {
 		j, r := readingAheadWithin(t, budget, sharedSpec, rows)
-		j.aheads.start()
+		j.readAhead.start()
 		return j, r.ahead != nil
 	}
 	var jobs []*Job
@@ -167,7 +167,7 @@ func TestFewJobsReadAhead(t *testing.T) {
 		}
 	}
 	jobs[0].stopWorkers()
-	jobs[1].aheads.shrink()
+	jobs[1].readAhead.shrink()
 	for i, want := range []bool{true, true, false} {
 		if _, got := begins(); got != want {
 			t.Errorf("after a job has ended and another one waits, new job %d reads ahead: %v", i, got)
@@ -185,17 +185,17 @@ func TestFewFrontsWhileStateIsOnDisk(t *testing.T) {
 	t.Parallel()
 	j, _ := readingAhead(t, sharedSpec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 1000)))
 	fronts := func() int {
-		for j.aheads.start(); j.aheads.work(); {
+		for j.readAhead.start(); j.readAhead.work(); {
 		}
 		j.flow.crew.Wait()
-		j.aheads.mu.Lock()
-		defer j.aheads.mu.Unlock()
-		return j.aheads.queued + len(j.aheads.free)
+		j.readAhead.mu.Lock()
+		defer j.readAhead.mu.Unlock()
+		return j.readAhead.queued + len(j.readAhead.free)
 	}
 	if n := fronts(); n < minFronts {
 		t.Fatalf("%d fronts while the state is in memory", n)
 	}
-	j.aheads.state = stateOnDisk{j.aheads.state}
+	j.readAhead.state = stateOnDisk{j.readAhead.state}
 	for j.epoch.Rows.In < 500 {
 		if _, err := j.readNext(t.Context()); err != nil {
 			t.Fatal(err)
@@ -214,8 +214,8 @@ func TestFrontWithOldMarker(t *testing.T) {
 		rows[i] = fmt.Sprintf(`{"t":%d,"k":"a"}`, i)
 	}
 	j, r := readingAhead(t, sharedSpec, rows)
-	j.aheads.start()
-	for j.aheads.work() {
+	j.readAhead.start()
+	for j.readAhead.work() {
 	}
 	j.flow.sources.Times[0].SetMark(0, 60)
 	for !r.Finished() {
@@ -233,13 +233,13 @@ func TestStoppedFrontIsNotUsed(t *testing.T) {
 	t.Parallel()
 	spec := strings.Replace(sharedSpec, `"group_by"`, `"filter":"len(repeat(k, 500000)) > 0","group_by"`, 1)
 	j, r := readingAhead(t, spec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 20)))
-	j.aheads.cancel()
+	j.readAhead.cancel()
 	for !r.Finished() {
 		if err := j.process(t.Context(), []int{0}); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got := j.epoch.Rows; got.Used != 20 || r.aloneUntil == 0 {
-		t.Errorf("%+v, alone until %d", got, r.aloneUntil)
+	if got := j.epoch.Rows; got.Used != 20 || r.noAheadUntil == 0 {
+		t.Errorf("%+v, alone until %d", got, r.noAheadUntil)
 	}
 }
