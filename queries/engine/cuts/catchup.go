@@ -11,51 +11,53 @@ import (
 	"leat/queries/plan"
 )
 
-// A job reads its partitions one after the other. While it has a backlog, one table may therefore be far ahead of
-// another, and their join has rows that were never true: an order seems to lack its lines. So a job whose result is a
-// table emits nothing until it has caught up. Its changes wait in the operators, where they can be moved to disk.
+// A job reads its partitions one after the other. During a backlog, one table may therefore be far ahead of another,
+// and their join has rows that were never true, such as an order without its lines. A job whose result is a table
+// therefore emits nothing until it has caught up. Its changes wait in the operators, which can spill them to disk.
 //
-// Every job begins like that, because a pause, a failure or a partition that is read again leaves a backlog too. It
-// first reads to the ends that the partitions have at its start, which are never before those of an earlier job. New
-// records arrive meanwhile, and a short partition gets ahead again. So it takes the present ends and repeats that,
-// until nothing is left or the backlog has stopped shrinking.
+// Every job begins by catching up, because a pause, a failure or a reread also leaves a backlog. It reads in passes.
+// The first pass reads to the end offsets that the partitions have at the start, which are never below those of an
+// earlier job. New records arrive meanwhile, and a short partition gets ahead again. The job therefore starts another
+// pass to the new ends, until nothing is left or the backlog stops shrinking.
 //
-// If the job follows cuts, a pass ends at the cut that it has taken at its beginning. It is repeated until that is
-// whole, and every later cut is read in a pass too: see cuts and rounds. If the cut has all partitions, the first pass
-// is enough. A job whose rows are a stream reads in passes too, but never counts as catching up.
+// If the job follows cuts, each pass ends at the cut that the job chose when the pass began. Passes repeat until that
+// cut is complete, and every later cut is read in a pass too, see Follower and Rounds. If the cut covers all
+// partitions, the first pass is enough. A job whose result is a stream also reads in passes, but never counts as
+// catching up.
 //
 // Invariants:
 //
-//  1. A job is consistent only between passes: it has read all records that its partitions had at its start, and all
-//     readers that follow cuts are at whole cuts.
-//  2. The ends of a pass do not move until the job has read to them. So a steady load cannot keep a pass from ending.
-//  3. Records - Left never decreases while the job catches up, also across restarts.
-//  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not only read.
+//  1. A job is consistent only between passes. It has then read all records that its partitions had at its start, and
+//     all readers that follow cuts are at complete cuts.
+//  2. The end offsets of a pass do not move until the job has reached them, so a steady load cannot prolong a pass.
+//  3. Records - Left never decreases while the job catches up, not even across restarts.
+//  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not merely read.
 
-// CatchUp is what a job knows about the passes in which it reads.
+// CatchUp tracks the passes of a job, and says when the job may emit changes.
 type CatchUp struct {
 	topics  input.Topics
 	readers []*input.Reader // of all source partitions
 	cuts    *Follower       // nil if the job follows none
 
 	checkpoint.CatchUp
-	active    bool         // the checkpoint has to have a CatchUp
-	reading   bool         // a pass is in progress, or the last one has ended where the sources do not belong together
-	starting  bool         // no pass has been the last one yet
-	unaligned bool         // see isBetweenCuts
+	active    bool         // the checkpoint has to say that the job is catching up
+	reading   bool         // a pass is in progress, or the last pass ended at inconsistent offsets
+	starting  bool         // the job is still in the passes over its initial backlog
+	unaligned bool         // see IsBetweenCuts
 	ends      []log.Offset // by source partition: where the current pass ends
-	backlog   int64        // at the beginning of that pass, while starting
+	backlog   int64        // the number of unread records when the pass began; used only while starting
 }
 
-// IsConsistent reports whether the job has read its sources to offsets that belong together. Changes are emitted only
-// then: this is the one condition for it, besides the interval of "emit".
+// IsConsistent reports whether the job has read its sources to offsets that are consistent with each other. That is the
+// only condition for emitting changes, apart from the interval of "emit".
 func (c *CatchUp) IsConsistent() bool { return !c.reading }
 
-// IsBetweenCuts reports whether the job has read records since it was last consistent, or may have before its start.
+// IsBetweenCuts reports whether the job has read records since it was last consistent. It is also true if the previous
+// job may have done so.
 func (c *CatchUp) IsBetweenCuts() bool { return c.unaligned }
 
-// BeginCatchUp returns the CatchUp of a job that starts from a checkpoint. A job that follows cuts catches up even
-// without a backlog, because its tables may not be whole.
+// BeginCatchUp returns the CatchUp of a job that starts from the checkpoint from. A job that follows cuts has to catch
+// up even without a backlog, because its tables may be incomplete.
 func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint, scope Scope) (c CatchUp, err error) {
 	c.topics = topics
 	if (!p.Tables || !p.Changes) && !scope.Some {
@@ -87,7 +89,7 @@ func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint
 // SetReaders passes in the readers of all source partitions, once they exist.
 func (c *CatchUp) SetReaders(readers []*input.Reader) { c.readers = readers }
 
-// Follow makes all passes end at cuts, and begins the first one again. hasRound is that of the checkpoint.
+// Follow makes every pass end at a cut, and restarts the first pass accordingly. hasRound is Checkpoint.HasRound.
 func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
@@ -101,8 +103,9 @@ func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) err
 	return c.beginPass(ctx)
 }
 
-// TakeNewerCuts begins a pass if there is none, and the readers are not at the newest cut. It reports whether it has.
-// A pinned moment gets a pass even without records. largeBacklog is as for Follower.takeBacklog.
+// TakeNewerCuts begins a pass to the next cut, unless a pass is in progress or there is no newer cut. It reports
+// whether it began one. A pinned moment gets a pass even if it has no new records. A stream with more than largeBacklog
+// unread records reads on without stopping at cuts.
 func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bool, err error) {
 	if c.cuts.takeBacklog(c.ends, largeBacklog) {
 		began, c.reading = !c.reading, true
@@ -119,7 +122,8 @@ func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bo
 	return c.reading, nil
 }
 
-// Update is called when records have been read. It reports whether the job has just become consistent.
+// Update is called after records have been read. It begins the next pass if one is needed, and reports whether the job
+// has just become consistent.
 func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	for c.reading {
 		if c.Left = c.leftIn(); c.Left > 0 {
@@ -146,8 +150,8 @@ func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	return false, nil
 }
 
-// takeEnds sets ends to the present ends of the partitions. It reports whether there is a backlog that is smaller than
-// the one before.
+// takeEnds sets c.ends to the current ends of the partitions. It reports whether a backlog remains that is smaller than
+// the previous one.
 func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	before := c.backlog
 	c.backlog = 0
@@ -164,7 +168,7 @@ func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	return c.backlog > 0 && c.backlog < before, nil
 }
 
-// beginPass begins a pass to the newest cuts, and to ends in the other partitions.
+// beginPass begins a pass. Readers that follow cuts read to the next cut, and the others to their offset in c.ends.
 func (c *CatchUp) beginPass(ctx context.Context) error {
 	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return err
@@ -184,10 +188,10 @@ func (c *CatchUp) leftIn() (records int64) {
 	return records
 }
 
-// inPass reports whether records of the current pass are left, so that no newer cut is taken.
+// inPass reports whether the current pass has records left. No newer cut is chosen until they have been read.
 func (c *CatchUp) inPass() bool { return c.reading && c.Left > 0 }
 
-// HoldsBack reports whether a reader could not read the next record of its partition, even if it were woken for it.
+// HoldsBack reports whether a reader is stopped at a cut, so that a new record in its partition need not wake the job.
 func (c *CatchUp) HoldsBack(reader int) bool {
 	if c.cuts == nil {
 		return false
@@ -196,7 +200,8 @@ func (c *CatchUp) HoldsBack(reader int) bool {
 	return m != nil && m.Next >= m.Limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
-// CutChanges is Follower.changes for a job that has nothing to read.
+// CutChanges tells a job with nothing to read how to wait for the next cut. It should wait until a channel in list is
+// closed, but no longer than most, unless that is 0. If outdated is true, there may be a newer cut already.
 func (c *CatchUp) CutChanges(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, _ error) {
 	if c.cuts == nil || c.inPass() {
 		return nil, 0, false, nil
@@ -204,13 +209,13 @@ func (c *CatchUp) CutChanges(ctx context.Context) (list []<-chan struct{}, most 
 	return c.cuts.changes(ctx)
 }
 
-// NoteRead is called when an epoch has moved a reader forward.
+// NoteRead records that the job has read records, and so has left the last cut.
 func (c *CatchUp) NoteRead() { c.unaligned = c.cuts != nil }
 
-// NoteEmitted is called when the job has emitted all changes.
+// NoteEmitted records that the job has emitted all changes, which ends the catch-up.
 func (c *CatchUp) NoteEmitted() { c.active = false }
 
-// Saved returns Checkpoint.CatchUp.
+// Saved returns the value for Checkpoint.CatchUp, which is nil once the job has caught up.
 func (c *CatchUp) Saved() *checkpoint.CatchUp {
 	if !c.active {
 		return nil
@@ -218,7 +223,7 @@ func (c *CatchUp) Saved() *checkpoint.CatchUp {
 	return new(c.CatchUp)
 }
 
-// EndedAfter reports whether the job has caught up, and a checkpoint does not say so yet.
+// EndedAfter reports whether the job has caught up, but the checkpoint last does not say so yet.
 func (c *CatchUp) EndedAfter(last *checkpoint.Checkpoint) bool {
 	return !c.active && last.CatchUp != nil
 }

@@ -9,34 +9,37 @@ import (
 	"leat/queries/moments"
 )
 
-// A job usually takes the newest cut of its inputs. But if a reader of its results has pinned a moment, it first takes
-// the cut of that moment, so that its checkpoint can say where that is in the results.
+// A job usually takes the newest cut of its inputs. But a reader of its results can pin a moment, which is a point in
+// log time. The job then first takes the cut of that moment, so that its checkpoint can say where the moment ends in
+// the results.
 //
 // Invariants:
 //
-//  1. The pins are read after the newest cut. A pin is known before its moment comes, so no cut passes it unnoticed.
-//  2. Each pinned moment is taken or given up once, in ascending order.
+//  1. The pins are read after the newest cut. A moment is pinned before it arrives, so no cut passes it unnoticed.
+//  2. Each pinned moment is taken or abandoned exactly once, in ascending order.
 
 const (
-	// pinTimeout is how long a pinned moment may keep a job from a newer cut.
+	// pinTimeout is how long a job waits for the cut of a pinned moment before it abandons that moment.
 	pinTimeout = 3 * time.Second
-	// A stream waits for a cut for streamTimeout. It then reads without one until streamRetry has passed.
+	// A job whose result is a stream waits for a cut for streamTimeout. It then reads without cuts, and tries again after
+	// streamRetry.
 	streamTimeout, streamRetry = time.Second, 10 * time.Second
-	// reportWaitAfter is the time after which the status says what a cut lacks.
+	// reportWaitAfter is how long a job waits for a cut before its status shows the reason.
 	reportWaitAfter = time.Second
 )
 
 // chooser decides which cut a job takes next.
 type chooser struct {
 	seeker moments.Seeker
-	// aligns is false if the newest round of each input is enough. That is so for the results of a single query.
+	// aligns is false if the inputs need no common moment, and the newest round of each is enough. That is the case for a
+	// job that reads only the results of one query.
 	aligns bool
 	stream bool           // see Scope.Stream
-	pinned func() []int64 // the moments that are pinned for the job, ascending; nil unless it is in step
+	pinned func() []int64 // returns the job's pinned moments in ascending order; nil if it stops at none
 
-	doneMs   int64        // the last pinned moment that has been taken or given up
+	doneMs   int64        // the last pinned moment that has been taken or abandoned
 	last     *moments.Cut // the result of the last search
-	unusable *moments.Cut // the same if that was no cut that the job could take, and otherwise nil
+	unusable *moments.Cut // equal to last if the job could not take that cut, and otherwise nil
 }
 
 // pending returns the pinned moments that the job has yet to take.
@@ -81,15 +84,15 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	switch {
 	case !c.aligns:
 		return finder.Newest(c.seeker.Topics)
-	case c.hasTimedOut(): // it would pass its own pin
+	case c.hasTimedOut(): // the job reads on without a cut, and would pass a moment that it pinned itself
 		c.seeker.Unpin()
 		return finder.At(ctx, c.seeker.Topics, 0)
 	}
 	return c.seeker.Try(ctx)
 }
 
-// pinnedBefore returns the cut of the first pinned moment that the newest cut may pass, even if it is not whole yet. It
-// returns the newest one if there is no such moment.
+// pinnedBefore returns the cut of the first pinned moment that may lie before newest, even if that cut is still
+// incomplete. If there is no such moment, it returns newest.
 func (c *chooser) pinnedBefore(
 	ctx context.Context, newest *moments.Cut, canTake func(*moments.Cut) bool,
 ) (*moments.Cut, error) {
@@ -108,14 +111,14 @@ func (c *chooser) pinnedBefore(
 			c.doneMs = ms
 		case c.aligns:
 			return cut, nil
-		default: // the query that the job reads has the same pin, and has not got there
+		default: // the query that the job reads has the same pin, but has not reached it yet
 			return newest, nil
 		}
 	}
 	return newest, nil
 }
 
-// hasTimedOut reports whether a stream should read on although it has no cut.
+// hasTimedOut reports whether a stream has waited long enough for a cut, and should read on without one.
 func (c *chooser) hasTimedOut() bool {
 	if !c.stream || c.unusable == nil || c.seeker.Waited() < streamTimeout {
 		return false
@@ -123,7 +126,7 @@ func (c *chooser) hasTimedOut() bool {
 	return c.unusable.Ms == 0 || !slices.Contains(c.pending(), c.unusable.Ms)
 }
 
-// await is Follower.changes for a job that wants a newer cut.
+// await returns how to wait for a newer cut. CatchUp.CutChanges explains the results.
 func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	switch {
 	case c.unusable != nil && (c.aligns || c.stream):
@@ -136,7 +139,7 @@ func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.
 	return list, CheckInterval, outdated, err
 }
 
-// wait says what the next cut lacks, once that has lasted for some time.
+// wait returns the query or the shard that the next cut is waiting for, once it has waited for reportWaitAfter.
 func (c *chooser) wait() (w activity.CutWait) {
 	switch cut := c.unusable; {
 	case c.stream || c.seeker.Waited() < reportWaitAfter:

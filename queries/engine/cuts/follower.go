@@ -15,28 +15,28 @@ import (
 	"leat/queries/plan"
 )
 
-// The inputs of a job show a state that they had together only at the offsets of a cut, see package moments. So its
-// readers stop at the cut that the job has taken, and the job emits changes only while all of them are there. Its
-// results then have cuts too: see rounds.
+// The inputs of a job are consistent only at the offsets of a cut. Its readers therefore stop at the cut that the job
+// has taken, and the job emits changes only while all readers are there. Its results then have cuts too, see Rounds.
 //
-// A job whose rows are a stream writes them as they come. It stops at cuts only to tell its readers where these are in
-// its results. So it passes them while it has a large backlog, or if there has been none for some time.
+// A job whose result is a stream writes its rows as they come. It stops at cuts only to tell other queries where those
+// cuts are in its results. It skips cuts while it has a large backlog, or if it has waited too long for one.
 //
-// Compaction may remove a record before the job's cut because of a later record with the same key. So a cut does not
-// count if a reader has passed a gap since it was taken, and compaction may be the cause. The cut of a moment
-// may be older than a gap that has been passed before, so it does not count if compaction is already beyond it.
+// Compaction may remove a record before the cut in favor of a record after the cut with the same key. A cut is
+// therefore invalid if a reader has skipped offsets since the cut was taken, and compaction may be the cause. The cut
+// of a pinned moment may be older than offsets that were skipped earlier, so it is invalid as soon as compaction has
+// passed it.
 //
 // Invariants:
 //
-//  1. A reader does not pass its limit. Only take and takeBacklog move it.
-//  2. The cut counts as reached only if it is whole, and each reader is exactly at its end there.
-//  3. The clock of a cut is used only while that cut is reached.
+//  1. A reader does not pass its Limit. Only take and takeBacklog move that limit.
+//  2. The cut counts as reached only if it is complete, and each reader is exactly at its offset in the cut.
+//  3. The database time of a cut is used only while that cut is reached.
 
-// CheckInterval is the longest time that a job waits for a document with a cut to change. It may have moved to another shard
-// in the meantime.
+// CheckInterval is the longest time that a job waits for the document with a cut to change. It then looks again,
+// because the document may have moved to another shard.
 const CheckInterval = time.Second
 
-// Follower are the readers of a job that follow cuts, with the cut that the job has taken. A nil *cuts has none.
+// Follower holds the cut that a job has taken, and stops the job's readers there. A nil *Follower follows no cuts.
 type Follower struct {
 	topics   input.Topics
 	docs     moments.Documents
@@ -46,19 +46,19 @@ type Follower struct {
 	byReader []*cutMember // nil for the readers that follow no cuts
 	sources  []*sourceCut
 
-	taken *moments.Cut // nil before the first, and while a stream reads beyond it
+	taken *moments.Cut // nil before the first cut, and while a stream reads without a cut
 }
 
-// cutMember is a reader that follows cuts. A topic may have several.
+// cutMember is a reader that follows cuts. Several of them may read the same topic.
 type cutMember struct {
 	*input.Reader
-	number  int // in Sources.Readers
+	number  int // its index in input.Sources.Readers
 	topicID uint64
 	of      *sourceCut // nil unless it reads the table of a source
 	table   describedTable
 }
 
-// add makes a reader follow the cuts. It reads nothing until one has been taken.
+// add makes a reader follow cuts. The reader reads nothing until the first cut has been taken.
 func (c *Follower) add(r *input.Reader, number int, topicID uint64) *cutMember {
 	m := &cutMember{Reader: r, number: number, topicID: topicID}
 	r.Limit, c.members = r.Next, append(c.members, m)
@@ -72,7 +72,7 @@ func (c *Follower) add(r *input.Reader, number int, topicID uint64) *cutMember {
 	return m
 }
 
-// FollowerConfig is what a follower of cuts needs from its job.
+// FollowerConfig is what a Follower needs from its job.
 type FollowerConfig struct {
 	Topics input.Topics
 	Docs   moments.Documents
@@ -96,8 +96,9 @@ func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *c
 	return all
 }
 
-// skipPinsBeforeTrims is for a job that has not ended a round. The rows that a view has kept of trimmed results lack
-// those that were replaced before the trim, so they do not lead to the moments that are pinned already.
+// skipPinsBeforeTrims abandons the moments that are already pinned, if the job reads a view whose results have been
+// trimmed. It is called for a query that has not finished its first round. Trimmed results lack the rows that were
+// replaced before the trim, so the job could not compute the state at those moments.
 func (c *Follower) skipPinsBeforeTrims() {
 	isTrimmed := func(m *cutMember) bool { return m.Source.Writer != nil && m.Source.Table && m.First != 0 }
 	if pending := c.chooser.pending(); pending != nil && slices.ContainsFunc(c.members, isTrimmed) {
@@ -105,7 +106,7 @@ func (c *Follower) skipPinsBeforeTrims() {
 	}
 }
 
-// take lets the readers go on to the next cut if there is one, and stores their limits in ends.
+// take moves the readers' limits to the next cut, if there is one, and stores the limits in ends.
 func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {
 		return nil
@@ -123,8 +124,9 @@ func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 	return err
 }
 
-// takeBacklog lets the readers of a stream go on to the ends of their partitions, if more records than most are left
-// and no moment is pinned. It reports whether it has. So a partition with a backlog does not delay the others.
+// takeBacklog moves the limits of a stream's readers to the ends of their partitions, so that a partition with a
+// backlog does not delay the others. It does so only if more than most records are unread and no moment is pinned, and
+// reports whether it did.
 func (c *Follower) takeBacklog(ends []log.Offset, most int) bool {
 	if c == nil || !c.stream {
 		return false
@@ -150,7 +152,7 @@ func (c *Follower) storeLimits(ends []log.Offset) {
 	}
 }
 
-// endIn returns where a reader stops at a cut. ok is false if the cut lacks its partition.
+// endIn returns the reader's offset in a cut. ok is false if the cut lacks the reader's partition.
 func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 	if m.of != nil {
 		return cut.Sources[m.of.name].Topics[m.topicID].End, true
@@ -161,8 +163,8 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 	return 0, false
 }
 
-// canTake reports whether the job can reach a cut. For a stream, the newest cut does not count if the job is there
-// already while a query has written more. The job would otherwise wait without a limit for that query to end a round.
+// canTake reports whether the job can use a cut. A stream refuses the newest cut if it is already there while a query
+// that it reads has written more. It would otherwise wait indefinitely for that query to finish a round.
 func (c *Follower) canTake(cut *moments.Cut) bool {
 	if !c.canReach(cut) {
 		return false
@@ -177,9 +179,9 @@ func (c *Follower) canTake(cut *moments.Cut) bool {
 	return !waits
 }
 
-// canReach reports whether no reader has passed a cut. The newest cut of a source always counts, because a table that
-// is being copied is read beyond it. So do the present ends of a topic, beyond which a query may have been told to
-// start.
+// canReach reports whether no reader has passed the cut. There are two exceptions. A reader may be beyond the newest
+// cut of a source, because a table that is being copied is read that far. It may also be beyond the current end of a
+// topic, if the query was told to start there.
 func (c *Follower) canReach(cut *moments.Cut) bool {
 	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		end, ok := m.endIn(cut)
@@ -210,7 +212,7 @@ func (c *Follower) moveTo(cut *moments.Cut) error {
 	return nil
 }
 
-// moveToEnds sets the limits of the readers to the ends of their partitions, which are no cut.
+// moveToEnds sets the readers' limits to the ends of their partitions. The job then has no cut.
 func (c *Follower) moveToEnds() {
 	c.taken = nil
 	for _, m := range c.members {
@@ -218,7 +220,7 @@ func (c *Follower) moveToEnds() {
 	}
 }
 
-// checkGaps finds out whether compaction may have caused the gaps that the readers have passed.
+// checkGaps clears Gap for each reader whose skipped offsets cannot have been caused by compaction beyond the cut.
 func (c *Follower) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
 		if m := c.members[i]; m.Gap && m.of == nil {
@@ -230,8 +232,9 @@ func (c *Follower) checkGaps() error {
 	return nil
 }
 
-// checkCompaction sets m.gap to whether records from the limit of a reader on may have replaced earlier ones. Otherwise
-// its gaps are aborted records, or those that were replaced before the cut.
+// checkCompaction sets m.Gap to whether compaction has passed the reader's limit, so that later records may have
+// replaced records in the cut. If it has not, skipped offsets are harmless: they were aborted, or replaced before the
+// cut.
 func (c *Follower) checkCompaction(m *cutMember) error {
 	p, err := c.topics.Partition(m.Topic, m.Partition)
 	if err != nil {
@@ -241,7 +244,7 @@ func (c *Follower) checkCompaction(m *cutMember) error {
 	return nil
 }
 
-// IsReached reports whether the readers have read exactly the records of a whole cut.
+// IsReached reports whether the cut is complete, and the readers have read exactly up to it.
 func (c *Follower) IsReached() bool {
 	return c == nil || c.taken != nil && haveReached(c.members)
 }
@@ -257,7 +260,7 @@ func (m *cutMember) hasReached() bool {
 	return m.Next == m.Limit && !m.Gap && m.RereadUntil == 0 && (m.of == nil || m.of.isWhole(m))
 }
 
-// MomentMs returns the moment of the cut that the job has taken, or 0 if that has none.
+// MomentMs returns the moment of the current cut, or 0 if there is no cut or it belongs to no moment.
 func (c *Follower) MomentMs() int64 {
 	if c == nil || c.taken == nil {
 		return 0
@@ -268,7 +271,7 @@ func (c *Follower) MomentMs() int64 {
 // HasNextMoment reports whether the job has taken the cut of a pinned moment, and another pinned moment is waiting.
 func (c *Follower) HasNextMoment() bool { return c.MomentMs() != 0 && c.chooser.pending() != nil }
 
-// endBounded is called when the cuts have been reached. The sources with "until": "end" end there.
+// endBounded ends the sources with "until": "end" at the cut, which must have been reached.
 func (c *Follower) endBounded() {
 	if c == nil {
 		return
@@ -280,7 +283,8 @@ func (c *Follower) endBounded() {
 	}
 }
 
-// holdsBack reports whether only a newer cut can let a reader go on, and no further record would announce that.
+// holdsBack reports whether reader m has unread records beyond its limit that only a newer cut can release, and no
+// further record will arrive to announce that cut.
 func (c *Follower) holdsBack(m *cutMember) bool {
 	switch {
 	case m.Next < m.Limit || m.End <= m.Next:
@@ -293,16 +297,16 @@ func (c *Follower) holdsBack(m *cutMember) bool {
 	return m.Source.Writer != nil && c.taken != nil
 }
 
-// wantsCut reports whether the job has something to do that only a newer cut allows.
+// wantsCut reports whether the job needs a newer cut to make progress.
 func (c *Follower) wantsCut() bool {
 	return c.taken == nil || slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		return !m.Finished() && (!m.hasReached() || m.End > m.Next)
 	})
 }
 
-// changes returns channels of which one is closed when there may be a newer cut that no new record announces, and the
-// time after which the job has to look again anyway. There are none while all partitions end at a whole cut, so that
-// the documents of other queries do not wake an idle one. outdated is true if there may be a newer cut already.
+// changes returns how to wait for a newer cut that no new record announces. CatchUp.CutChanges explains the results.
+// The list is empty while all partitions end at a complete cut, so that the documents of other queries do not wake an
+// idle job.
 func (c *Follower) changes(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	if !c.wantsCut() {
 		c.chooser.seeker.Done()
@@ -314,7 +318,7 @@ func (c *Follower) changes(ctx context.Context) (list []<-chan struct{}, most ti
 	return c.chooser.await(ctx)
 }
 
-// Wait returns what the job waits for.
+// Wait returns the reason why the job has no complete cut, for its status. It does not block.
 func (c *Follower) Wait() (partial activity.CutWait) {
 	if c == nil {
 		return partial
@@ -335,7 +339,8 @@ func (c *Follower) Wait() (partial activity.CutWait) {
 	return partial
 }
 
-// ClockOf returns the clock of the cut that a source of the plan has reached, 0 if it has not or follows no database.
+// ClockOf returns the database's time at the cut that a source of the plan has reached. It returns 0 if the source has
+// not reached the cut, or does not come from a database.
 func (c *Follower) ClockOf(from *plan.Source) (ms int64) {
 	if c == nil || c.taken == nil || !from.Cuts {
 		return 0
@@ -351,7 +356,7 @@ func (c *Follower) ClockOf(from *plan.Source) (ms int64) {
 	return ms
 }
 
-// ClockOfAll returns the lowest clockOf of the sources.
+// ClockOfAll returns the lowest ClockOf among the sources.
 func (c *Follower) ClockOfAll(sources []plan.Source) dataflow.Time {
 	clock := dataflow.MaxTime
 	for i := range sources {

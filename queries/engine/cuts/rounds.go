@@ -8,42 +8,42 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. These may take several
-// epochs, so Checkpoint.Whole tells the readers of the results where the last round ends. A job that fails before that
-// leaves the rest of the changes in the state, and the first round of the next job includes them.
+// A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. The changes may take several
+// epochs, so Checkpoint.Whole tells readers the offset in the results at which the last complete round ends. If a job
+// fails within a round, the remaining changes stay in the state, and the next job emits them in its first round.
 //
 // Invariants:
 //
-//  1. Whole never decreases, and is not after the results of its checkpoint.
-//  2. Whole moves only while the operators hold back no changes, and are not in the middle of their output. At the end
-//     of a bounded run, they hold nothing.
+//  1. Whole never decreases, and never exceeds the end of the results in its checkpoint.
+//  2. Whole moves only while the operators have no unemitted changes, and are not in the middle of emitting. That is
+//     always so at the end of a bounded run.
 //  3. WholeMs never decreases. It and WholeTables change only at the end of a round.
-//  4. The end of a pinned moment is in the checkpoint of any epoch that has read beyond it, as long as it is pinned.
+//  4. While a moment is pinned, every checkpoint that has read beyond it records where it ends in the results.
 
-// RoundsEnv is what rounds need to know about their job.
+// RoundsEnv is what Rounds needs to know about its job.
 type RoundsEnv struct {
 	Results  func() int           // number of results in the current epoch
 	Draining func() bool          // the operators have emitted only a part of what is due
 	Held     func() bool          // the operators hold back changes, or a stream is between two cuts
-	Pinned   func() []int64       // see chooser
-	Clock    func() dataflow.Time // of the database, up to which the job has read; 0 or less if it is unknown
-	Tables   string               // Config.Tables
+	Pinned   func() []int64       // see FollowerConfig.Pinned
+	Clock    func() dataflow.Time // the database time up to which the job has read; 0 or less if unknown
+	Tables   string               // identifies the schemas of the plan's tables, see Checkpoint.WholeTables
 }
 
-// Rounds has the offsets in the results of a job that follows cuts. It is nil for other jobs.
+// Rounds tracks where the rounds of a job end in its results. It is nil for a job that follows no cuts.
 type Rounds struct {
 	env     RoundsEnv
-	first   log.Offset // of the first result of the current epoch
+	first   log.Offset // the offset of the first result of the current epoch
 	whole   log.Offset // Checkpoint.Whole; it may be within the current epoch
 	clockMs int64      // Checkpoint.WholeMs
 	tables  string     // Checkpoint.WholeTables
 
 	wholeFrom log.Offset // Checkpoint.WholeFrom
-	partial   bool       // an epoch has ended after whole
+	partial   bool       // an epoch has been committed with results beyond whole
 	moments   []checkpoint.MomentEnd
 }
 
-// NewRounds continues the rounds of a checkpoint, whose results end at an offset.
+// NewRounds continues the rounds of the checkpoint saved. end is the end offset of the results.
 func NewRounds(env RoundsEnv, saved *checkpoint.Checkpoint, end log.Offset) *Rounds {
 	return &Rounds{
 		env: env, first: end, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
@@ -51,7 +51,7 @@ func NewRounds(env RoundsEnv, saved *checkpoint.Checkpoint, end log.Offset) *Rou
 	}
 }
 
-// End is called when all changes have been emitted.
+// End ends the round. It is called when all changes have been emitted.
 func (r *Rounds) End() {
 	if r == nil {
 		return
@@ -60,8 +60,8 @@ func (r *Rounds) End() {
 	r.clockMs, r.tables = max(r.clockMs, int64(r.env.Clock())), r.env.Tables
 }
 
-// noteWhole moves r.whole to the end of the results so far, if these are whole. Rows that a watermark has released are
-// whole too, unless other changes are held back.
+// noteWhole moves r.whole to the current end of the results, unless the operators have more to emit. Rows released by a
+// watermark can therefore move it between rounds, as long as no other changes are held back.
 func (r *Rounds) noteWhole(completed bool) {
 	if completed || !r.env.Draining() && !r.env.Held() {
 		r.whole = r.first + log.Offset(r.env.Results())
@@ -71,8 +71,8 @@ func (r *Rounds) noteWhole(completed bool) {
 	}
 }
 
-// NoteMoment is called when the job has read to a cut and has emitted what is due. momentMs is 0 if the cut has no
-// moment.
+// NoteMoment records where a pinned moment ends in the results. It is called when the job has reached a cut and has
+// emitted what is due. momentMs is 0 if the cut belongs to no moment.
 func (r *Rounds) NoteMoment(momentMs int64) {
 	if r == nil || momentMs == 0 || r.env.Pinned == nil || r.env.Held() {
 		return
@@ -83,8 +83,8 @@ func (r *Rounds) NoteMoment(momentMs int64) {
 	}
 }
 
-// Describe sets the moments in the checkpoint of the current epoch, which may be skipped. It forgets those that are no
-// longer pinned.
+// Describe stores the ends of the pinned moments in next, and forgets moments that are no longer pinned. Unlike Commit,
+// it may be called for an epoch that is not committed.
 func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	if r == nil || len(r.moments) == 0 {
 		return
@@ -96,7 +96,7 @@ func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	next.Moments = r.moments
 }
 
-// EndedAfter reports whether a round has ended that a checkpoint does not have.
+// EndedAfter reports whether a round has ended that the checkpoint last does not record.
 func (r *Rounds) EndedAfter(last *checkpoint.Checkpoint) bool {
 	if r == nil {
 		return false
@@ -105,7 +105,7 @@ func (r *Rounds) EndedAfter(last *checkpoint.Checkpoint) bool {
 	return r.whole > *last.Whole || r.tables != last.WholeTables
 }
 
-// Commit sets Whole in the checkpoint of the current epoch. The next epoch begins with the call.
+// Commit stores the end of the last round in next, the checkpoint of the current epoch, and begins the next epoch.
 func (r *Rounds) Commit(next *checkpoint.Checkpoint) {
 	if r == nil {
 		return

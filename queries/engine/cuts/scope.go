@@ -9,19 +9,19 @@ import (
 
 // Scope says which inputs of a job follow cuts. In the zero value, none does.
 type Scope struct {
-	// aligned is false while a node has no moments. Then only the tables of sources and the queries over them follow cuts,
-	// and each source or query has cuts of its own.
+	// aligned means that all inputs share one cut. It is false while a node of the cluster does not support moments. Then
+	// only the tables of sources and the queries over them follow cuts, and each source or query has cuts of its own.
 	aligned bool
-	// AwaitsMoments means that aligned would be true if all nodes had moments.
+	// AwaitsMoments means that aligned will be true once all nodes support moments.
 	AwaitsMoments bool
 
-	Some   bool // any source does
-	others bool // so do those that follow no source, unless they are bounded
-	Total  bool // an aligned cut has the ends of all sources
-	Stream bool // the job writes its rows without waiting for a cut
+	Some   bool // at least one input follows cuts
+	others bool // inputs that do not come from a database follow cuts too, unless they are bounded
+	Total  bool // the cut is aligned, and covers all inputs
+	Stream bool // the result is a stream, so the job writes its rows without waiting for a cut
 }
 
-// has reports whether a source of the plan follows cuts, if any does.
+// has reports whether a source of the plan follows cuts. It is meaningful only if Some is true.
 func (s Scope) has(source *plan.Source) bool { return source.Cuts || s.others && !source.UntilEnd }
 
 // ScopeOf returns which inputs of a plan follow cuts. Unless mayAlign is true, it does not look for moments.

@@ -12,20 +12,20 @@ import (
 	tablestore "leat/queries/source/store"
 )
 
-// The topics of a source show a state that its database had only at the offsets of its bus.Cut. That counts for a job
-// only if each table that it reads is whole there, and fits the plan: see tablechange.go.
+// The topics of a database source show a real state of that database only at the offsets of its bus.Cut. A job can use
+// such a cut only if every table that it reads is complete there, and fits the plan (see tablechange.go).
 //
-// A table that is being copied is read as far as it has records, because any cut that it joins will include these.
+// A table that is being copied is read to its end, because any future cut with that table will include those records.
 
-// sourceCut is the part of a job's cut that one source has.
+// sourceCut is the part of a job's cut that belongs to one database source.
 type sourceCut struct {
 	name    string
 	members []*cutMember
 
-	shard, version uint64 // of the document with the cut; version is 0 if there is none
+	shard, version uint64 // of the document with the cut; version is 0 if there is no such document
 	cut            bus.Cut
-	wait           activity.CutWait // why the cut is not whole; zero if it is
-	mustReload     bool             // the description of a table was not that of the cut, so both have to be read again
+	wait           activity.CutWait // why the cut is incomplete; zero if it is complete
+	mustReload     bool             // a table's description did not match the cut, so both must be reloaded
 }
 
 // sourceOf returns the source that owns a topic, and adds it if it is new.
@@ -40,7 +40,7 @@ func (c *Follower) sourceOf(topic string) *sourceCut {
 	return c.sources[len(c.sources)-1]
 }
 
-// load gives a source another cut, and checks its tables.
+// load replaces the cut of source s by next, and checks its tables.
 func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	if next.Version == s.version && next.Shard == s.shard && next.Version > 0 && !s.mustReload {
 		return nil
@@ -56,18 +56,20 @@ func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	return c.checkTables(s)
 }
 
-// leaveOutPendingColumns takes the tables out of the job's cut of which it reads a pending column, see bus.TopicCut.
+// leaveOutPendingColumns marks a table as incomplete in the job's cut if the job reads one of its pending columns, see
+// bus.TopicCut.
 func (s *sourceCut) leaveOutPendingColumns() {
 	for _, m := range s.members {
 		if at := s.cut.Topics[m.topicID]; m.Source.ReadsAny(at.PendingColumns) {
 			at.Whole = false
-			s.cut.Topics = maps.Clone(s.cut.Topics) // other jobs share it
+			s.cut.Topics = maps.Clone(s.cut.Topics) // other jobs share the map
 			s.cut.Topics[m.topicID] = at
 		}
 	}
 }
 
-// findWait sets s.wait to a table that is not whole. It prefers one that has stopped, which needs help.
+// findWait sets s.wait to an incomplete table, if there is one. It prefers a stopped table, which needs the user's
+// help.
 func (c *Follower) findWait(s *sourceCut) error {
 	for _, m := range s.members {
 		if m.Finished() || s.cut.Topics[m.topicID].Whole {
@@ -78,7 +80,7 @@ func (c *Follower) findWait(s *sourceCut) error {
 			return fmt.Errorf("read the state of the table of %s: %w", m, err)
 		}
 		pending := strings.Join(s.cut.Topics[m.topicID].PendingColumns, ", ")
-		if table.State != tablestore.Stopped && pending == "" { // also if it is just joining the cut
+		if table.State != tablestore.Stopped && pending == "" { // this includes a copied table that is about to join the cut
 			table.State = tablestore.Copying
 		}
 		if s.wait.Source == "" || table.State == tablestore.Stopped && s.wait.State != tablestore.Stopped {
@@ -91,7 +93,7 @@ func (c *Follower) findWait(s *sourceCut) error {
 	return nil
 }
 
-// limitOf returns how far a reader may go.
+// limitOf returns the offset up to which reader m may read.
 func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	switch at := s.cut.Topics[m.topicID]; {
 	case m.table.held:
@@ -103,10 +105,10 @@ func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	}
 }
 
-// isWhole reports whether the table of a reader belongs to the cut.
+// isWhole reports whether the table of reader m is complete at the cut, and fits the plan.
 func (s *sourceCut) isWhole(m *cutMember) bool { return s.cut.Topics[m.topicID].Whole && !m.table.held }
 
-// partWait describes a reader whose topic has a part of a transaction.
+// partWait returns the status for a reader whose topic ends in the middle of a database transaction.
 func (s *sourceCut) partWait(m *cutMember) activity.CutWait {
 	return activity.CutWait{Source: s.name, Topic: m.Topic, State: tablestore.Following, End: m.Limit}
 }

@@ -11,18 +11,18 @@ import (
 	"leat/queries/spec"
 )
 
-// A plan is made for the key and the columns that its tables had at some time. A cut counts only if the tables still
-// fit the plan there. Otherwise the job reads no further in them and emits nothing, until a later cut fits again or the
-// query gets another plan.
+// A plan is compiled for a particular key and set of columns of each table. A cut is usable only if the tables still
+// fit the plan there. Otherwise the job stops reading them and emits nothing, until a later cut fits again or the query
+// gets a new plan.
 
 // describedTable is what a job knows about the table of a cutMember.
 type describedTable struct {
-	version       uint64 // of the document
+	version       uint64 // of the document that describes the table
 	schemaVersion uint64 // see bus.TopicCut.SchemaVersion
 	stopped       bool
-	changed       bool // present does not fit the plan
+	changed       bool // the current description, present, does not fit the plan
 	present       *spec.SourceTable
-	// held means that the table does not fit the plan at the job's cut, or that this is not known.
+	// held means that the table does not fit the plan at the job's cut, or that it is unknown whether it does.
 	held bool
 }
 
@@ -50,8 +50,8 @@ func (c *Follower) checkTables(s *sourceCut) error {
 	return nil
 }
 
-// describe updates m.table if its document has changed. A table that does not fit is compared each time, because
-// the reason may be the sink of a reader, which can be deleted.
+// describe reloads m.table if its document has changed. A table that does not fit is compared again at every call,
+// because the cause may be the sink of a query that reads this one, and that query can be deleted.
 func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {
@@ -71,7 +71,8 @@ func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	return nil
 }
 
-// forgetTables is called when the documents of a source are in another shard, which has other versions.
+// forgetTables drops the cached descriptions. It is called when the source has moved to another shard, whose document
+// versions are unrelated.
 func (s *sourceCut) forgetTables() {
 	for _, m := range s.members {
 		m.table = describedTable{}

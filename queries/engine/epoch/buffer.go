@@ -15,16 +15,16 @@ import (
 	"leat/queries/results/output"
 )
 
-// Buffer is the sink of the graph. It collects the output of some batches of a source, or
-// of a watermark, until the epoch takes it.
+// Buffer is the dataflow.Sink of a graph. It collects the output of some batches of one source, or of a watermark,
+// until Output.Take moves it to the epoch.
 //
-// Everything between begin and end is one operation: a batch, or one call with a watermark. It
-// can be undone. Its rejected rows are written at the end, in the order of the rows, so that
-// neither the order of the operators nor the size of batches affects the logs.
+// Everything between Begin and End is one operation: a batch, or one call of the operators with a watermark. An
+// operation can be undone. End writes its rejected rows in input order, so that the logs depend neither on the order of
+// the operators nor on the size of batches.
 type Buffer struct {
 	results, late, dead log.Block
-	rows                checkpoint.RowCounts // of the operations that have ended
-	before              int                  // bytes in the epoch that takes the buffer
+	rows                checkpoint.RowCounts // the counts of the operations that have ended
+	before              int                  // the bytes that the epoch has already, without this buffer
 	full                int                  // bytes at which the epoch should be committed
 	encoder             rejectEncoder
 	routed              map[output.Log]bool // logs whose records have a route in their key
@@ -32,26 +32,26 @@ type Buffer struct {
 	branches            bool                // see plan.Plan.Branches
 	key                 []byte
 	stamper             stamper
-	steps               stepWork // of the operations that have ended
+	steps               stepWork // the work of the operations that have ended
 	timer               stepClock
-	atOnce              int // buffers that are being filled at the same time
+	atOnce              int // the number of buffers that are being filled concurrently
 
-	// Of the current operation.
+	// These fields describe the current operation.
 	records     int
 	pending     checkpoint.RowCounts
 	passed      []passedRows // by step
 	rejects     []rejectedRow
-	encoded     []byte // the records of rejects
+	encoded     []byte // the encoded records of all rows in rejects
 	rejectBytes int    // approximate encoded size of the rejected rows
-	undoBytes   int    // bytes of the results of the current operation
+	undoBytes   int    // the size of results when the operation began
 	undoCount   int
 }
 
 // rejectOverhead is roughly the size of a rejected row without its value and the reason.
 const rejectOverhead = 192
 
-// MaxRejectBytes estimates the size of the output if all rows of a batch are rejected. bytes is
-// the size of their records.
+// MaxRejectBytes estimates the size of the output if every row of a batch is rejected. bytes is the size of the batch's
+// records.
 func MaxRejectBytes(rows, bytes int) int {
 	return rows*(rejectOverhead+output.MaxReasonBytes) + bytes*4/3
 }
@@ -60,10 +60,10 @@ func MaxRejectBytes(rows, bytes int) int {
 // within the operation.
 type rejectedRow struct {
 	source, row      int
-	offset           log.Offset // of its record; 0 after an exchange
+	offset           log.Offset // the offset of its source record; 0 for a grouped or joined row
 	late             bool
-	operator, reason string // of a dead row
-	from, to         int    // its record in Buffer.encoded
+	operator, reason string // set only for a dead letter
+	from, to         int    // the range of its record in Buffer.encoded
 }
 
 // compare orders source rows by the position of their records.
@@ -84,7 +84,7 @@ type BufferConfig struct {
 	Branches  bool // see plan.Plan.Branches
 }
 
-// NewBuffer returns an empty buffer for the output of a graph.
+// NewBuffer returns an empty buffer for the output of the graph of.
 func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	routed := map[output.Log]bool{}
 	for _, s := range c.Plan.Sinks {
@@ -103,7 +103,7 @@ func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	}
 }
 
-// SetRoom sets the bytes that the epoch has already, and the total at which Full returns true.
+// SetRoom tells the buffer that the epoch has used bytes already. Full returns true once both together have full bytes.
 func (o *Buffer) SetRoom(used, full int) { o.before, o.full = used, full }
 
 // SetConcurrency says how many buffers are filled at the same time. The epoch divides their busy time by n.
@@ -119,7 +119,7 @@ func (o *Buffer) DivideTime(n int) {
 // RowsIn returns the number of input rows of the operations that have ended.
 func (o *Buffer) RowsIn() int { return int(o.rows.In) }
 
-// FanOut returns the number of records of the current operation, and of the rows that unnest has made of them.
+// FanOut returns the number of records in the current operation, and the number of rows that unnest has made of them.
 func (o *Buffer) FanOut() (records, rows int) { return o.records, int(o.pending.In) }
 
 // HasResults reports whether the current operation has written a result.
@@ -147,7 +147,7 @@ func (o *Buffer) ResultBlock() log.Block { return o.results }
 
 // DropResults removes the first n results. No operation may be in progress.
 func (o *Buffer) DropResults(n int) {
-	rest, _ := o.results.After(n) // the block was encoded just now
+	rest, _ := o.results.After(n) // cannot fail, because the block was just encoded
 	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
 }
 
@@ -199,12 +199,13 @@ func (o *Buffer) End() {
 	}
 }
 
-// countRecordsOnce corrects the counts of an operation in which several stages may each have counted the same record. A
-// record counts as used unless it has been rejected. Each further rejection of it counts as another row that came in.
+// countRecordsOnce corrects the counts of an operation in which several stages may have counted the same record. A
+// record counts as used unless a stage has rejected it. Each further rejection of the record counts as one more input
+// row.
 func (o *Buffer) countRecordsOnce() {
 	var rejected int64
 	last := log.Offset(-1)
-	for _, r := range o.rejects { // in the order of their offsets, if the operation has records
+	for _, r := range o.rejects { // sorted by offset, if the operation has records
 		if r.source >= 0 && r.offset != last && o.records > 0 {
 			rejected, last = rejected+1, r.offset
 		}
@@ -214,8 +215,8 @@ func (o *Buffer) countRecordsOnce() {
 	c.In = c.Used + c.Late + c.DeadLettered
 }
 
-// MayHaveUsedRows reports whether the operations that have ended may have changed a group. With branches, a record that
-// one stage has rejected does not count as used, although another stage may have used it.
+// MayHaveUsedRows reports whether the ended operations may have changed a group. In a plan with branches, a record that
+// one stage has rejected is not counted as used, although another stage may have used it.
 func (o *Buffer) MayHaveUsedRows() bool { return o.rows.Used > 0 || o.branches && o.rows.In > 0 }
 
 // Savepoint implements dataflow.Undoer.
@@ -227,7 +228,7 @@ func (o *Buffer) Savepoint() (undo func()) {
 	}
 }
 
-// reject adds a rejected row with its record.
+// reject adds row r to the rejected rows. record is its encoding for the log.
 func (o *Buffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
 	if r.source = b.Source; r.source >= 0 {
 		r.offset = b.Offsets[r.row]
@@ -237,7 +238,7 @@ func (o *Buffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
 	o.rejects = append(o.rejects, r)
 }
 
-// route returns the key of a record that is not a grouped row; nil if the log has no sink.
+// route returns the key by which a sink routes an ungrouped row from source. It is nil if the log of has no sink.
 func (o *Buffer) route(of output.Log, source int) []byte {
 	if !o.routed[of] {
 		return nil
@@ -246,7 +247,7 @@ func (o *Buffer) route(of output.Log, source int) []byte {
 	return o.key
 }
 
-// partition returns the number of a source partition in its topic, -1 for rows after an exchange.
+// partition returns the partition number of a source within its topic, or -1 for grouped or joined rows.
 func (o *Buffer) partition(source int) int {
 	if source < 0 {
 		return -1
@@ -275,7 +276,7 @@ func (o *Buffer) Free() {
 	o.rejects, o.encoded = nil, nil
 }
 
-// TakeOver moves the operations of another buffer to o, which has no records. The two exchange their memory.
+// TakeOver moves the ended operations of from to o, which must have no records. The two buffers swap their memory.
 func (o *Buffer) TakeOver(from *Buffer) {
 	o.results, from.results = from.results, o.results
 	o.late, from.late = from.late, o.late

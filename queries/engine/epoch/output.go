@@ -11,29 +11,30 @@ import (
 )
 
 const (
-	// MaxResultBytes limits the results of an epoch, with the rejected rows known by then. It
-	// leaves room for a row of the largest size in an epoch that is about to be committed.
+	// MaxResultBytes limits the results of an epoch, including the rows rejected so far. It is large enough that a row of
+	// the maximum size still fits in an epoch that is due to be committed.
 	MaxResultBytes = 2 << 20
-	// maxOutputBytes limits the whole output of a stateless epoch. A stateful one has room for
-	// all rows of one more batch to be rejected.
+	// maxOutputBytes limits all output of an epoch of a stateless query. A stateful query cannot undo a batch, so its
+	// epoch has room for one more batch of rejected rows.
 	maxOutputBytes = 3 << 20
 )
 
-// Output has the records that the current epoch will append to the logs of the query.
+// Output holds the records that the current epoch will append to the logs of the query.
 type Output struct {
 	Results, Late, Dead log.Block
-	committed           [][3]log.Block       // buffers of earlier epochs, the oldest first; the last ones may be in use
+	committed           [][3]log.Block       // buffers of earlier epochs, oldest first; pending commits use the last ones
 	Rows                checkpoint.RowCounts // totals of the query, including this epoch
-	Read                int                  // rows since the last epoch
-	Counted             bool                 // rows or an offset has changed since the epoch began or was extended
-	Extended            bool                 // the job has caught up, and has left the epoch open; see quietEpochs
-	steps               stepWork             // since the last epoch, unless summed is set
-	// summed has the steps of a plan that runs once. No checkpoint gets their work, so it is kept over all epochs.
+	Read                int                  // input rows of this epoch
+	Counted             bool                 // a count or an offset has changed since the epoch began or was extended
+	Extended            bool                 // the job has caught up, but has left the epoch open for more records
+	steps               stepWork             // the work in this epoch, or in all epochs if summed is set
+	// summed lists the steps of a plan that runs once. Their work is not stored in checkpoints, but summed over all
+	// epochs.
 	summed []dataflow.Step
 }
 
-// NewOutput returns the empty first epoch of a graph with the given steps. rows are the query's totals so far. If
-// once is true, the work of the steps is summed over all epochs, see stepTotals.
+// NewOutput returns the empty first epoch of a graph with the given steps. rows are the query's totals so far. If once
+// is true, the work of the steps is summed over all epochs, see StepTotals.
 func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) Output {
 	e := Output{Rows: rows, steps: newStepWork(len(steps))}
 	if once {
@@ -70,7 +71,7 @@ func (e *Output) HasGrown() bool { return e.Bytes() > 0 || e.Counted }
 // add moves results, late rows and dead letters to the epoch.
 func (e *Output) add(from [3]*log.Block) {
 	for i, to := range [...]*log.Block{&e.Results, &e.Late, &e.Dead} {
-		// A large buffer stays with the epochs, which would otherwise have to grow a small one again each time.
+		// Swap only if the epoch's buffer is too small. Giving a large one away would mean growing a new one each time.
 		if to.Count == 0 && cap(to.Bytes) < len(from[i].Bytes) {
 			*to, *from[i] = *from[i], *to
 			continue
@@ -92,7 +93,7 @@ func (e *Output) Take(o *Buffer) {
 	o.reset()
 }
 
-// Appends returns the records of the epoch for the logs of a query.
+// Appends returns the records of the epoch as appends to the logs of the query with the given ID.
 func (e *Output) Appends(id string) (list []bus.Append) {
 	add := func(to output.Log, block log.Block) {
 		if block.Count > 0 {
@@ -105,8 +106,8 @@ func (e *Output) Appends(id string) (list []bus.Append) {
 	return list
 }
 
-// Next starts the next epoch. The buffers of the last epochs, including the current one, are in use by so many pending
-// commits. It reuses an older one if there is any.
+// Next starts the next epoch. pending is the number of unfinished commits, which still use the buffers of the most
+// recent epochs. Next reuses the buffers of an older epoch if there is one.
 func (e *Output) Next(pending int) {
 	e.committed = append(e.committed, [3]log.Block{e.Results, e.Late, e.Dead})
 	var free [3]log.Block

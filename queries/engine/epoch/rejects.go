@@ -21,8 +21,8 @@ import (
 // For a dead grouped or joined row, partition and offset are null, and the value is the JSON of the row. That of a
 // joined row has the fields that the query uses, by their paths.
 type rejectEncoder struct {
-	readers []*input.Reader // by source: only topic, partition and source are used
-	once    bool            // the dead letters name the table that has read their record
+	readers []*input.Reader // by source; used only for their topic, partition and plan.Source
+	once    bool            // the plan runs once, so dead letters name the table of their record
 	buf     []byte
 	row     []byte
 }
@@ -97,7 +97,7 @@ func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) [
 	if b.Names != nil {
 		names = b.Names
 	}
-	for i, name := range names[:min(len(names), len(b.Columns.Cols))] { // later operators may add the others
+	for i, name := range names[:min(len(names), len(b.Columns.Cols))] { // the columns for the remaining names come from later operators
 		if i > 0 {
 			e.row = append(e.row, ',')
 		}

@@ -6,16 +6,16 @@ import (
 	"leat/queries/results/output"
 )
 
-// usualStampBytes is roughly what a stamp adds to the record of a row.
+// usualStampBytes is roughly how much a stamp adds to the record of a row.
 const usualStampBytes = 12
 
-// stamper writes the final rows of a query with their stamps.
+// stamper writes result rows with their stamps, which carry event times and watermarks to the queries that read them.
 type stamper struct {
 	key, stamp []byte
 	headers    log.Headers
 }
 
-// add adds the rows of a batch that has event times to the results. partition is as for output.AppendRoute.
+// add appends the selected rows of b, which must have event times, to results. partition is as for output.AppendRoute.
 func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	if len(b.Keys) > 0 {
 		for _, row := range b.Selected {
@@ -28,7 +28,7 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	}
 	s.key = output.AppendStampRoute(s.key[:0], partition)
 	route := len(s.key)
-	stamped := int32(-1) // the row whose stamp is in s.key, if further rows can use it
+	stamped := int32(-1) // the row whose stamp is in s.key; -1 if that stamp cannot be reused
 	for _, row := range b.Selected {
 		if stamped < 0 || !output.HaveSameStamp(b, row, stamped) {
 			s.key = output.AppendStamp(s.key[:route], b, int(row), results.Count == 0)

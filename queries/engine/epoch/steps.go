@@ -9,7 +9,7 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// stepWork has the rows and the time of the steps, by their number in the graph.
+// stepWork holds the row counts and the busy time of each step, indexed by its number in the graph.
 type stepWork struct {
 	passed []passedRows
 	busy   []time.Duration
@@ -17,7 +17,7 @@ type stepWork struct {
 
 type passedRows struct {
 	In, Out   int64
-	unmatched [2]int64 // by side of a join; may be negative
+	unmatched [2]int64 // the change in rows without a match, for each side of a join; may be negative
 }
 
 func (p *passedRows) add(other passedRows) {
@@ -28,7 +28,7 @@ func (p *passedRows) add(other passedRows) {
 	}
 }
 
-// passedBetween returns what has to be added to the counters in from to get those in to.
+// passedBetween returns the counters of to minus those of from.
 func passedBetween(from, to checkpoint.StepProgress) passedRows {
 	p := passedRows{In: to.RowsIn - from.RowsIn, Out: to.RowsOut - from.RowsOut}
 	var before [2]int64
@@ -49,8 +49,8 @@ func (w *stepWork) reset() {
 	clear(w.busy)
 }
 
-// take moves the work in o to w. atOnce is the number of sources that were processed at the same time; the time of o is
-// divided by it.
+// take adds the work in o to w, and resets o. It divides the busy time of o by atOnce, the number of sources that were
+// processed concurrently.
 func (w *stepWork) take(o *stepWork, atOnce int) {
 	for i := range o.passed {
 		w.passed[i].add(o.passed[i])
@@ -59,7 +59,7 @@ func (w *stepWork) take(o *stepWork, atOnce int) {
 	o.reset()
 }
 
-// changesUnmatched reports whether the number of rows without a partner has changed in any join.
+// changesUnmatched reports whether the number of unmatched rows has changed in any join.
 func (w *stepWork) changesUnmatched() bool {
 	return slices.ContainsFunc(w.passed, func(p passedRows) bool { return p.unmatched != [2]int64{} })
 }
@@ -92,7 +92,7 @@ type stepClock struct {
 	since time.Time
 }
 
-// enter begins the work of a step, and returns the step that was worked on before.
+// enter starts to time a step, and returns the step that was being timed before.
 func (c *stepClock) enter(step int) (before int) {
 	now := c.clock.Now()
 	if c.step != 0 {
@@ -102,7 +102,7 @@ func (c *stepClock) enter(step int) (before int) {
 	return before
 }
 
-// RecordSteps sets the progress of the steps, which have done some work in the span before now.
+// RecordSteps adds the work of this epoch to the steps in checkpoint c. The epoch has lasted for span, and ends at now.
 func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, span time.Duration, now time.Time) {
 	work, old := &e.steps, checkpoint.Fading(span)
 	if c.Steps = maps.Clone(c.Steps); c.Steps == nil {

@@ -11,22 +11,24 @@ import (
 	"leat/queries/results/output"
 )
 
-// If the changes of the state are too large for the transaction of the checkpoint, earlier transactions with the same
-// fence write them in chunks. The job does not wait for these, and the commit of the epoch does. Without the record
-// that ends the epoch, the chunks are ignored.
+// State changes that are too large for the checkpoint's transaction are written ahead of it, in chunks. The
+// transactions with the chunks have the same fence as the checkpoint. The job continues while they are written, but the
+// commit of the epoch waits for them. A restore ignores chunks that are not followed by the record that ends their
+// epoch.
 
 const (
-	// At most chunksPerWrite chunks of maxWriteBytes share a transaction, and so a sync. A single chunk may be larger.
+	// One transaction, and so one disk sync, has at most chunksPerWrite chunks and maxWriteBytes bytes. A single chunk may
+	// exceed maxWriteBytes.
 	chunksPerWrite = 4
 	maxWriteBytes  = 1200 << 10
-	// maxChunkWrites is the number of transactions in memory at which the job waits. It is enough for the usual changes
-	// of an epoch, see changedFactor.
+	// maxChunkWrites is the number of queued transactions at which AppendState blocks. It is enough for the usual changes
+	// of an epoch, see changedFactor in package engine.
 	maxChunkWrites = 8
-	// crowdedChunkWrites replaces it while the node has little memory for each job.
+	// crowdedChunkWrites replaces maxChunkWrites while the node has little memory for each job.
 	crowdedChunkWrites = 2
 )
 
-// chunkQueue has the chunks that are being written, one transaction after the other.
+// chunkQueue holds the chunks that are being written. Its transactions run one at a time, in order.
 type chunkQueue struct {
 	unsent  []bus.Append // the chunks of the next transaction
 	writes  []*chunkWrite
@@ -34,16 +36,16 @@ type chunkQueue struct {
 	crowded bool     // see crowdedChunkWrites
 }
 
-// chunkWrite is a transaction with chunks.
+// chunkWrite is one transaction that appends chunks.
 type chunkWrite struct {
 	chunks []bus.Append
 	done   chan struct{} // closed when the following fields are set
-	err    error         // of this write or an earlier one
+	err    error         // the error of this write, or of an earlier one
 	panic  any
 }
 
-// AppendState has a copy of a chunk appended before the checkpoint that covers it. An error is that of an earlier
-// chunk.
+// AppendState queues a copy of chunk for the log to. The chunk is appended before the next checkpoint. If AppendState
+// returns an error, an earlier chunk has failed.
 func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block) error {
 	q, bytes := &s.chunks, len(chunk.Bytes)
 	for _, other := range q.unsent {
@@ -76,7 +78,7 @@ func (s *Store) SetCrowded(crowded bool) { s.chunks.crowded = crowded }
 // FreeBuffers frees the buffers that are kept for later chunks.
 func (s *Store) FreeBuffers() { s.chunks.spare = nil }
 
-// sendChunks begins the transaction of the gathered chunks, if there are any.
+// sendChunks starts a transaction with the unsent chunks, if there are any.
 func (s *Store) sendChunks(ctx context.Context) {
 	q := &s.chunks
 	if len(q.unsent) == 0 {
@@ -98,8 +100,8 @@ func (s *Store) sendChunks(ctx context.Context) {
 	}()
 }
 
-// writeChunks may apply chunks twice or late. That does no harm: a key has only one value in an epoch, and after the
-// epoch the fence no longer holds.
+// writeChunks runs a transaction with retries, so its chunks may be applied twice or late. That is harmless: a key has
+// only one value per epoch, and the fence refuses the transaction once the epoch has been committed.
 func (s *Store) writeChunks(ctx context.Context, txn bus.Txn) error {
 	err := s.retry(ctx, func() error {
 		_, err := s.Docs.Transact(ctx, txn)
@@ -111,7 +113,7 @@ func (s *Store) writeChunks(ctx context.Context, txn bus.Txn) error {
 	return nil
 }
 
-// wait returns when the chunks and all earlier ones have been written. w may be nil.
+// wait blocks until this write and all earlier ones have finished. w may be nil.
 func (w *chunkWrite) wait() error {
 	if w == nil {
 		return nil
@@ -128,13 +130,13 @@ func (q *chunkQueue) last() *chunkWrite {
 	return q.writes[len(q.writes)-1]
 }
 
-// waitUntilAtMost waits until at most so many writes are left. After an error, none is.
+// waitUntilAtMost blocks until no more than most writes are queued. After an error it waits for all of them.
 func (q *chunkQueue) waitUntilAtMost(most int) (err error) {
 	for len(q.writes) > most || err != nil && len(q.writes) > 0 {
 		w := q.writes[0]
 		err, q.writes[0], q.writes = w.wait(), nil, q.writes[1:]
 		if w.panic != nil {
-			panic(w.panic) // where the owner of the job can recover it
+			panic(w.panic) // on the job's goroutine, where its caller can recover
 		}
 		for _, chunk := range w.chunks {
 			q.spare = append(q.spare, chunk.Block.Bytes[:0])

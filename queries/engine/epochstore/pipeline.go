@@ -11,50 +11,50 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// The commits of several epochs may be in progress at once, so that the log can sync one of them while it replicates
-// the next. A commit is usually fenced by the version of the previous checkpoint. If that checkpoint is still on its
-// way, its version is not known, and the commit is fenced by its value instead. No two checkpoints have the same value,
-// because each has its generation and its epoch.
+// The commits of several epochs may be in progress at once, so that the log can sync one while it replicates the next.
+// A commit is usually fenced by the version of the previous checkpoint. If the previous commit is still in flight, that
+// version is unknown, so the fence compares the checkpoint's value instead. Values are unique, because each contains
+// its generation and its epoch number.
 //
-// Other writes of the shard wait behind the commits that are in flight. So while there are any, the job sends one
-// commit at a time, and the further ones wait in its memory.
+// Commits in flight delay the other writes to the shard. While there are such writes, the store therefore sends one
+// commit at a time, and keeps the others in memory.
 //
-// An overlapping attempt may fail for harmless reasons, for example because it has overtaken the previous commit. So
-// its error is never reported. The commit then waits for the previous one, and is repeated with the version as its
-// fence.
+// An overlapping attempt may fail for harmless reasons, for example because it has overtaken the previous commit. Its
+// error is never reported. The commit waits for the previous one instead, and is retried with the version as its fence.
 //
 // Invariants:
 //
 //  1. An epoch is applied at most once, and only directly after the epoch before it.
-//  2. So if the stored checkpoint is that of some epoch of this job, all earlier epochs have been applied.
-//  3. Commits end in the order of their epochs. Once one has failed, all later ones fail.
-//  4. State is written only while no commit is pending, because it needs the present ends of its logs.
+//  2. Therefore, if the stored checkpoint belongs to an epoch of this job, all earlier epochs have been applied.
+//  3. Commits finish in the order of their epochs. Once one has failed, all later ones fail.
+//  4. State is written only while no commit is pending, because writing it needs the current ends of its logs.
 
 const (
-	// MaxInFlight is how many of the pending commits are sent at once. More gain little, because the disk is busy.
+	// MaxInFlight is the maximum number of commits that are sent concurrently. More would gain little, because the disk is
+	// already busy.
 	MaxInFlight = 2
-	// serialCommits is how many commits are sent one at a time after another write of the shard.
+	// serialCommits is how many commits are sent one at a time after someone else has written to the shard.
 	serialCommits = 32
 )
 
 // pendingCommit is a commit in progress. The data of its transaction must not change until it is done.
 type pendingCommit struct {
 	next  checkpoint.Checkpoint
-	value []byte // next, encoded
+	value []byte // the encoding of next
 	txn   bus.Txn
 
 	sent          chan struct{} // closed before the first attempt, or before done if there is none
-	attemptFailed atomic.Bool   // an attempt has failed, so one of the next commit would probably fail too
+	attemptFailed atomic.Bool   // if so, an overlapping attempt of the next commit would probably fail too
 	done          chan struct{} // closed when the following fields are set
 
-	version uint64       // of the checkpoint; it may be that of a later one if an outcome was unknown
-	bases   []log.Offset // nil if the commit was found to be applied after an error
-	entry   uint64       // bus.TxnResult.Entry; 0 in that case
+	version uint64       // of the checkpoint document; after an unknown outcome, possibly of a later one
+	bases   []log.Offset // bus.TxnResult.Bases; nil if the commit was found applied after an error
+	entry   uint64       // bus.TxnResult.Entry; 0 if bases is nil
 	err     error
 	panic   any
 }
 
-// Latest returns the checkpoint of the last commit that has been begun.
+// Latest returns the checkpoint of the newest commit, whether it is pending or durable.
 func (s *Store) Latest() *checkpoint.Checkpoint {
 	if last := s.pendingAt(1); last != nil {
 		return &last.next
@@ -68,10 +68,10 @@ func (s *Store) NumPending() int { return len(s.pending) }
 // Done returns a channel that is closed when pending commit i has succeeded or failed. The oldest has index 0.
 func (s *Store) Done(i int) <-chan struct{} { return s.pending[i].done }
 
-// CanFinishOldest reports whether a commit is pending, and finishOldest would not block.
+// CanFinishOldest reports whether a commit is pending and FinishOldest would not block.
 func (s *Store) CanFinishOldest() bool { return len(s.pending) > 0 && isClosed(s.pending[0].done) }
 
-// pendingAt returns the nth pending commit from the end, or nil.
+// pendingAt returns the nth newest pending commit, counting from 1, or nil if there are fewer.
 func (s *Store) pendingAt(n int) *pendingCommit {
 	if n > len(s.pending) {
 		return nil
@@ -79,7 +79,8 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 	return s.pending[len(s.pending)-n]
 }
 
-// Begin starts to write next as the checkpoint, in one transaction with txn and the chunks that have been gathered.
+// Begin starts a commit in the background. It writes next as the checkpoint, atomically with the appends and trims in
+// txn, after the chunks that AppendState has queued.
 func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
 	before, turn := s.pendingAt(1), s.pendingAt(MaxInFlight) // p is sent when turn is done
@@ -89,7 +90,7 @@ func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.T
 	s.pending = append(s.pending, p)
 	s.sendChunks(ctx)
 	lastChunk, version := s.chunks.last(), s.version
-	go func() { // finishOldest waits for done
+	go func() { // FinishOldest waits for done
 		defer close(p.done)
 		defer p.markSent()
 		defer func() {
@@ -126,7 +127,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// writeAfter writes a commit that was begun while the one before it was pending.
+// writeAfter writes commit p, which was begun while commit before was still pending.
 func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
 	overlaps := !isClosed(before.done) && !before.attemptFailed.Load()
@@ -157,8 +158,8 @@ func (s *Store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 	return nil
 }
 
-// write tries a commit until its outcome is known. version is that of the previous checkpoint. unknown says that an
-// earlier attempt may have been applied, or may still be.
+// write retries a commit until its outcome is known. version is the version of the previous checkpoint. unknown means
+// that an earlier attempt may have been applied, or may still be.
 func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
 	txn := p.txn
 	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.ID), Version: version}
@@ -170,7 +171,7 @@ func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unk
 		}
 		err := s.attempt(ctx, p, txn)
 		if fault.KindOf(err) == fault.Conflict && unknown {
-			// An earlier attempt may have been applied: then the new version of the checkpoint makes this one fail.
+			// The conflict may come from an earlier attempt of this commit, which has changed the version.
 			if applied, err := s.applied(ctx, p, version); err != nil || applied {
 				return err
 			}
@@ -180,7 +181,7 @@ func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unk
 	})
 }
 
-// applied reports whether a commit has been applied, and then sets its version. before is the version of the previous
+// applied reports whether commit p has been applied, and if so sets p.version. before is the version of the previous
 // checkpoint.
 func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
 	if err := s.barrier(ctx); err != nil {
@@ -208,9 +209,9 @@ func (s *Store) FinishOldest() error {
 		s.pending = s.pending[:1]
 	}
 	s.pending[0], s.pending = nil, s.pending[1:]
-	_ = s.chunks.waitUntilAtMost(0) // p has the error
+	_ = s.chunks.waitUntilAtMost(0) // p.err includes the errors of its chunks
 	if p.panic != nil {
-		panic(p.panic) // where the owner of the job can recover it
+		panic(p.panic) // on the job's goroutine, where its caller can recover
 	}
 	if p.err != nil {
 		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.Query, p.err)
@@ -230,7 +231,7 @@ func (s *Store) Finish() error {
 			return err
 		}
 	}
-	s.chunks.unsent = nil // there are chunks if a snapshot has failed
+	s.chunks.unsent = nil // a failed snapshot may have left chunks behind
 	return s.chunks.waitUntilAtMost(0)
 }
 

@@ -16,29 +16,30 @@ import (
 	"leat/queries/results/output"
 )
 
-// Store writes the checkpoint of a query and the data that belongs to it. Every write is fenced
-// by the checkpoint before it, so it fails after another owner has claimed the query.
+// Store writes the checkpoint of a query and the records that belong to it. Every write is fenced by the previous
+// checkpoint, so it fails after another owner has claimed the query. Only the job's goroutine may use a Store, except
+// for CheckOwner.
 type Store struct {
 	Config
 
-	Saved     checkpoint.Checkpoint // the last one committed
-	version   uint64                // of its document
+	Saved     checkpoint.Checkpoint // the last durable checkpoint
+	version   uint64                // the version of the document with Saved
 	StateNext log.Offset            // end of the state log
-	// KeyedEnd is the end of the last epoch in the keyed log, and keyedNext the end of that log.
+	// KeyedEnd is the end offset of the last complete epoch in the keyed log. KeyedNext is the end offset of that log.
 	KeyedEnd, KeyedNext log.Offset
 	pending             []*pendingCommit // the oldest first
-	entry               uint64           // bus.TxnResult.Entry of saved; 0 if it is not known
-	serial              int              // further commits that are sent one at a time, see serialCommits
+	entry               uint64           // bus.TxnResult.Entry of the commit of Saved; 0 if unknown
+	serial              int              // how many more commits are sent one at a time, see serialCommits
 	chunks              chunkQueue
-	confirmed           atomic.Uint64 // a version of the checkpoint that checkOwner has found to have this owner
+	confirmed           atomic.Uint64 // the last checkpoint version in which CheckOwner found this owner
 }
 
 // Config identifies a query and its owner, and says where it is stored.
 type Config struct {
 	Logger *slog.Logger
-	ID     string // of the query
-	Query  string // its name
-	Owner  string // Config.Owner
+	ID     string // the ID of the query, which names its logs and its checkpoint
+	Query  string // the name of the query, for messages
+	Owner  string // identifies the job; unique among all jobs ever created
 	Shard  uint64
 	Topics Topics
 	Docs   Documents
@@ -48,8 +49,8 @@ type Config struct {
 // New returns a store that has not loaded its checkpoint.
 func New(c Config) *Store { return &Store{Config: c} }
 
-// Load reads the checkpoint. found is false if there is none yet. It first waits for the source topics, so that the
-// job finds all records that the checkpoint counts as read.
+// Load reads the checkpoint into Saved. found is false if there is none yet. It first waits until this node has caught
+// up with the given source topics, so that the job sees all records that the checkpoint counts as read.
 func (s *Store) Load(ctx context.Context, sources ...string) (found bool, err error) {
 	if err := s.barrier(ctx, sources...); err != nil {
 		return false, err
@@ -74,7 +75,7 @@ func (s *Store) CreateLogs(ctx context.Context) error {
 	return logs.Wait()
 }
 
-// followState records the ends of the logs with state after a transaction.
+// followState updates the end offsets of the state log and the keyed log after txn has been applied.
 func (s *Store) followState(txn bus.Txn, bases []log.Offset) error {
 	for i, a := range txn.Appends {
 		isKeyed := a.Topic == output.Keyed.Topic(s.ID)
@@ -114,8 +115,8 @@ func (s *Store) FindStateEnd(ctx context.Context) error {
 	return nil
 }
 
-// UnlessFenced replaces an error by the fault "fenced" if another owner has claimed the query. The error may be a
-// consequence, because the new owner trims the state log.
+// UnlessFenced returns err, or the fault "fenced" if another owner has claimed the query. A takeover can cause other
+// errors, because the new owner trims the state log.
 func (s *Store) UnlessFenced(err error) error {
 	if err == nil {
 		return nil
@@ -133,7 +134,7 @@ const (
 	maxTries     = 10
 )
 
-// retry repeats try as long as its error may be temporary.
+// retry calls try until it succeeds, fails permanently, or has been called maxTries times.
 func (s *Store) retry(ctx context.Context, try func() error) error {
 	backoff := firstBackoff
 	for n := 1; ; n++ {

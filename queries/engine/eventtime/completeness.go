@@ -17,14 +17,16 @@ import (
 )
 
 const (
-	// The time between two questions while rows wait. The upper limit is for clocks that jump.
+	// The bounds of the interval at which the sources are polled while rows wait. The upper bound guards against clocks
+	// that jump.
 	minTimeCheck = 50 * time.Millisecond
 	MaxTimeCheck = 5 * time.Second
-	// sourceTimeout is how long the sources have to answer, and the pause after they have failed to.
+	// sourceTimeout is the timeout for asking the sources, and also the pause after a failed attempt.
 	sourceTimeout = time.Second
 )
 
-// askSources calls ask with a timeout. A source that cannot answer at present is no error: it holds the time back.
+// askSources calls ask with a timeout. If a source is temporarily unavailable, it returns false and no error, and the
+// time simply does not advance.
 func askSources(ctx context.Context, ask func(context.Context) error) (answered bool, err error) {
 	asking, stop := context.WithTimeout(ctx, sourceTimeout)
 	defer stop()
@@ -32,16 +34,17 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 	case ctx.Err() != nil:
 		return false, context.Cause(ctx)
 	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
-		// The job notices by itself if a topic of its own is gone. One that a writer has lost only holds the time back.
+		// NotFound is no error here. The job notices elsewhere if one of its own topics is gone, and a missing topic of a
+		// query that it reads only holds the time back.
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// nextTimeCheck returns how long to wait before asking again for the time due. clock is completeness.clock.
+// nextTimeCheck returns how long to wait before polling again for the time due. clock is the sources' current time.
 func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	switch {
-	case clock > due.Plus(sourceTimeout.Milliseconds()): // a source holds the time back
+	case clock > due.Plus(sourceTimeout.Milliseconds()): // the time has come, but a source lags behind
 		return sourceTimeout / 4
 	case due > clock.Plus(MaxTimeCheck.Milliseconds()):
 		return MaxTimeCheck
@@ -49,18 +52,18 @@ func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	return max(minTimeCheck, time.Duration(due-clock)*time.Millisecond)
 }
 
-// timeSource is a source of a query as far as now() and the log time are concerned.
+// timeSource tells how far in time one source of a query has been read.
 type timeSource interface {
-	// completeUpTo says up to which time a query has all changes of the source if it has read its partitions up to the
-	// given positions. If the source has to do something to learn that, it need not do it before its clock has reached
-	// wanted. Errors are faults.
+	// completeUpTo returns the time up to which a query has all changes of the source, given that it has read the
+	// partitions up to the positions at. If finding that out costs the source a write, it may skip the write until its
+	// clock has reached wanted. Errors are faults.
 	completeUpTo(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (completeness, error)
 }
 
 // completeness says how far a source has been read.
 type completeness struct {
-	time  dataflow.Time // the query has all changes that were made before it; MinTime if that is unknown
-	clock dataflow.Time // an estimate of the present time of the source, which says how long to wait for a later one
+	time  dataflow.Time // the query has all changes made before this time; MinTime if unknown
+	clock dataflow.Time // the source's estimated current time, used to schedule the next poll
 }
 
 // min returns the completeness of two sources together.
@@ -68,7 +71,7 @@ func (c completeness) min(other completeness) completeness {
 	return completeness{min(c.time, other.time), min(c.clock, other.clock)}
 }
 
-// minus moves both times back.
+// minus subtracts ms from both times.
 func (c completeness) minus(ms int64) completeness {
 	return completeness{c.time.Minus(ms), c.clock.Minus(ms)}
 }
@@ -83,10 +86,10 @@ type timeSourceEnv struct {
 	clock    Clock
 	mirrors  *mirrors.Reader
 	writers  Writers                       // nil if there are none
-	cutClock func(*plan.Source) (ms int64) // see Follower.ClockOf
+	cutClock func(*plan.Source) (ms int64) // see Config.CutClock
 }
 
-// open returns the timeSources of the job's own plan, or of a query that it reads.
+// open returns a timeSource for each of the sources, which belong to the job's own plan or to a query that it reads.
 func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 	for i := range sources {
 		s := &sources[i]
@@ -113,7 +116,7 @@ func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 	return list
 }
 
-// completeUpTo asks all sources. at has the positions by source.
+// completeUpTo returns the minimum over all sources. at holds the read positions of each source.
 func (list timeSources) completeUpTo(
 	ctx context.Context, at [][]checkpoint.Position, wanted dataflow.Time,
 ) (completeness, error) {
@@ -128,12 +131,12 @@ func (list timeSources) completeUpTo(
 	return all, nil
 }
 
-// topicTime is the timeSource of a topic. A partition that has been read to its end is complete up to the log time of
-// its shard, and any other up to the append time of its next record.
+// topicTime is the timeSource of a plain topic. A partition that has been read to its end is complete up to the log
+// time of its shard. Any other partition is complete up to the append time of its next unread record.
 type topicTime struct {
 	topics  Topics
 	topic   string
-	bounded bool // partitions that are added to the topic are not read
+	bounded bool // the run ignores partitions that are added to the topic
 	buf     []byte
 }
 
@@ -146,7 +149,7 @@ func (t *topicTime) completeUpTo(
 		return all, err
 	}
 	if len(times) < len(at) || len(times) > len(at) && !t.bounded {
-		all.time = dataflow.MinTime // the job is about to find the new partitions, or that the topic has been replaced
+		all.time = dataflow.MinTime // the topic has grown or been replaced, and the job has yet to notice
 	}
 	for p, read := range at[:min(len(times), len(at))] {
 		one := completeness{dataflow.Time(times[p].LogMs), dataflow.Time(times[p].ClockMs)}
@@ -168,10 +171,10 @@ func (t *topicTime) logTimes(ctx context.Context, wanted dataflow.Time) ([]bus.P
 	return times, nil
 }
 
-// appendTime returns the append time of the first record from an offset on, MinTime if it is unknown.
+// appendTime returns the append time of the first record at or after offset from, or MinTime if that is unknown.
 func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time, error) {
 	frames, err := t.topics.Read(t.topic, partition, from, 1, t.buf)
-	if fault.KindOf(err) == fault.OutOfRange { // the reader of the partition reports that
+	if fault.KindOf(err) == fault.OutOfRange { // the partition's reader reports this error
 		return dataflow.MinTime, nil
 	}
 	if err != nil {
@@ -185,24 +188,25 @@ func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time,
 	return dataflow.MinTime, nil
 }
 
-// queryTime is the timeSource of another query, the writer. The append times of its results say nothing, because it may
-// be behind. Its Frontier says which records these results follow from, and so its own sources can be asked. Their
-// answer holds once the results up to that frontier have been read. The writer takes no part in this, and may be idle.
+// queryTime is the timeSource for the results of another query, the writer. The append times of the results are
+// useless, because the writer may be behind. Instead, the writer's Frontier says how far it had read its own sources,
+// and queryTime asks those. Their answer is valid once the job has read the results up to that frontier. The writer is
+// not involved, and may be idle.
 //
 // Invariants:
 //
-//  1. An answer counts only when the job has read to the end that the results had after the answer was given.
-//  2. The oldest answer that does not count yet is kept. So the time moves although the results keep growing.
+//  1. An answer is used only when the job has read to the end offset that the results had after the answer was given.
+//  2. The oldest answer that cannot be used yet is kept, so the time advances even if the results keep growing.
 type queryTime struct {
 	results topicTime
 	writers Writers
 	writer  *spec.Writer
 	open    func([]plan.Source) timeSources
-	sources timeSources // of the writer; nil before the first question
+	sources timeSources // the writer's sources; nil before the first call
 
-	ofWatermark bool // the times are watermarks of the results, and not values of now()
+	ofWatermark bool // the times are watermarks of the results, rather than values of now()
 
-	cutClock func() (ms int64) // see Follower.ClockOf
+	cutClock func() (ms int64) // see Config.CutClock
 	reached  dataflow.Time
 	promised *promise // the oldest answer whose results have not been read; nil if there is none
 }
@@ -232,7 +236,7 @@ func (q *queryTime) completeUpTo(
 	return completeness{q.reached, c.clock}, nil
 }
 
-// ofWriter returns up to which time the results at the frontier of the writer are complete.
+// ofWriter returns the time up to which the writer's results are complete at its current frontier.
 func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (completeness, error) {
 	sources, f, err := q.writers.Progress(ctx, q.writer)
 	switch {

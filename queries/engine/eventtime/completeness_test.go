@@ -45,7 +45,7 @@ func (q *readQuery) Progress(context.Context, *spec.Writer) ([]plan.Source, chec
 	return nil, q.saved.Frontier(), nil
 }
 
-// commit adds a result, which follows from the records before an offset.
+// commit appends one result, and sets the writer's progress in its source to at.
 func (q *readQuery) commit(at checkpoint.PartitionProgress) {
 	q.saved.Sources = []checkpoint.SourceProgress{{Partitions: []checkpoint.PartitionProgress{at}}}
 	if err := q.Append("results", 0, []byte("{}")); err != nil {
@@ -53,7 +53,7 @@ func (q *readQuery) commit(at checkpoint.PartitionProgress) {
 	}
 }
 
-// want checks the time of a reader that has read so many results.
+// want checks the time of a job that has read the given number of results.
 func (q *readQuery) want(results log.Offset, want dataflow.Time) {
 	q.t.Helper()
 	if c, err := q.time.completeUpTo(q.t.Context(), []checkpoint.Position{{Next: results}}, 0); err != nil || c.time != want {

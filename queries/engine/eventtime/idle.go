@@ -13,21 +13,22 @@ import (
 	"leat/queries/mirrors"
 )
 
-// With "idle_timeout", a partition does not hold back the watermark if it has been read to its end and its own log time
-// has moved on by the timeout without an append. This is decided once and recorded: an idle marker has the watermark up
-// to which the partition is ignored, which is the minimum over the partitions that are not idle. It is committed with
-// an epoch and takes effect after that, so a job that continues from the checkpoint sees the same marker. Later rows of
-// the partition are late if they are below it. Each epoch raises it as the other partitions move on. If all partitions
-// are idle, the markers have the highest watermark of any partition, so that it does not matter in which order they
-// became idle. Only silence moves the watermark beyond that.
+// With "idle_timeout", a partition is idle if it has been read to its end, and its log time has advanced by the timeout
+// without an append. An idle partition does not hold back the watermark. It gets an idle marker, which raises its
+// watermark to the minimum over the active partitions. Later rows of the partition are late if they are below the
+// marker.
 //
-// So results depend only on the logs and the markers. Without "idle_timeout", no marker makes a row late; see
+// A marker is committed with an epoch, and takes effect only after that, so a restarted job sees the same marker. Each
+// epoch raises it as the other partitions advance. If all partitions are idle, the markers get the highest watermark of
+// any partition, so the order in which they became idle does not matter. Only idleAdvance goes beyond that.
+//
+// Results therefore depend only on the logs and the markers. Without "idle_timeout", no marker makes a row late; see
 // logtime.go and upstream.go. idlemirrors.go has further rules for the topics of Kafka sources.
 
-// notIdle is an offset that no reader can reach.
+// notIdle is the value of idleAt for an active partition. No reader can reach this offset.
 const notIdle log.Offset = -1
 
-// The time between two checks for idle partitions. A partition may be found idle that much later.
+// The bounds of the interval between checks for idle partitions. Idleness may be detected up to one interval late.
 const (
 	minIdleCheck = 5 * time.Millisecond
 	maxIdleCheck = 5 * time.Second
@@ -39,22 +40,22 @@ type idleDetector struct {
 	topics   Topics
 	clock    Clock
 	mirrors  *mirrors.Reader
-	openedMs int64 // when the readers were made
-	// stateful is true if the operators keep state. Without state, no row waits for a watermark.
+	openedMs int64 // when the readers were created
+	// stateful is true if the operators keep state, or another query reads the results. Otherwise nothing waits for a
+	// watermark.
 	stateful  bool
 	nextCheck time.Time
 	advance   idleAdvance
-	allIdle   bool // at the last call of newMarkers
+	allIdle   bool // all partitions were idle at the last call of newMarkers
 }
 
-// mayIdle reports whether a partition may be ignored. A bounded run reads all partitions to their
-// ends anyway.
+// mayIdle reports whether a partition can become idle. In a bounded run none can, because all are read to their ends.
 func (d *idleDetector) mayIdle(r *timedPartition) bool {
 	return r.Source.IdleTimeout > 0 && r.Stop < 0 && d.stateful && !r.Source.Apart
 }
 
-// check finds partitions that have become idle, and schedules the next check for when another one
-// may be.
+// check marks the partitions that have become idle. It schedules the next check for the earliest time at which another
+// partition could become idle.
 func (d *idleDetector) check(ctx context.Context) error {
 	if d.clock.Now().Before(d.nextCheck) {
 		return nil
@@ -87,8 +88,8 @@ func (d *idleDetector) check(ctx context.Context) error {
 	return nil
 }
 
-// atEnd reports whether a partition has been read to its end, as far as this node knows. That includes the
-// records behind an open transaction, which would be late if the partition were ignored meanwhile.
+// atEnd reports whether a partition has been read to its end, as far as this node knows. Records withheld by an open
+// transaction count as unread, because they would become late if the partition went idle.
 func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
 	p, err := d.topics.Partition(r.Topic, r.Partition)
 	if err != nil {
@@ -97,8 +98,7 @@ func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
 	return p.End() == r.Next, nil
 }
 
-// newMarkers returns the markers to commit with the next epoch, by source; nil for sources
-// without a new one. The list is nil if there are none.
+// newMarkers returns the markers of the idle partitions, in the form that Tracker.NewMarkers describes.
 func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	if !slices.ContainsFunc(d.timed, d.mayIdle) {
 		return nil, nil
@@ -147,7 +147,7 @@ func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker
 	return markers, nil
 }
 
-// timer fires when the next check is due while there is nothing to read; nil if there is none.
+// timer returns a channel that fires when the next check is due, or nil if no check is needed.
 func (d *idleDetector) timer() <-chan time.Time {
 	if wait, ok := d.untilGateCheck(); ok {
 		return d.clock.After(wait)

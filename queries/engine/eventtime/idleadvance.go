@@ -11,26 +11,27 @@ import (
 	"leat/internal/fault"
 )
 
-// idleAdvance advances event time with log time while all partitions are idle, if all sources have "idle_advance". The idle
-// markers record how far it has advanced, so a job that continues from the checkpoint sees the same times. It moves in
-// steps of the idle timeout, and only while operators hold something.
+// idleAdvance implements "idle_advance": while all partitions are idle, event time advances with the log time. It
+// applies only if all sources have that option. The idle markers record the advance, so a restarted job sees the same
+// times. The time moves in steps of the idle timeout, and only while something waits for the watermark.
 type idleAdvance struct {
 	holds func() bool
-	ms    int64     // how long no partition has had a new record, as far as is known
+	ms    int64     // for how long all partitions are known to have had no new record
 	next  time.Time // when to measure again
 }
 
 // reset is called when a partition is not idle.
 func (s *idleAdvance) reset() { s.ms, s.next = 0, time.Time{} }
 
-// applies reports whether silence moves the watermark of the sources.
+// applies reports whether "idle_advance" is in effect for the job.
 func (s *idleAdvance) applies(d *idleDetector) bool {
 	return d.stateful && !slices.ContainsFunc(d.timed, func(r *timedPartition) bool {
 		return !r.Source.IdleAdvance && !r.Source.Apart
 	})
 }
 
-// watermark returns the event time reached while all partitions are idle, MinTime if it has not advanced.
+// watermark returns the event time that has been reached while all partitions are idle, or MinTime if it has not
+// advanced.
 func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.Time, error) {
 	if !s.applies(d) {
 		return dataflow.MinTime, nil
@@ -52,7 +53,7 @@ func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.
 	return w.Plus(s.ms), nil
 }
 
-// measure asks whether all partitions have been silent for another idle timeout.
+// measure increases s.ms if all partitions have had no record for another idle timeout.
 func (s *idleAdvance) measure(ctx context.Context, d *idleDetector, now time.Time) error {
 	silent, wait := int64(math.MaxInt64), minIdleCheck.Milliseconds()
 	step := wait

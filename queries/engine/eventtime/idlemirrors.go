@@ -7,19 +7,22 @@ import (
 	"leat/queries/mirrors"
 )
 
-// A partition that depends on a Kafka source may lack records although nothing is appended to it. So it stays idle only
-// while its broker keeps confirming that, and its markers pass through a mirrors.Gate.
+// A partition that is copied from Kafka may receive no records because the copying is interrupted. It therefore stays
+// idle only while the broker keeps confirming that there are no new records, and a mirrors.Gate delays its markers
+// until they are confirmed.
 
-// minGateCheck is the time between two looks at the confirmations for which a marker waits. It grows during an outage.
+// minGateCheck is the shortest interval at which confirmations are polled while a marker waits for one. The interval
+// grows during an outage.
 const minGateCheck = 50 * time.Millisecond
 
 // confirmedIdle is the state of an idle partition that needs confirmations. It is zero for all other partitions.
 type confirmedIdle struct {
-	atMs int64 // of the last confirmation
+	atMs int64 // the time of the last confirmation
 	gate mirrors.Gate
 }
 
-// reconfirm ends the idleness of a partition after an interruption, or if it has records that this node has yet to see.
+// reconfirm makes an idle partition active again if its confirmations were interrupted, or if it has records that this
+// node has not seen yet.
 func (d *idleDetector) reconfirm(r *timedPartition) {
 	if r.idleAt == r.Next {
 		c, needed := d.mirrors.Confirmed(r.Topic, r.Partition)
@@ -33,7 +36,7 @@ func (d *idleDetector) reconfirm(r *timedPartition) {
 	r.confirmed = confirmedIdle{}
 }
 
-// limit returns the highest marker up to w that the partition may get. asOfMs is idleDetector.asOfMs.
+// limit returns the highest marker, at most w, that the confirmations allow. asOfMs comes from idleDetector.asOfMs.
 func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	if c.atMs == 0 {
 		return w
@@ -41,7 +44,7 @@ func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	return c.gate.Pass(w, asOfMs, c.atMs)
 }
 
-// asOfMs returns a time by which everything had arrived that has moved the watermarks.
+// asOfMs returns a time by which all records that have moved the watermarks had been appended.
 func (d *idleDetector) asOfMs() int64 {
 	ms := d.openedMs
 	for _, r := range d.timed {
@@ -56,7 +59,8 @@ func (d *idleDetector) asOfMs() int64 {
 	return min(ms, d.clock.Now().UnixMilli())
 }
 
-// untilGateCheck returns when to look at the confirmations again. ok is false if no marker waits for one.
+// untilGateCheck returns how long to wait before polling the confirmations again. ok is false if no marker waits for
+// one.
 func (d *idleDetector) untilGateCheck() (wait time.Duration, ok bool) {
 	var newestMs int64
 	for _, r := range d.timed {

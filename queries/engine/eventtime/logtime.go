@@ -10,20 +10,21 @@ import (
 	"leat/queries/plan"
 )
 
-// Once the log time of a shard has passed T, none of its partitions gets a record with an earlier append time. So if
-// the watermark of a source follows append times (plan.Source.FollowsLogTime), a partition needs no record to move it.
-// The job asks up to which time its sources are complete, as for now(), and turns the answers into idle markers.
-// The results of a query over such sources follow the log time too, see checkpoint.LogTimeProgress.
+// Once the log time of a shard has passed T, none of its partitions gets a record with an append time before T. If the
+// watermark of a source follows append times (plan.Source.FollowsLogTime), it can therefore advance without records.
+// The job asks up to which time its sources are complete, as it does for now(), and turns the answers into idle
+// markers. The results of a query over such sources follow the log time too, see checkpoint.LogTimeProgress.
 //
 // Invariants:
 //
-//  1. A marker is not above the watermark by which any later record of its partition is judged. So it makes rows come
-//     earlier and changes nothing else, and takes effect before it is durable.
-//  2. The job asks only while a row waits for the watermark, and no other source holds that row back.
-//  3. A marker is set only if it lets the watermark reach a waiting row, so a job without one writes nothing.
-//  4. A partition keeps its promise until it has been read up to it. So markers come although it keeps growing.
+//  1. A marker never makes a later record of its partition late. It only makes results come earlier, so it can take
+//     effect before it is durable.
+//  2. The job polls only while a row waits for the watermark, and no other source holds that row back.
+//  3. A marker is set only if it lets the watermark reach a waiting row, so a job without such a row writes nothing.
+//  4. A partition keeps its promise until it has been read up to the promised offset. It therefore gets markers even if
+//     it keeps growing.
 
-// logTimeFollower moves the watermarks of partitions with the log time. The zero value moves none.
+// logTimeFollower advances the watermarks of partitions with the log time. The zero value does nothing.
 type logTimeFollower struct {
 	plan      *plan.Plan
 	clock     Clock
@@ -34,16 +35,16 @@ type logTimeFollower struct {
 	promises  []promise         // by reader
 
 	due     dataflow.Time // the watermark for which the sources were last asked
-	asked   time.Time     // when that was
+	asked   time.Time     // when they were last asked
 	next    time.Time     // when to ask again; zero if no row waits for the log time
-	backoff time.Duration // the pause after the last question if it had no answer, otherwise 0
+	backoff time.Duration // the pause after the last poll if that failed, and otherwise 0
 	blocked bool          // another source holds back the first waiting row
 }
 
 // watermarkSource is a source whose watermark follows the log time.
 type watermarkSource interface {
-	// promises returns a promise for each partition, or nil if none is known. The arguments and clock are as for
-	// timeSource.completeUpTo.
+	// promises returns a promise for each partition, or nil if none is known. The arguments are those of
+	// timeSource.completeUpTo, and clock is completeness.clock.
 	promises(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
 		list []promise, clock dataflow.Time, err error)
 }
@@ -66,7 +67,8 @@ func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators,
 	return f
 }
 
-// follow sets the markers that the first waiting row needs, if its time has come. It reports whether it has set any.
+// follow sets the markers that release the first waiting row, once the log time has reached that row. It reports
+// whether it set any.
 func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	if f.inputs == nil || !f.stateful {
 		return false, nil
@@ -108,9 +110,11 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	return max(due, s.Watermark().Plus(1)), err
 }
 
-// ceiling returns the highest marker that the other sources allow, or MinTime if they keep the watermark below due
-// anyway. Their idle partitions take on the watermarks of all others. So with "idle_timeout", a marker beyond their own
-// event times would make their next rows late. "idle_advance" accepts that while they are idle.
+// ceiling returns the highest marker that the other sources, which do not follow the log time, allow. It returns
+// MinTime if they keep the watermark below due anyway.
+//
+// Their idle partitions inherit the watermarks of all other partitions. A marker beyond their own event times would
+// therefore make their next rows late. That is accepted only for idle sources with "idle_advance".
 func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
@@ -138,9 +142,9 @@ func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
 	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < due
 }
 
-// askIfDue gets new promises if the present ones do not reach due, and schedules the next question.
+// askIfDue polls the sources for new promises if the current ones do not reach due, and schedules the next poll.
 func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
-	var lacking []int // sources of the plan
+	var lacking []int // indexes in Plan.Sources
 	for i, r := range f.sources.timed {
 		if f.lags(i, due) && f.promises[i].watermark < due && !slices.Contains(lacking, r.Input) {
 			lacking = append(lacking, r.Input)
@@ -180,7 +184,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	return err
 }
 
-// keep stores new promises for the partitions of a source, except where the present one reaches due.
+// keep stores the promises in list for the partitions of a source. A current promise that reaches due is not replaced.
 func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
 	for i, r := range f.sources.timed {
 		if r.Input == input && list != nil && f.promises[i].watermark < due {
@@ -189,7 +193,7 @@ func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
 	}
 }
 
-// timer fires when the next question is due while there is nothing to read; nil if there is none.
+// timer returns a channel that fires when the next poll is due, or nil if none is needed.
 func (f *logTimeFollower) timer() <-chan time.Time {
 	if f.next.IsZero() {
 		return nil
@@ -197,7 +201,7 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 	return f.clock.After(max(0, f.next.Sub(f.clock.Now())))
 }
 
-// progress returns Checkpoint.LogTime for a job that has readers.
+// progress implements Tracker.LogTimeProgress.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
 	needsRecords := func(r *timedPartition) bool { return f.inputs[r.Input] == nil && !r.Finished() }
 	if f.inputs == nil || f.sources.Finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {

@@ -9,21 +9,21 @@ import (
 	"leat/queries/results/output"
 )
 
-// mirrorTime is the timeSource of the topic of a Kafka source. A partition is complete up to its last confirmation if
-// it has been read that far, and otherwise up to the timestamp of its next record.
+// mirrorTime is the timeSource of a topic that is copied from Kafka. A partition is complete up to the broker's last
+// confirmation if the job has read that far. Otherwise it is complete up to the timestamp of its next unread record.
 type mirrorTime struct {
 	topics  Topics
 	mirrors *mirrors.Reader
 	clock   Clock
 	topic   string
-	bounded bool // partitions that are added to the topic are not read
+	bounded bool // the run ignores partitions that are added to the topic
 }
 
 func (m *mirrorTime) completeUpTo(_ context.Context, at []checkpoint.Position, _ dataflow.Time) (completeness, error) {
 	now := dataflow.Time(m.clock.Now().UnixMilli())
 	all := completeness{now, now}
 	if topic, _ := m.topics.Topic(m.topic); int(topic.Partitions) != len(at) && !m.bounded {
-		all.time = dataflow.MinTime // the job is about to find the new partitions
+		all.time = dataflow.MinTime // the topic has new partitions, and the job has yet to notice
 	}
 	for p, read := range at {
 		if !read.Finished && all.time != dataflow.MinTime {
@@ -33,7 +33,7 @@ func (m *mirrorTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 	return all, nil
 }
 
-// partitionTime returns MinTime if the time is unknown.
+// partitionTime returns the time up to which partition p is complete, or MinTime if that is unknown.
 func (m *mirrorTime) partitionTime(p int32, read checkpoint.Position) dataflow.Time {
 	c, _ := m.mirrors.Confirmed(m.topic, p)
 	if c.AtMs == 0 {

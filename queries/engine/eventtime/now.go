@@ -12,21 +12,21 @@ import (
 )
 
 // now() is the time up to which all sources are known to be complete. The job asks each source for that time before it
-// emits changes, and while it has nothing to read and rows wait for their time. So a source that is behind, or cannot
-// be asked, holds the time back. The clock of the node only decides when to ask.
+// emits changes. It also polls while it has nothing to read and rows wait for their time. A source that is behind or
+// unavailable therefore holds the time back. The node's clock only decides when to ask.
 //
-// In a bounded run now() stays at the log time of its start. A query without now() asks nothing.
+// In a bounded run, now() stays at the log time of the start. A query without now() never asks.
 //
 // Invariants:
 //
 //  1. Time never decreases, and moves only to a time that all sources have confirmed.
-//  2. Settled is not after Time. It moves only when the operators hold back no changes.
+//  2. Settled never exceeds Time. It moves only when the operators have emitted all changes.
 
 // timeEnv is what a NowKeeper needs from its job.
 type timeEnv struct {
 	operators timedOperators                 // nil if the query does not use now()
 	sources   timeSources                    // nil if the time does not move, or is not used
-	positions func() [][]checkpoint.Position // by source: how far the current epoch has read it
+	positions func() [][]checkpoint.Position // returns how far the job has read each source
 	noteDue   func()                         // called when the operators have changes because rows are due
 	clock     Clock
 }
@@ -37,12 +37,12 @@ type timedOperators interface {
 	Due() (dataflow.Time, error)
 }
 
-// NowKeeper has the value of now(). The zero value is that of a query without now().
+// NowKeeper maintains the value of now(). The zero value serves a query that does not use now().
 type NowKeeper struct {
 	dataflow.Now
 	env    timeEnv
-	paused time.Time     // the sources are not asked before changes are emitted until then
-	wait   time.Duration // until they are asked again if there is nothing to read; 0 = they are not
+	paused time.Time     // after a failed poll, Follow does not ask the sources before this time
+	wait   time.Duration // the delay of Timer; 0 if no row waits
 }
 
 // NewNowKeeper returns the NowKeeper for operators that use now(), and gives them the saved time, which may be nil.
@@ -69,8 +69,8 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 	return transient || !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return !s.UntilEnd })
 }
 
-// ask moves the time to where all sources are complete, and returns the estimate of their clocks; MinTime if a source
-// has not answered.
+// ask advances now() to the time up to which all sources are complete. It returns their estimated current time, or
+// MinTime if a source has not answered.
 func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
 	var all completeness
 	answered, err := askSources(ctx, func(ctx context.Context) (err error) {
@@ -85,7 +85,7 @@ func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock datafl
 	return all.clock, nil
 }
 
-// Follow updates the time before changes are emitted.
+// Follow advances now(). It is called before changes are emitted.
 func (k *NowKeeper) Follow(ctx context.Context) error {
 	if k.env.sources == nil || !k.paused.IsZero() && k.env.clock.Now().Before(k.paused) {
 		return nil
@@ -97,8 +97,8 @@ func (k *NowKeeper) Follow(ctx context.Context) error {
 	return err
 }
 
-// pass gives the time to the operators, and notes that they have changes if rows are due by then. It returns when the
-// first row is due.
+// pass gives now() to the operators, and calls noteDue if rows have become due. It returns the time at which the first
+// row is due.
 func (k *NowKeeper) pass() (due dataflow.Time, err error) {
 	k.env.operators.SetNow(k.Now)
 	if due, err = k.env.operators.Due(); err == nil && due <= k.Time {
@@ -107,7 +107,7 @@ func (k *NowKeeper) pass() (due dataflow.Time, err error) {
 	return due, err
 }
 
-// Settle is called when the operators hold back no changes.
+// Settle records that the operators have emitted all changes up to the current now().
 func (k *NowKeeper) Settle() {
 	if k.env.sources != nil {
 		k.Settled = k.Time
@@ -115,7 +115,8 @@ func (k *NowKeeper) Settle() {
 	}
 }
 
-// Limit returns the time up to which the results follow now(); MaxTime if the query does not use it.
+// Limit returns the current now(), up to which the results are valid. It returns MaxTime if the query does not use
+// now().
 func (k *NowKeeper) Limit() dataflow.Time {
 	if k.env.operators == nil {
 		return dataflow.MaxTime
@@ -123,7 +124,8 @@ func (k *NowKeeper) Limit() dataflow.Time {
 	return k.Time
 }
 
-// Await is called when there is nothing to read. It reports whether rows are due. Otherwise it sets the timer.
+// Await is called when the job has nothing to read. It polls the sources if a row waits, and reports whether that row
+// is due. If it is not, Await sets the delay of Timer.
 func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	k.wait = 0
 	if k.env.sources == nil {
@@ -150,7 +152,7 @@ func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	return false, err
 }
 
-// Timer fires when a row may be due while there is nothing to read; nil if no row waits for the time.
+// Timer returns a channel that fires when a row may be due, or nil if no row waits for the time.
 func (k *NowKeeper) Timer() <-chan time.Time {
 	if k.wait == 0 {
 		return nil
@@ -158,7 +160,7 @@ func (k *NowKeeper) Timer() <-chan time.Time {
 	return k.env.clock.After(k.wait)
 }
 
-// Progress returns the time for the next checkpoint; nil if the query does not use it.
+// Progress returns the value for Checkpoint.Now, which is nil if the query does not use now().
 func (k *NowKeeper) Progress() (*checkpoint.NowProgress, error) {
 	if k.env.operators == nil {
 		return nil, nil
@@ -171,8 +173,8 @@ func (k *NowKeeper) Progress() (*checkpoint.NowProgress, error) {
 	return p, err
 }
 
-// FixedNow returns the value of now() for the first checkpoint of a bounded run, nil for other runs. It is called
-// before the ends of the partitions are taken, so that these include all records before it.
+// FixedNow returns the value of now() for the first checkpoint of a bounded run, and nil for other runs. Call it before
+// the end offsets of the run are chosen, so that the run includes all records from before that time.
 func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error) {
 	c := &t.config
 	if !c.Plan.Timed() || !hasFixedTime(c.Plan, c.Transient) {
@@ -195,8 +197,7 @@ func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error)
 	return &checkpoint.NowProgress{Time: now, Settled: now}, err
 }
 
-// limitToCuts returns now() for a bounded run. It is not after the clock of a source that the run reads, if that is
-// known.
+// limitToCuts lowers now to the time of the newest cut of each database source that the run reads, where that is known.
 func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
 	for _, name := range c.Plan.Topics() {
 		topic, _ := c.Topics.Topic(name)

@@ -14,14 +14,14 @@ import (
 	tablestore "leat/queries/source/store"
 )
 
-// sourceTime is the timeSource of a topic that a source owns. Its time is that of the database: the clock of the cut if
-// the topic has been read to there, and otherwise the commit time of the next record.
+// sourceTime is the timeSource of a topic that a database source writes. It uses the database's time: the time of the
+// cut if the topic has been read up to the cut, and otherwise the commit time of the next unread record.
 type sourceTime struct {
 	topics   Topics
 	finder   *moments.Finder
 	clock    Clock
 	topic    bus.Topic
-	cutClock func() (ms int64) // see Follower.ClockOf; that cut may not be the newest
+	cutClock func() (ms int64) // see Config.CutClock; the job's cut may not be the newest
 	buf      []byte
 }
 
@@ -53,10 +53,11 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 	return c, nil
 }
 
-// commitTime returns the commit time of the record at an offset; 0 if it is gone, or part of a copy.
+// commitTime returns the commit time of the record at offset. It is 0 if the record is gone, or comes from a table
+// copy.
 func (s *sourceTime) commitTime(offset log.Offset) (ms int64, err error) {
 	frames, err := s.topics.Read(s.topic.Name, 0, offset, 1, s.buf)
-	if fault.KindOf(err) == fault.OutOfRange { // the reader of the partition reports that
+	if fault.KindOf(err) == fault.OutOfRange { // the partition's reader reports this error
 		return 0, nil
 	}
 	if err != nil {

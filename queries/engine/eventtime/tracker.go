@@ -13,7 +13,7 @@ import (
 	"leat/queries/plan"
 )
 
-// Config is what a tracker needs from its job.
+// Config is what a Tracker needs from its job.
 type Config struct {
 	Plan      *plan.Plan
 	Topics    Topics
@@ -30,7 +30,7 @@ type Config struct {
 	CutClock func(*plan.Source) (ms int64)
 }
 
-// Tracker advances the watermarks of a job's partitions while no records do. Only the job's goroutine may use it.
+// Tracker advances the watermarks of partitions that receive no records. Only the job's goroutine may use it.
 type Tracker struct {
 	config   Config
 	sources  *timedSources
@@ -59,7 +59,7 @@ type waitingOperators interface {
 	NextWatermark() (dataflow.Time, error)
 }
 
-// NewTracker returns a tracker without partitions. Only guide and fixedNow may be called before open.
+// NewTracker returns a Tracker without partitions. Only Guide and FixedNow may be called before Open.
 func NewTracker(c Config) *Tracker { return &Tracker{config: c} }
 
 // Open starts to track new readers and operators, and forgets the previous ones.
@@ -107,10 +107,10 @@ func (t *Tracker) FollowLogTime(ctx context.Context) (moved bool, err error) {
 	return moved, err
 }
 
-// StopLogTimer disables the timer for the log time until the next call of followLogTime.
+// StopLogTimer disables the timer for the log time until the next call of FollowLogTime.
 func (t *Tracker) StopLogTimer() { t.logTime.next = time.Time{} }
 
-// IsLogTimeBlocked reports whether the last call of followLogTime found that another source holds the watermark back.
+// IsLogTimeBlocked reports whether the last call of FollowLogTime found that another source holds the watermark back.
 func (t *Tracker) IsLogTimeBlocked() bool { return t.logTime.blocked }
 
 // LogTimeProgress returns Checkpoint.LogTime for a job whose results are read by other queries.
@@ -127,7 +127,7 @@ func (t *Tracker) IsIdle(reader int) bool {
 	return r.Source.IdleTimeout > 0 && r.idleAt == r.Next
 }
 
-// AllIdle reports whether all partitions were idle at the last call of newMarkers.
+// AllIdle reports whether all partitions were idle at the last call of NewMarkers.
 func (t *Tracker) AllIdle() bool { return t.idle.allIdle }
 
 // AdvancesWhenIdle reports whether "idle_advance" moves the watermark once all partitions are idle.

@@ -12,52 +12,52 @@ import (
 	"leat/queries/spec"
 )
 
-// A topic that the sink of another query writes has partitions with few rows or none, and they would hold back the
-// watermark. But that query, the writer, knows what is still to come. So the job gives such a partition an idle marker
-// without any timeout, in three steps:
+// When the sink of another query writes a topic, some partitions may get few rows or none, and hold back the watermark.
+// But that query, the writer, knows which rows are still to come. The job can therefore give such a partition an idle
+// marker without a timeout, in three steps:
 //
-//  1. It asks the writer for the earliest event time of the rows that it has yet to compute, and how many it has
-//     computed. No marker is higher than the event times that the job has seen in the topic.
-//  2. When the sink has written these rows, it notes the end of the partition.
-//  3. When it has read up to there, the marker is valid. It is committed like any other.
+//  1. It asks the writer for the earliest event time of any future row, and for the number of rows computed so far. The
+//     time is capped at the highest event time that the job has seen in the topic.
+//  2. Once the sink has written those rows, the job notes the end offset of the partition.
+//  3. Once the job has read up to that offset, the marker is valid. It is committed like any other marker.
 //
-// If the rows in a partition are not in the order of their event times, the source is guided: only these markers move
-// its watermark. That is decided when the query starts. It ends for good when the writer is gone or the state has
-// become large, so the watermark never goes back.
+// If the rows of a partition are not ordered by event time, the source is guided: only these markers move its
+// watermark. That is decided when the query starts. Guidance ends when the writer is gone or the state has become
+// large. It never resumes, so the watermark never goes back.
 //
-// A source that reads the results of another query gets its markers in the same way. They have the watermark of that
-// query.
+// A source that reads the results of another query gets its markers in the same way, at that query's watermark.
 //
 // Invariants:
 //
-//  1. The three steps are taken in this order, and all with the same writer. So every row that is older than a marker
-//     lies before its offset.
-//  2. A reader keeps its promise until it has reached it. So markers come although the partition keeps growing.
+//  1. The three steps happen in this order, and with the same writer. Every row that is older than a marker therefore
+//     lies before the marker's offset.
+//  2. A reader keeps its promise until it has reached the promised offset. It therefore gets markers even if the
+//     partition keeps growing.
 
 // Writers finds the queries that write the topics of a job.
 type Writers interface {
-	// Writer returns the only writer of the topic of a source; nil if there is none. The result is the same value as long
-	// as the writer is not changed.
+	// Writer returns the only query that writes the topic of a source, or nil if there is none. It returns the same value
+	// as long as that query is unchanged.
 	Writer(ctx context.Context, source int) (Writer, error)
-	// Progress returns the sources and the frontier of a query whose results are read, also indirectly. The results up to
-	// that frontier are visible to local reads.
+	// Progress returns the sources and the frontier of a query whose results the job reads, directly or indirectly. The
+	// results up to that frontier are visible to local reads.
 	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
 }
 
 // Writer is a query whose sink writes the topic of a source.
 type Writer interface {
-	// Unordered is that of plan.Upstream.
+	// Unordered reports whether the rows may be out of order in event time, see plan.Upstream.
 	Unordered() bool
-	// Earliest returns, by partition, a lower bound of the event times of the rows that the writer has yet to compute;
-	// nil if it knows none. seen is the highest watermark that the rows in the topic give. No bound is above it.
+	// Earliest returns, for each partition, a lower bound for the event times of the rows that the writer has not computed
+	// yet. It returns nil if it knows none. No bound exceeds seen, the highest watermark of the rows in the topic.
 	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
-	// Computed returns a number of rows that includes all that were computed before the call.
+	// Computed returns a row count that includes all rows computed before the call.
 	Computed(ctx context.Context) (log.Offset, error)
-	// Written reports whether so many rows are in the topic and visible to local reads.
+	// Written reports whether the first rows rows are in the topic, and visible to local reads.
 	Written(ctx context.Context, rows log.Offset) (bool, error)
 }
 
-// The time between two questions to a writer. It grows while the answers do not change anything.
+// The bounds of the interval at which a writer is polled. The interval grows while the answers change nothing.
 const (
 	minWriterCheck = 200 * time.Millisecond
 	maxWriterCheck = 2 * time.Second
@@ -66,34 +66,34 @@ const (
 // upstream follows the writers of the sources of a job.
 type upstream struct {
 	*timedSources
-	writers Writers // nil: none are followed
+	writers Writers // nil if no writers are followed
 	topics  Topics
 	clock   Clock
 	links   []link
 
 	read     log.Offset // sum of the offsets of all readers at the last check
-	waiting  bool       // a writer may have news even if no record arrives
+	waiting  bool       // a writer may make progress even if no record arrives
 	interval time.Duration
 	next     time.Time
 }
 
 // link connects the partitions of a source to their writer.
 type link struct {
-	source   int // in the plan
-	from, to int // its readers
+	source   int // its index in Plan.Sources
+	from, to int // the range of its readers
 	writer   Writer
-	bounds   []dataflow.Time // by partition, after step 1; nil before
-	rows     log.Offset      // that have to be written for bounds
+	bounds   []dataflow.Time // the result of step 1, by partition; nil before that step
+	rows     log.Offset      // how many rows must be written before bounds are valid
 }
 
-// promise says that no row of a partition from an offset on is older than a watermark.
+// promise says that no row of a partition at or after the offset from is older than watermark.
 type promise struct {
 	from      log.Offset
 	watermark dataflow.Time
 }
 
-// follows reports whether a source takes markers from a writer. With "idle_timeout" the user decides instead.
-// Groups without end wait for nothing, but a query that reads their topic waits for their watermark.
+// follows reports whether a source gets its markers from a writer. It does not if the user has set "idle_timeout". A
+// grouping without windows needs no watermark itself, but a query that reads its topic does.
 func (c *Config) follows(source int) bool {
 	waits, _ := c.Plan.Waits()
 	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
@@ -102,8 +102,8 @@ func (c *Config) follows(source int) bool {
 	return c.Writers != nil && (from.Writer != nil || needsWriter)
 }
 
-// Guide decides in the first checkpoint which sources are guided. With "max_out_of_orderness" or "allowed_lateness" the
-// user has said how far rows are out of order.
+// Guide marks the guided sources in the first checkpoint of a query. A source with "max_out_of_orderness" or
+// "allowed_lateness" is never guided, because the user has stated how far its rows are out of order.
 func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	c := &t.config
 	for i := range first.Sources {
@@ -132,7 +132,7 @@ func (c *Config) newUpstream(of *timedSources) upstream {
 	return u
 }
 
-// release lets the rows of a source move its watermark.
+// release ends the guidance of a source, so that its own rows move its watermark.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
 		u.timed[i].Guided = false
@@ -147,8 +147,8 @@ func (u *upstream) position() (sum log.Offset) {
 	return sum
 }
 
-// check takes the next steps for all sources, if it is time. large says that the state should not grow any further.
-// After an error, a source waits for its partitions as if it had no writer, until the next check.
+// check polls the writers of all sources, if that is due. If large returns true, the state should not grow any more,
+// and guidance ends. After an error, a source behaves as if it had no writer until the next check.
 func (u *upstream) check(ctx context.Context, large func() bool) {
 	if u.links == nil {
 		return
@@ -175,13 +175,14 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 	u.next = u.clock.Now().Add(u.interval)
 }
 
-// follow takes steps 1 and 2 for a source.
+// follow asks the writer of a source for its bounds, and turns them into promises once the rows are written. These are
+// steps 1 and 2 of the protocol above.
 func (u *upstream) follow(ctx context.Context, l *link) error {
 	seen := dataflow.MinTime
 	for i := l.from; i < l.to; i++ {
 		seen = max(seen, u.Times[i].Reached(i))
 	}
-	if u.timed[l.from].Source.Writer != nil { // the watermark of the results counts, whatever rows there are
+	if u.timed[l.from].Source.Writer != nil { // query results have the query's watermark, regardless of the rows seen
 		seen = dataflow.MaxTime
 	}
 	if !u.raisesWatermark(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
@@ -230,8 +231,8 @@ func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	return false
 }
 
-// noteEnds takes step 2. A reader keeps a promise that it has not reached yet, so that it gets there although the
-// partition grows.
+// noteEnds gives each partition a promise at its current end offset (step 2). It does not replace a promise that the
+// reader has yet to reach, or the reader of a growing partition would never reach one.
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
 		r := u.timed[l.from+p]
@@ -248,8 +249,8 @@ func (u *upstream) noteEnds(l *link) error {
 	return nil
 }
 
-// addMarkers takes step 3: it adds markers to those of idleDetector.newMarkers. A partition that has more records gets
-// none unless it is guided, because a worker may already have judged these records by the marker before.
+// addMarkers adds a marker to markers for each reader that has reached its promise (step 3). An unguided partition with
+// unread records gets none, because a worker may already have checked those records against the previous marker.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.timed {
 		if r.promise == nil || r.Next < r.promise.from || r.promise.watermark <= u.Times[i].Watermark(i) {
@@ -270,7 +271,7 @@ func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.I
 	return markers, nil
 }
 
-// timer fires when the next check is due while there is nothing to read; nil if none is needed.
+// timer returns a channel that fires when the next check is due, or nil if none is needed.
 func (u *upstream) timer() <-chan time.Time {
 	if u.links == nil || !u.waiting && u.position() == u.read {
 		return nil

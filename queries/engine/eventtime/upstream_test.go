@@ -68,7 +68,7 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 
 func (r *upstreamRig) Writer(context.Context, int) (Writer, error) { return r.writer, nil }
 
-// want takes the next steps, and checks the marker of partition 1. The zero value stands for none.
+// want polls the writer, and checks the marker of partition 1. The zero value means no marker.
 func (r *upstreamRig) want(want checkpoint.IdleMarker) {
 	r.t.Helper()
 	time.Sleep(maxWriterCheck)

@@ -9,14 +9,14 @@ import (
 	"leat/queries/plan"
 )
 
-// watermarkTime is the timeSource and the watermarkSource of a source whose watermark follows the log time. Its times
-// are watermarks: those of the topic or the writer, minus the delay of the source.
+// watermarkTime is the timeSource and watermarkSource of a source whose watermark follows the log time. It returns
+// watermarks: the time of the topic or of the writer, minus the source's watermark delay.
 type watermarkTime struct {
 	of      timeSource
 	delayMs int64
 }
 
-// watermarkOf returns the watermarkTime of a source of the job's own plan, or of a query that it reads.
+// watermarkOf returns the watermarkTime of s, which is a source of the job's own plan or of a query that it reads.
 func (e *timeSourceEnv) watermarkOf(s *plan.Source) watermarkTime {
 	own := topicTime{topics: e.topics, topic: s.Topic}
 	if s.Writer == nil {
@@ -44,7 +44,7 @@ func (w watermarkTime) completeUpTo(
 	return c.minus(w.delayMs), err
 }
 
-// promises gives each partition of a topic its own promise, so that an empty one does not wait for the backlog of
+// promises gives each partition of a topic its own promise, so that an empty partition does not wait for the backlog of
 // another.
 func (w watermarkTime) promises(
 	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
@@ -55,7 +55,7 @@ func (w watermarkTime) promises(
 		return []promise{{from: at[0].Next, watermark: c.time}}, c.clock, err
 	}
 	times, err := topic.logTimes(ctx, wanted.Plus(w.delayMs))
-	if err != nil || len(times) != len(at) { // the job is about to find that the topic has grown or has been replaced
+	if err != nil || len(times) != len(at) { // the topic has grown or been replaced, and the job has yet to notice
 		return nil, dataflow.MinTime, err
 	}
 	clock = dataflow.MaxTime
@@ -66,8 +66,8 @@ func (w watermarkTime) promises(
 	return list, clock, nil
 }
 
-// watermarkAt returns the watermark that the results at a frontier would have if their writer followed the log time
-// right now. The writer itself does so only when one of its own rows is due.
+// watermarkAt returns the watermark that the results at frontier f would have if their writer caught up with the log
+// time now. The writer itself does that only when one of its own rows is due.
 func (q *queryTime) watermarkAt(
 	ctx context.Context, f *checkpoint.Frontier, wanted dataflow.Time,
 ) (completeness, error) {

@@ -5,16 +5,16 @@ import (
 	"leat/log"
 )
 
-// Batch is some records of a partition, in the buffer of its reader.
+// Batch holds consecutive records of one partition. Its values point into the buffer of the reader.
 type Batch struct {
-	from    log.Cursor // position before the batch
+	from    log.Cursor // the reader's position before the batch
 	Values  [][]byte
 	Offsets []log.Offset
 	times   []dataflow.Time // append times
 	headers []log.Headers   // nil if the plan reads none
-	keys    [][]byte        // the same
+	keys    [][]byte        // nil if the plan reads none
 	Bytes   int
-	shared  bool // the slices belong to a chunk
+	shared  bool // the slices belong to a shared chunk, and must not be reused
 	Rows    dataflow.Batch
 }
 
@@ -26,7 +26,7 @@ func (b *Batch) Reset() {
 	b.headers, b.keys = b.headers[:0], b.keys[:0]
 }
 
-// extend adds records that directly follow the last one of the batch, see log.Cursor.AppendValues.
+// extend appends up to count records that directly follow the last record of the batch, see log.Cursor.AppendValues.
 func (b *Batch) extend(c *log.Cursor, count, maxBytes int) {
 	last := len(b.Values) - 1
 	values, bytes := c.AppendValues(b.Values, count, maxBytes)
@@ -40,7 +40,7 @@ func (b *Batch) extend(c *log.Cursor, count, maxBytes int) {
 	b.Bytes += bytes
 }
 
-// ForOperators returns the batch for the operators.
+// ForOperators returns the records as input for the graph. maxRows limits the rows that unnest may make of them.
 func (b *Batch) ForOperators(source, maxRows int) *dataflow.Batch {
 	rows := &b.Rows
 	rows.Source, rows.Rows, rows.Indivisible = source, len(b.Values), len(b.Values) == 1
@@ -49,8 +49,8 @@ func (b *Batch) ForOperators(source, maxRows int) *dataflow.Batch {
 	return rows
 }
 
-// CopyPart fills b with the records of another batch from index from on. It takes at most rows records and, after the
-// first record, at most bytes bytes.
+// CopyPart fills b with the records of another batch, starting at index from. It takes at most rows records and at most
+// bytes bytes, but always at least one record.
 func (b *Batch) CopyPart(of *Batch, from, rows, bytes int) {
 	b.Reset()
 	to := from

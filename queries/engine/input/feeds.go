@@ -10,11 +10,11 @@ import (
 	"leat/queries/engine/feeds"
 )
 
-// maxMinReaders is the number of readers that share chunks even if there are more processors: see feeds.Partition.
+// maxMinReaders caps feeds.Partition.MinReaders: this many readers share chunks even if the node has more processors.
 const maxMinReaders = 4
 
-// ReadShared fills a batch from a chunk that is shared with other queries. It returns false if the job has to read by
-// itself.
+// ReadShared is like Read, but takes decoded records from a chunk that is shared with other queries. It returns false
+// if there is no such chunk, and the caller has to use Read.
 func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool {
 	if r.feed == nil {
 		return false
@@ -58,13 +58,13 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 	return true
 }
 
-// isShared reports whether other queries need the same records. Then it is better to decode them once for all.
+// isShared reports whether other queries need the same records, so that it is cheaper to decode them once for all.
 func (r *Reader) isShared() bool { return r.feed != nil && r.feed.Shared() }
 
 // UsesFeed reports whether the reader holds a shared chunk, or other queries need the same records.
 func (r *Reader) UsesFeed() bool { return r.chunk != nil || r.isShared() }
 
-// ReportPosition tells the feed, if there is one, how far the job has come without it.
+// ReportPosition tells the feed, if there is one, the offset that the reader has reached without using the feed.
 func (r *Reader) ReportPosition() {
 	if r.feed != nil {
 		r.feed.SetPosition(r.Next)
@@ -80,7 +80,7 @@ func (r *Reader) InSlot(ctx context.Context, process func() error) error {
 	return process()
 }
 
-// releaseReadChunk releases the chunk once the reader needs no more of its records.
+// releaseReadChunk releases the shared chunk if the reader has passed its last record, or has finished.
 func (r *Reader) releaseReadChunk() {
 	if c := r.chunk; c != nil && (r.Finished() || r.Next > c.Offsets[len(c.Offsets)-1]) {
 		r.releaseChunk()
@@ -103,7 +103,7 @@ type Sharing struct {
 	Logger     *slog.Logger
 }
 
-// JoinFeeds lets the readers share chunks with other queries.
+// JoinFeeds lets the readers share decoded chunks with other queries. saved is the checkpoint that they were made from.
 func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Sharing) {
 	if o.Feeds == nil {
 		return
@@ -112,7 +112,7 @@ func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Shari
 	for i := range saved.Sources {
 		of := &saved.Sources[i]
 		for _, r := range readers[:len(of.Partitions)] {
-			if r.Source.Writer != nil { // the job changes the decoded columns, see operators.ResultKeys
+			if r.Source.Writer != nil { // not shareable: the job changes the decoded columns, see operators.ResultKeys
 				continue
 			}
 			if r.Source.DecodesRecords() {
@@ -129,7 +129,7 @@ func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Shari
 	}
 }
 
-// LeaveFeeds ends the sharing. The readers must not be used again.
+// LeaveFeeds undoes JoinFeeds. The readers must not be used afterwards. s may be nil.
 func (s *Sources) LeaveFeeds() {
 	if s == nil {
 		return

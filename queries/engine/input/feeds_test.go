@@ -8,8 +8,8 @@ import (
 	"leat/queries/querytest"
 )
 
-// TestFinishedReaderReleasesChunk: a reader that has reached the end of its bounded run gives back the chunk, although that has
-// more records.
+// TestFinishedReaderReleasesChunk: at the end of a bounded run, a reader releases its shared chunk even if the chunk
+// has more records.
 func TestFinishedReaderReleasesChunk(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})

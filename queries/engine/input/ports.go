@@ -1,8 +1,10 @@
 // Package input reads the source partitions of a job in batches, and chooses which partition to read next.
 //
 // It also decides where a new query starts, notices topics that have grown or been replaced, and records the read
-// positions in checkpoints. Sources numbers the partitions of all topics of a plan consecutively. A parameter named
-// source is such a number, whereas Reader.Input is an index in Plan.Sources.
+// positions in checkpoints.
+//
+// The partitions of all topics of a plan are numbered consecutively. In the methods of Sources and Scheduler, a source
+// is such a number, and so an index in Sources.Readers. Reader.Input is an index in Plan.Sources.
 package input
 
 import (

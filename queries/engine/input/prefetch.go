@@ -6,8 +6,8 @@ import "leat/log"
 // Only one goroutine may use it at a time.
 type Prefetcher struct{ reader Reader }
 
-// Prefetch returns a prefetcher that continues at the position of r, and takes over its buffer. r must not read until
-// resume or freeBuffers is called, but it advances past the prefetched batches as they are processed.
+// Prefetch returns a Prefetcher that continues at the position of r, and takes over the buffer of r. Until Resume or
+// FreeBuffers is called, r must not read. It still advances past the prefetched batches as they are processed.
 func (r *Reader) Prefetch() *Prefetcher {
 	p := &Prefetcher{Reader{
 		Source: r.Source, Topic: r.Topic, Partition: r.Partition, Next: r.Next, Stop: min(r.End, r.Bound()), Limit: -1,
@@ -20,11 +20,11 @@ func (r *Reader) Prefetch() *Prefetcher {
 // Resume takes back the buffer of a prefetcher, after r has advanced past all of its batches.
 func (r *Reader) Resume(p *Prefetcher) { r.cursor, r.buf = p.reader.cursor, p.reader.buf }
 
-// Read fills b with the next records, within the limits of Reader.Read, and moves past them. Earlier batches
-// still point into the current buffer, so it calls NewBuffer before it reads from the log.
+// Read fills b with the next records, within the same limits as Reader.Read, and moves past them. Earlier batches still
+// point into the current buffer, so Read gets another one from newBuffer before it reads from the log.
 //
-// It returns false at the end, after an error, and if other queries now share the records. No record is skipped then,
-// nor after a panic.
+// It returns false at the end, after an error, and if other queries now share the records. Neither that nor a panic
+// skips a record.
 func (p *Prefetcher) Read(
 	b *Batch, topics Topics, readBytes, rows, bytes int, newBuffer func() []byte,
 ) (ok bool) {

@@ -14,53 +14,55 @@ import (
 	"leat/queries/plan"
 )
 
-// Reader reads one source partition.
+// Reader reads one source partition. Only one goroutine may use it at a time. Package cuts sets Limit and Gap, package
+// eventtime sets Marker and Guided, and the job sets Until and NeedsOwnStep. Other packages only read the rest.
 type Reader struct {
 	Source     *plan.Source
-	Input      int // index of source in Plan.Sources
+	Input      int // index of Source in Plan.Sources
 	Topic      string
 	Partition  int32
 	Next       log.Offset  // offset of the next record to process
-	Stop       log.Offset  // where a bounded run ends, -1 for a continuous one
-	Limit      log.Offset  // where the current round ends, -1 if the reader follows no cuts
-	Until      *log.Offset // where a recomputation ends; nil if there is none
-	Compacted  bool        // bus.Partition.Compacted at the last check
-	Withheld   bool        // an open transaction withheld records at the last check
-	Gap        bool        // it has passed offsets without records since limit was set, or may have: see cuts
-	First      log.Offset  // first offset of the partition at the last check
-	End        log.Offset  // end of the partition at the last check
-	cursor     log.Cursor  // unprocessed records that have been read, from next on
-	headers    bool        // record headers are needed, too
-	keys       bool        // record keys are needed, too
+	Stop       log.Offset  // the offset at which a bounded run ends; -1 for a continuous run
+	Limit      log.Offset  // the offset of the current cut; -1 if the reader follows no cuts
+	Until      *log.Offset // the offset at which a recomputation ends; nil if there is none
+	Compacted  bool        // the partition was compacted, as of the last Refresh
+	Withheld   bool        // an open transaction withheld records at the last Refresh
+	Gap        bool        // it may have skipped offsets without records since Limit was set
+	First      log.Offset  // first offset of the partition at the last Refresh
+	End        log.Offset  // end offset of the partition at the last Refresh
+	cursor     log.Cursor  // the records from Next on that have been read but not processed
+	headers    bool        // the plan reads record headers
+	keys       bool        // the plan reads record keys
 	buf        []byte
 	chunk      *feeds.Chunk  // the shared chunk that is being processed; nil for none
 	feed       *feeds.Reader // nil if nothing is shared
-	sharesFrom int           // Options.SharedBacklog
-	Misfits    []string      // reported by decoders other than those of the job
+	sharesFrom int           // Sharing.MinBacklog
+	Misfits    []string      // schema mismatches found by the decoders of feeds and of read-ahead
 
-	// For unreadBytes: the size of the partition at the last check, its growth since the check before, and the average
-	// size of the records of the last batch.
+	// These are for UnreadBytes: the size of the partition at the last Refresh, its growth since the Refresh before, and
+	// the average record size in the last batch.
 	size, grown, recordBytes int64
 
-	// Progress of the current epoch: the offset after the last record, and what operators.EventTime knows there.
+	// What the next checkpoint will store: the offset after the last record in the epoch, and the state of
+	// operators.EventTime at that offset.
 	processed  log.Offset
 	highest    dataflow.Time
 	aheadSince dataflow.Time
 
-	RereadUntil log.Offset // the partition of a table is being read again up to here, see PlanRereads; 0 = it is not
-	deletions   log.Offset // Partition.Deletions when that was last checked
+	RereadUntil log.Offset // the offset up to which a table is being reread, see PlanRereads; 0 if it is not
+	deletions   log.Offset // bus.Partition.Deletions at the last call of checkDeletions
 
-	Marker *checkpoint.IdleMarker // the last one, nil for none
-	Guided bool                   // see PartitionProgress
+	Marker *checkpoint.IdleMarker // the latest idle marker; nil if there is none
+	Guided bool                   // only idle markers move the watermark, not the event times of records
 
 	AppendedMs int64 // append time of the last record that this job has processed
 
 	// For the scheduler.
-	Ready        bool // there are rows to read
-	HeldBack     bool // but they have to wait: see Scheduler.findReady
-	chosen       bool // for the next step
-	NeedsOwnStep bool // the next record is too large for a share of a step
-	skipped      int  // steps of other readers while this one was ready
+	Ready        bool // the partition has unread records
+	HeldBack     bool // it is ready, but too far ahead in event time, see Scheduler.Pick
+	chosen       bool // it has been picked for the next step
+	NeedsOwnStep bool // the next record is too large for a step shared with other partitions
+	skipped      int  // consecutive steps in which it was ready but not picked
 }
 
 // NewReader returns a reader that begins at offset from, and has no end.
@@ -88,16 +90,16 @@ func (r *Reader) StopHere() {
 	r.releaseChunk()
 }
 
-// Backlog is how many records there were to read when the partition was last looked at.
+// Backlog returns the number of records that can be read, as of the last Refresh.
 func (r *Reader) Backlog() int {
 	return max(0, int(min(r.End, r.Bound())-r.Next))
 }
 
-// RecordOverhead estimates the memory of a decoded record besides its text.
+// RecordOverhead estimates the memory of a decoded record in bytes, excluding its text.
 const RecordOverhead = 128
 
-// UnreadBytes estimates the memory for the records that the job may read now. The average on disk alone would
-// underestimate compressed records, and large records after small ones.
+// UnreadBytes estimates the memory needed for the records that the job may read now. It uses recent record sizes as
+// well as the average on disk, which is too low for compressed records and for large records after small ones.
 func (r *Reader) UnreadBytes() int64 {
 	if !r.Ready || r.HeldBack {
 		return 0
@@ -106,7 +108,7 @@ func (r *Reader) UnreadBytes() int64 {
 	return max(r.grown, int64(r.Backlog())*(average+RecordOverhead))
 }
 
-// Bound returns the offset from which records must not be read, at least for now.
+// Bound returns the offset before which the reader has to stop for now: the lowest of Stop, Limit and Until.
 func (r *Reader) Bound() log.Offset {
 	bound := log.Offset(math.MaxInt64)
 	if r.Stop >= 0 {
@@ -128,7 +130,7 @@ func (r *Reader) skipTo(next log.Offset) {
 	}
 }
 
-// Refresh reports whether there is something to read.
+// Refresh fetches the current bounds of the partition, and reports whether there are records to read.
 func (r *Reader) Refresh(topics Topics) (bool, error) {
 	if r.Finished() {
 		return false, nil
@@ -145,8 +147,8 @@ func (r *Reader) Refresh(topics Topics) (bool, error) {
 	return r.Backlog() > 0, nil
 }
 
-// Read fills a batch with at most rows records and, after the first one, at most bytes bytes. It
-// reads from the partition if nothing is left in memory.
+// Read fills b with at most rows records and at most bytes bytes, but at least one record if there is any. If its
+// buffer is exhausted, it reads up to readBytes from the log. The caller then calls Advance or Unread.
 func (r *Reader) Read(b *Batch, topics Topics, readBytes, rows, bytes int) error {
 	b.Reset()
 	if err := r.fill(b, rows, bytes); err != nil || len(b.Values) > 0 || r.Next >= r.Bound() {

@@ -14,14 +14,15 @@ import (
 // query has read it, the row would stay for ever. So the partition is then read again from its first record on. Rows
 // that do not come again do not exist.
 
-// table is the part of tables.Table that the job uses.
+// table is the part of tables.Table that a reread needs.
 type table interface {
 	ReadAgain(source int)
 	EndReadAgain(source int, until int64)
 }
 
-// PlanRereads makes the next job read partitions again from which deletions may be missing, and those that the last job
-// was reading again when it ended. It returns Partition.Deletions of all source partitions.
+// PlanRereads rewinds the table partitions in c that have to be reread: those whose deletions may have been compacted
+// away unread, and those whose reread the previous job did not finish. It returns bus.Partition.Deletions for every
+// source partition.
 func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
@@ -64,7 +65,8 @@ func (s *Sources) ResumeTables(built *plan.Pipeline, deletions []log.Offset) {
 	}
 }
 
-// checkDeletions returns an error if deletions may have been removed since the last epoch that ended at committed.
+// checkDeletions returns an error if compaction may have removed deletions that the query has not read. committed is
+// the offset of the partition in the previous checkpoint.
 func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
 	p, err := topics.Partition(r.Topic, r.Partition)
 	if err != nil {
@@ -78,8 +80,8 @@ func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
 	return nil
 }
 
-// EndReread reports whether a source that is being read again has come to where it was before. If so, rows may be
-// gone.
+// EndReread ends the reread of a source if it has reached the offset where it was before, and reports whether it did.
+// The table then drops the rows that were not read again.
 func (s *Sources) EndReread(source int) (ended bool, err error) {
 	r := s.Readers[source]
 	if r.RereadUntil == 0 || r.Next < r.RereadUntil {

@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// MaxSkipped is how many steps a partition with rows may have to wait.
+// MaxSkipped is the number of steps after which a waiting partition is read, whatever its watermark.
 const MaxSkipped = 64
 
-// Scheduler chooses the partitions to read next: those with the lowest watermarks, so that the
-// state stays small, unless another one has waited too long.
+// Scheduler chooses the partitions to read next. It prefers those with the lowest watermarks, which keeps the state
+// small, unless another partition has waited too long.
 type Scheduler struct {
 	sources               *Sources
 	topics                Topics
-	random                *rand.Rand // nil: by watermark
+	random                *rand.Rand // if not nil, partitions are picked at random
 	batchRows, sharedRows int
 	picked                []int
-	// Waiting: a source has rows and has not been picked.
+	// Waiting is true if the last Pick left out a source that has records to read.
 	Waiting bool
-	// behind: the last pick found more than a batch of rows, so the next one refreshes without counting first.
+	// behind is true if the last Pick found more than a batch of rows. The next one then refreshes without counting first.
 	behind bool
 }
 
@@ -28,12 +28,12 @@ func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, shar
 	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
 }
 
-// Pick returns at most most sources for the next step in ascending order; none if there is
-// nothing to read. With onlyLowest, sources ahead of the watermark of the query wait, because
-// their rows would add to the state without closing a window.
+// Pick returns the sources for the next step in ascending order, and no more than most of them. The list is empty if
+// there is nothing to read. If onlyLowest is true, sources ahead of the query's watermark are held back, because their
+// rows would add to the state without closing a window.
 func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
-	// Live traffic leaves a few records in each of many partitions. Looking at all of them again for each step would
-	// take quadratic time.
+	// Live traffic leaves a few records in each of many partitions. Refreshing all partitions before each step would take
+	// quadratic time, so a small backlog is read first.
 	rows := 0
 	if !s.behind {
 		rows = s.findReady(onlyLowest)
@@ -77,7 +77,7 @@ func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
 	return picked, nil
 }
 
-// refresh looks at the ends of the partitions.
+// refresh fetches the current ends of all partitions.
 func (s *Scheduler) refresh() (err error) {
 	for _, r := range s.sources.Readers {
 		if r.Ready, err = r.Refresh(s.topics); err != nil {
@@ -87,8 +87,8 @@ func (s *Scheduler) refresh() (err error) {
 	return nil
 }
 
-// findReady finds the partitions that still have rows of the last refresh, and those of them that must wait. It returns
-// the number of rows in the others.
+// findReady updates Ready and HeldBack of each reader, without fetching new ends. It returns the number of records that
+// may be read now.
 func (s *Scheduler) findReady(onlyLowest bool) (rows int) {
 	lowest := s.sources.Watermark()
 	for i, r := range s.sources.Readers {

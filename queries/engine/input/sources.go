@@ -10,7 +10,7 @@ import (
 	"leat/queries/plan"
 )
 
-// Sources are the partitions that a job reads, numbered across all topics, and their event times.
+// Sources holds the readers of all partitions that a job reads, and their event times.
 type Sources struct {
 	Readers    []*Reader
 	Times      []*operators.EventTime // by reader
@@ -46,7 +46,7 @@ func (s *Sources) add(r *Reader, at checkpoint.PartitionProgress) {
 	s.Times[len(s.Readers)-1].SetGuided(at.Guided)
 }
 
-// SetTimes sets the event times of a source to those of a checkpoint.
+// SetTimes restores the event times of a source from a checkpoint.
 func (s *Sources) SetTimes(source int, at *checkpoint.PartitionProgress) {
 	r := s.Readers[source]
 	if at.Highest != nil {
@@ -60,7 +60,8 @@ func (s *Sources) SetTimes(source int, at *checkpoint.PartitionProgress) {
 	}
 }
 
-// Watermark returns the minimum over the partitions that may still have rows, without those that are apart.
+// Watermark returns the lowest watermark of the unfinished partitions. It ignores sources with plan.Source.Apart, which
+// have a watermark of their own.
 func (s *Sources) Watermark() dataflow.Time { return s.lowest(false) }
 
 func (s *Sources) lowest(apart bool) dataflow.Time {
@@ -73,7 +74,7 @@ func (s *Sources) lowest(apart bool) dataflow.Time {
 	return w
 }
 
-// LowestByEvents is like watermark, without the partitions that the log time moves when a row needs it.
+// LowestByEvents is like Watermark, but also ignores partitions whose watermark follows the log time.
 func (s *Sources) LowestByEvents() dataflow.Time {
 	w := dataflow.MaxTime
 	for i, r := range s.Readers {
@@ -84,8 +85,9 @@ func (s *Sources) LowestByEvents() dataflow.Time {
 	return w
 }
 
-// WatermarkApart returns the watermark of the sources with plan.Source.Apart. It is MaxTime only when all sources have
-// ended, because tables then emit their rows for the last time. It is MinTime while only the others go on.
+// WatermarkApart returns the watermark of the sources with plan.Source.Apart. MaxTime makes tables emit their final
+// rows, so it is returned only when all sources have ended. If only the other sources are still running, the result is
+// MinTime.
 func (s *Sources) WatermarkApart() dataflow.Time {
 	if w := s.lowest(true); w < dataflow.MaxTime || s.Finished() {
 		return w
@@ -93,7 +95,7 @@ func (s *Sources) WatermarkApart() dataflow.Time {
 	return dataflow.MinTime
 }
 
-// HighestWatermark returns the maximum over the partitions that are not apart.
+// HighestWatermark returns the highest watermark of any partition. It ignores sources with plan.Source.Apart.
 func (s *Sources) HighestWatermark() dataflow.Time {
 	w := dataflow.MinTime
 	for i, times := range s.Times {
@@ -104,7 +106,8 @@ func (s *Sources) HighestWatermark() dataflow.Time {
 	return w
 }
 
-// MarkProcessed notes that the epoch has the records of a source up to its next one. It reports whether that has moved.
+// MarkProcessed records that the epoch contains all records of a source before Reader.Next. It reports whether that
+// offset has moved since the last call.
 func (s *Sources) MarkProcessed(source int) (moved bool) {
 	r, times := s.Readers[source], s.Times[source]
 	moved = r.Next > r.processed
@@ -112,8 +115,8 @@ func (s *Sources) MarkProcessed(source int) (moved bool) {
 	return moved
 }
 
-// Record sets the progress of the sources in a copy of the previous checkpoint. held says that the operators hold back
-// changes.
+// Record stores the progress of the sources in next, which is a copy of the previous checkpoint. held means that the
+// operators have changes that they have not emitted yet.
 func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) error {
 	next.Sources = slices.Clone(next.Sources)
 	readers := s.Readers
@@ -187,8 +190,8 @@ func (s *Sources) HasUnread() bool {
 	return slices.ContainsFunc(s.Readers, func(r *Reader) bool { return r.Backlog() > 0 })
 }
 
-// Steps returns the steps of a graph. The watermark of a source is the minimum over its partitions. Those
-// of the other steps are bounded by it: they are at MaxTime once a bounded run has read everything.
+// Steps returns the steps of a graph with the watermarks to report. A source step gets the minimum over its partitions.
+// No step gets more than the highest source step, although the operators are at MaxTime when a bounded run ends.
 func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
 	steps := of.Steps()
 	isSource := make([]bool, len(steps))
@@ -211,7 +214,7 @@ func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
 	return steps
 }
 
-// PartitionsOf returns the partitions that the operators are made for.
+// PartitionsOf returns the partition counts in a checkpoint, as plan.Plan.Build needs them.
 func PartitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
 	list := make([]plan.Partitions, len(c.Sources))
 	for i, s := range c.Sources {

@@ -10,8 +10,8 @@ import (
 	"leat/queries/spec"
 )
 
-// FirstCheckpoint decides where a query begins to read and where a bounded run ends. With atCuts, the end of a source
-// that follows cuts is left open, see Follower.endBounded.
+// FirstCheckpoint decides where a new query begins to read, and where a bounded run ends. If atCuts is true, it leaves
+// the end of sources that follow cuts open; package cuts sets it at the first complete cut.
 func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}
@@ -37,8 +37,8 @@ func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Check
 	return c, nil
 }
 
-// foundTopic is a topic as it was when the query began. The sources of a self-join share it, so that both sides have
-// the same records although more are being appended.
+// foundTopic is a topic as it was when the query began. Both sides of a self-join use the same foundTopic, so they read
+// the same records even while more are being appended.
 type foundTopic struct {
 	id         uint64
 	partitions []bus.Partition

@@ -12,16 +12,15 @@ import (
 	"leat/queries/plan"
 )
 
-// A topic can get more partitions while a query reads it. The query commits what it has, and begins again from that
-// checkpoint with the new partitions in it. They are read from their first record on, with an idle marker at the
-// watermark that the query had: so they do not hold back the watermark that the other partitions have reached. A
-// bounded run has decided at its start what it reads.
+// A topic can get more partitions while a query reads it. The job then commits, and restarts from that checkpoint with
+// the new partitions added. These are read from their first record. Each gets an idle marker at the query's current
+// watermark, so that it does not move the watermark back. A bounded run ignores new partitions.
 
-// TopicWatch finds partitions that were added to the sources.
+// TopicWatch notices when the source topics of a job get more partitions, or are deleted or replaced.
 type TopicWatch struct {
 	Plan   *plan.Plan
 	Topics Topics
-	Saved  *checkpoint.Checkpoint // always the last one that is durable
+	Saved  *checkpoint.Checkpoint // points to the job's last durable checkpoint
 }
 
 // newPartitions returns how many partitions of a source have been added to its topic since the last checkpoint.
@@ -44,10 +43,10 @@ func (g *TopicWatch) HasNewPartitions() bool {
 	return false
 }
 
-// WithNewPartitions adds the new partitions to the progress of the sources.
+// WithNewPartitions returns a copy of Saved.Sources that includes the new partitions.
 func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	all := slices.Clone(g.Saved.Sources)
-	if g.Saved.Deferred != nil { // the job finds them when it has saved its state
+	if g.Saved.Deferred != nil { // they are added later, once the deferred state has been saved
 		return all, nil
 	}
 	for i := range all {
@@ -69,7 +68,7 @@ func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	return all, nil
 }
 
-// watermarkAt returns the watermark at a checkpoint: that of the query, or of its sources with plan.Source.Apart.
+// watermarkAt returns the lowest watermark at checkpoint c among the sources whose plan.Source.Apart equals apart.
 func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {
@@ -82,7 +81,7 @@ func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.T
 	return w
 }
 
-// CheckTopics returns an error if a source topic does not exist, or is another one.
+// CheckTopics returns an error if a source topic has been deleted or replaced, or the checkpoint does not fit the plan.
 func (g *TopicWatch) CheckTopics() error {
 	p := g.Plan
 	for i := range p.Sources {
@@ -101,8 +100,8 @@ func (g *TopicWatch) CheckTopics() error {
 	return g.CheckReplaced()
 }
 
-// checkSourceOrder returns an error if the checkpoint was made for a plan with other sources, or with the same ones in
-// another order. A topic that is created again gets an ID that no topic had before, so it is not taken for that.
+// checkSourceOrder returns an error if the checkpoint was made for other sources, or for the same sources in another
+// order. A recreated topic does not cause this error, because its ID is new.
 func (g *TopicWatch) checkSourceOrder() error {
 	p := g.Plan
 	saved := g.Saved.Sources
@@ -127,8 +126,8 @@ func errDeletedMeanwhile(topic string) error {
 	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
 }
 
-// CheckReplaced returns an error if a source topic was deleted and another one has its name. Partitions are read by the
-// name of the topic, so records count only if this has been checked after they were read.
+// CheckReplaced returns an error if a source topic was deleted and recreated. Partitions are read by topic name, so the
+// job has to call it after it has read records and before it commits them.
 func (g *TopicWatch) CheckReplaced() error {
 	p := g.Plan
 	for i := range g.Saved.Sources { // empty before anything has been read

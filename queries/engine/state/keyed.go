@@ -14,46 +14,46 @@ import (
 )
 
 // The keyed state of a query has a log of its own, see package keyedlog. Each epoch appends the entries that have
-// changed. When the log has become much longer than the state, each epoch also writes some of the other entries again.
-// Once all have been written, the log is trimmed to where that began. So the log is compacted without a pause.
+// changed. When the log has become much longer than the state, each epoch also rewrites some unchanged entries. Once
+// all have been rewritten, the log is trimmed to where the rewrite began. This compacts the log without a pause.
 //
-// A query whose only spaces are those of a dataflow.Spiller gets this log when it first spills.
+// A query that uses the keyed store only for a dataflow.Spiller gets this log when it first spills.
 //
-// Releases up to 0.3 have kept all state in the state log, and so have 0.4 and 0.5 beside them. A job that restores
-// such state migrates it to the keyed log with its first commit.
+// Releases up to 0.3 kept all state in the state log, and so did 0.4 and 0.5 in a cluster with such nodes. A job that
+// restores such state migrates it to the keyed log with its first commit.
 
-// Keyed writes the keyed state of a job to its log, restores it from there, and keeps it within its memory.
+// Keyed writes the keyed state of a job to its log, restores it from there, and keeps it within its memory allowance.
 //
 // Invariants:
 //
-//  1. An entry leaves memory only when the log has its last change, and the local copy has that epoch.
-//  2. While some entries are only on disk, the log is not trimmed beyond what the copy has.
+//  1. An entry is evicted only when its last change is in the log, and the local copy includes that epoch.
+//  2. While some entries are only on disk, the log is not trimmed beyond the end of the local copy.
 type Keyed struct {
 	*env
-	store  *keyed.Store // nil if the query has none
+	store  *keyed.Store // nil if the query has no keyed state
 	copy   Copy         // nil if the state has to stay in memory
-	logged bool         // the keyed log has it; otherwise the state log does
-	misses int64        // of earlier jobs and stores
+	logged bool         // the keyed state is in the keyed log, rather than in the state log
+	misses int64        // keyed.Usage.Misses of earlier jobs and stores
 
-	allowance int64               // memory that it may take, see allow
+	allowance int64               // the bytes that it may keep in memory, see setAllowance
 	ceiling   statebudget.Ceiling // lowers the allowance while the process is short of memory
 
 	rewriting    bool
-	rewriteFrom  log.Offset // where the log will begin
-	rewriteBytes int64      // size of the log from there on
+	rewriteFrom  log.Offset // the offset at which the current rewrite began
+	rewriteBytes int64      // the size of the log from rewriteFrom on
 	block        log.Block  // buffer of the last snapshot, for reuse
 }
 
 const (
-	// The log is rewritten when it has keyedLogFactor times the size of the entries, and some slack. The slack spares
-	// a small state frequent passes.
+	// The log is rewritten when it is keyedLogFactor times as large as the entries, plus a slack of up to maxKeyedSlack.
+	// The slack keeps a small state from being rewritten often.
 	keyedLogFactor = 3
 	maxKeyedSlack  = 32 << 20
-	// rewriteFactor is how many bytes an epoch writes again for each byte that has changed.
+	// rewriteFactor is how many bytes an epoch rewrites for each byte that has changed.
 	rewriteFactor = 2
 )
 
-// open begins to manage the keyed state of new operators, which is still empty.
+// open starts to manage the empty keyed state of new operators.
 func (k *Keyed) open() {
 	k.Close()
 	if k.store = k.graph.Store(); k.store != nil && !k.Transient {
@@ -63,7 +63,7 @@ func (k *Keyed) open() {
 	}
 }
 
-// Close ends the use of the disk.
+// Close closes the keyed store and releases the local copy.
 func (k *Keyed) Close() {
 	if k.store != nil {
 		k.store.Close()
@@ -88,7 +88,8 @@ func (k *Keyed) migrates() bool {
 	return k.store != nil && !k.logged && !k.Transient && k.graph.UsesStore()
 }
 
-// snapshot writes the changes of the keyed state, or all of it for a migration, and adds the rest to txn.
+// snapshot writes the changes of the keyed state, or all of it if migrates is true. Full chunks are written ahead, and
+// the remainder is added to txn.
 func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
 	topic := output.Keyed.Topic(k.Logs.ID)
 	var p checkpoint.KeyedProgress
@@ -96,7 +97,7 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 		if err := k.Logs.BeginKeyedLog(ctx); err != nil {
 			return err
 		}
-		p.From = k.Logs.KeyedNext // after what earlier attempts have left
+		p.From = k.Logs.KeyedNext // skips the records of earlier, failed migrations
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
 		p = *next.Keyed
@@ -130,7 +131,8 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 	return nil
 }
 
-// rewrite writes further entries again if that is due, and reports whether the log can be trimmed to rewriteFrom.
+// rewrite starts or continues a rewrite if one is due. It reports whether the rewrite is complete, so that the log can
+// be trimmed to rewriteFrom.
 func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
 	u := k.store.Usage()
 	longest := max(k.options.LogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
@@ -145,7 +147,7 @@ func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes 
 		return false, err
 	}
 	k.rewriting = false
-	if u.Partial { // the copy must not need the records that are trimmed
+	if u.Partial { // the copy has to read these records before they are trimmed
 		if err := k.copy.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}
@@ -153,7 +155,7 @@ func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes 
 	return true, nil
 }
 
-// measure sets the figures of a checkpoint.
+// measure stores the current sizes and statistics of the keyed state in p.
 func (k *Keyed) measure(p *checkpoint.KeyedProgress) {
 	u := k.store.Usage()
 	cached, _ := k.graph.Cached()
@@ -162,8 +164,8 @@ func (k *Keyed) measure(p *checkpoint.KeyedProgress) {
 	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.IsBehind()
 }
 
-// needsCommit reports whether a job with nothing to read should commit because of its keyed state: to go on with
-// rewriting the log, to migrate, or because the figures in the checkpoint are outdated.
+// needsCommit reports whether the keyed state needs a commit although the job has nothing to read: to continue a
+// rewrite, to migrate, or to update outdated statistics in the checkpoint.
 func (k *Keyed) needsCommit() bool {
 	saved := k.Logs.Saved.Keyed
 	if k.store == nil || k.Transient {

@@ -9,22 +9,22 @@ import (
 	"leat/queries/engine/statebudget"
 )
 
-// A query has two limits. That of its memory makes state continue on disk, see spill.go, and fails the query only if
-// the state that cannot do so exceeds it. That of its disk always fails it. For the limit of the process see
-// shortage.go.
+// A query has a memory limit and a disk limit. At the memory limit, state spills to disk (see spill.go), and the query
+// fails only if the state that cannot spill exceeds the limit. At the disk limit, the query always fails. Package
+// statebudget handles the limits of the node and of the process.
 
-// Limits measure the state of a job between its steps, and compare it with the limits.
+// Limits measures the state of a job between its steps, and compares it with the limits.
 //
-// Invariant: a restored state counts as no larger than its checkpoint says. So a query that was within its limits does
-// not fail because of a restart.
+// Invariant: restored state never counts as larger than its checkpoint says, so a restart cannot push a query over its
+// limits.
 type Limits struct {
 	*env
 	keyed *Keyed
 
-	expired int64 // bytes of the restored state that the first watermark removes, see stateBytes
+	expired int64 // bytes of restored state that the first watermark will remove, see StateBytes
 }
 
-// memoryLimit returns what the state may take, and what to advise if it takes more.
+// memoryLimit returns the memory limit of the state, with the advice for exceeding it.
 func (l *Limits) memoryLimit() statebudget.Limit {
 	const (
 		smaller = `rebuild the query with smaller groups or fewer open windows`
@@ -60,16 +60,16 @@ func (l *Limits) memoryLimit() statebudget.Limit {
 	return a
 }
 
-// noteRestored is called when the operators have been restored.
+// noteRestored measures the expired state. It is called once the operators have been restored.
 func (l *Limits) noteRestored() {
 	l.expired = max(0, l.graph.StateBytes()-l.Logs.Saved.SavedEpoch().StateBytes)
 }
 
-// NoteWatermark is called when the operators have acted on the watermark of the sources.
+// NoteWatermark records that the operators have processed a watermark, which has removed the expired state.
 func (l *Limits) NoteWatermark() { l.expired = 0 }
 
-// StateBytes returns the size of the state, in memory and on disk. A restored state may have entries that had
-// expired, because the state log does not record that. They do not count, and the first watermark removes them.
+// StateBytes returns the size of the state, in memory and on disk. The state log does not record expiry, so a restore
+// may bring expired entries back until the first watermark. These are not counted.
 func (l *Limits) StateBytes() int64 {
 	held := l.graph.StateBytes()
 	return max(held-l.expired, min(held, l.Logs.Saved.SavedEpoch().StateBytes))
@@ -85,7 +85,7 @@ func (l *Limits) ResidentBytes() int64 {
 	return l.StateBytes() + unflushed
 }
 
-// diskUse returns the size of the keys and values of the keyed state, and its limit. Both are 0 if there is no limit.
+// diskUse returns the encoded size of the keyed state, and the disk limit. Both are 0 if there is no limit.
 func (l *Limits) diskUse() (held, most int64) {
 	if l.keyed.store == nil || l.Plan.MaxDiskBytes == 0 {
 		return 0, 0
@@ -93,8 +93,8 @@ func (l *Limits) diskUse() (held, most int64) {
 	return l.keyed.store.Usage().Encoded, l.Plan.MaxDiskBytes
 }
 
-// HasRoom reports whether the state may grow further than the watermark requires, without the risk that this query or
-// another one of the node fails, or that a partition which is far ahead fills the disk.
+// HasRoom reports whether the state is far enough from all limits that the job may read ahead of the watermark.
+// Otherwise that could fail this query or another one on the node, or fill the disk.
 func (l *Limits) HasRoom() bool {
 	a := l.Account
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
@@ -103,8 +103,8 @@ func (l *Limits) HasRoom() bool {
 	return !nearlyFull(l.ResidentBytes(), a.MaxBytes()) && !nearlyFull(l.diskUse()) && a.HalfFree()
 }
 
-// Check fails if the state takes more memory than the query may use, or than all queries of the node may use
-// together, or too much disk. The epoch is then not committed, so a resumed query continues from the one before.
+// Check returns an error if the state exceeds the query's memory limit, the node's budget or the disk limit. The job
+// then does not commit the epoch, so a resumed query continues from the previous one.
 func (l *Limits) Check() error {
 	if err := l.CheckDisk(); err != nil {
 		return err
@@ -112,7 +112,8 @@ func (l *Limits) Check() error {
 	return l.Account.Settle(l.ResidentBytes())
 }
 
-// CheckDisk fails if the keyed state is larger than "max_disk_bytes". It does not see what operators have cached.
+// CheckDisk returns an error if the keyed state exceeds "max_disk_bytes". Entries that operators have cached but not
+// flushed are not counted.
 func (l *Limits) CheckDisk() error {
 	held, most := l.diskUse()
 	if held <= most {
@@ -127,7 +128,7 @@ func (l *Limits) CheckDisk() error {
 		l.Plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
 }
 
-// fullPercent is the share of a limit above which the checkpoint has a warning.
+// fullPercent is the percentage of a limit above which the checkpoint gets a warning.
 const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
@@ -156,7 +157,7 @@ func (l *Limits) Warnings() (all []string) {
 	return all
 }
 
-// raise returns the end of a warning about a limit. setting is an option of the query, a flag of the node, or "".
+// raise returns the advice at the end of a warning. setting is a query option, a node flag, or "" for no advice.
 func (l *Limits) raise(setting string) string {
 	if setting == "" {
 		return ""

@@ -45,7 +45,7 @@ func TestCopyAfterATakeover(t *testing.T) {
 	}
 }
 
-// emptyCopy has cursors, which can only be closed, before the log has an epoch.
+// emptyCopy opens cursors even before the log has an epoch. They support only Close.
 type emptyCopy struct{ Copy }
 
 type emptyCursor struct{ keyed.Cursor }

@@ -17,10 +17,10 @@ import (
 //
 // Invariants:
 //
-//  1. The end of the state log is taken after the claim and a barrier. No earlier owner can append after that.
-//  2. The operators get the entries of all committed epochs from Checkpoint.StateFrom on, in the order of the log,
-//     and no others. A job that fails may leave entries behind, also between two epochs.
-//  3. The keyed log is read last, because the state log says whether the keyed state is there.
+//  1. The end of the state log is read after the claim and a barrier, when no earlier owner can append any more.
+//  2. The operators get exactly the entries of the committed epochs from Checkpoint.StateFrom on, in log order. Failed
+//     jobs may have left other entries in the log, even between two committed epochs.
+//  3. The keyed log is read last, because the state log says whether it is in use.
 
 // restorer restores the state of new operators. It is used once.
 type restorer struct {
@@ -31,7 +31,7 @@ type restorer struct {
 	readBytes int
 
 	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs
-	uncommitted int64             // the size of the records after them
+	uncommitted int64             // the bytes of the records after the last committed epoch
 }
 
 // run restores the state. It is called after Store.FindStateEnd.
@@ -39,7 +39,7 @@ func (r *restorer) run(ctx context.Context) error {
 	if err := r.findEpochs(ctx); err != nil {
 		return err
 	}
-	// The limits of the query do not apply yet, because the log has entries that later ones remove.
+	// The query's limits are not checked yet, because later entries of the log may remove earlier ones.
 	var restored headroom.Meter
 	restore := func(record *log.Record) error {
 		restored.Add(len(record.Key) + len(record.Value))
@@ -69,9 +69,9 @@ func (r *restorer) applyRecord(record *log.Record) error {
 	return nil
 }
 
-// findEpochs sets committed and uncommitted.
+// findEpochs scans the state log, and sets committed and uncommitted.
 func (r *restorer) findEpochs(ctx context.Context) error {
-	begin := r.store.Saved.StateFrom // of the epoch that is being read
+	begin := r.store.Saved.StateFrom // the first offset of the epoch that is being read
 	return r.read(ctx, bus.OffsetRange{From: begin, To: r.store.StateNext}, func(record *log.Record) error {
 		r.uncommitted += int64(len(record.Key) + len(record.Value))
 		switch string(record.Key) {

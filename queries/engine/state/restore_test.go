@@ -11,8 +11,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// TestOnlyCommittedEntriesAreRestored: a log is written as the keys of its records. "|" ends an epoch, and a digit says
-// at which offset that epoch begins.
+// TestOnlyCommittedEntriesAreRestored: each character of a case's log is the key of one record. "|" ends an epoch, and
+// a digit gives the offset at which that epoch begins.
 func TestOnlyCommittedEntriesAreRestored(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -12,17 +12,18 @@ import (
 	"leat/queries/results/output"
 )
 
-// keyedMark is the key of a record in each full snapshot of the state log, once the keyed state has its own log. It
-// names an operator that does not exist, so releases up to 0.3 refuse the query instead of running it without state.
+// keyedMark is the key of a record that says that the keyed state has its own log. Every complete rewrite of the state
+// log has one. The key names an operator that does not exist, so releases up to 0.3 refuse the query instead of running
+// it without state.
 const keyedMark = "\xfe\x00"
 
 // errNoRoom ends the replay of a keyed log whose entries do not fit in memory.
 var errNoRoom = errors.New("the state does not fit in memory")
 
-// restore restores the keyed state from its log, into a store that is still empty.
+// restore loads the keyed state from its log into the empty store.
 //
-// With a local copy, only the records that the copy lacks are read, and they stay in memory. If they do not fit there,
-// the copy has to catch up first.
+// If there is a local copy, only the records that the copy lacks are read into memory. If even those do not fit,
+// restore first brings the copy up to date.
 func (k *Keyed) restore(ctx context.Context) error {
 	reader := &keyedlog.Reader{Topics: k.Topics, ID: k.Logs.ID}
 	last, err := k.findEnd(ctx, reader)
@@ -60,7 +61,7 @@ func (k *Keyed) restore(ctx context.Context) error {
 	return nil
 }
 
-// restoreEntry returns a function that applies an entry of the keyed log.
+// restoreEntry returns a function that applies one entry of the keyed log, and fails with errNoRoom if memory is full.
 func (k *Keyed) restoreEntry() func(key, value []byte, deleted bool) error {
 	const checkBytes = 64 << 10
 	unchecked := 0
@@ -79,14 +80,14 @@ func (k *Keyed) restoreEntry() func(key, value []byte, deleted bool) error {
 	}
 }
 
-// findEnd returns the last epoch in the keyed log.
+// findEnd returns the last complete epoch in the keyed log, and records the end offsets of that log in the store.
 func (k *Keyed) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
 	s := k.Logs
 	p, err := k.Topics.Partition(output.Keyed.Topic(s.ID), 0)
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}
-	if s.Saved.Keyed == nil { // a node of release 0.3 has claimed the query, and dropped what it did not know
+	if s.Saved.Keyed == nil { // a node of release 0.3 has rewritten the checkpoint without this field
 		s.Saved.Keyed = &checkpoint.KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
 	}
 	last, err := reader.Last(ctx, s.Saved.Keyed.Begin, p.Next)

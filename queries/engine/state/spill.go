@@ -9,17 +9,17 @@ import (
 	"leat/queries/engine/statebudget"
 )
 
-// Keyed state that does not fit in memory is read from a local copy of its log. Entries can leave memory only when the
-// copy has them, so they are evicted in rounds: the job commits, waits for the copy, and frees part of its memory.
+// Keyed state that does not fit in memory is read from a local copy of its log. An entry can be evicted only when the
+// copy has it. An eviction therefore has three steps: the job commits, waits for the copy, and frees some memory.
 //
-// Windows, sessions, joins of streams and rows that wait for the watermark keep their state outside the store, but
-// share the allowance of the keyed state. If they take more than half of it when it is used up, they spill: their state
-// moves to the keyed store at the beginning of a round. See dataflow.Spiller.
+// Windows, sessions, stream joins and rows that wait for the watermark are Spillers (see dataflow.Spiller). They keep
+// their state outside the keyed store, but share its memory allowance. If they use more than half of an exhausted
+// allowance, their state moves to the keyed store before the eviction.
 
 const (
-	// maxEvictedBytes limits what one round frees beyond the excess, so that the pause stays short.
+	// maxEvictedBytes limits how far below the allowance an eviction goes, so that the pause stays short.
 	maxEvictedBytes = 32 << 20
-	// fillEntries is how many entries are read back into memory between two looks at the sources.
+	// fillEntries is how many entries one call of Fill loads into memory. The job checks its sources between calls.
 	fillEntries = 2048
 )
 
@@ -29,7 +29,7 @@ func (k *Keyed) spills() bool { return k.store != nil && k.copy != nil }
 // IsOnDisk reports whether a part of the state is only on disk.
 func (k *Keyed) IsOnDisk() bool { return k.spills() && k.store.IsPartial() }
 
-// spillable returns the state of the Spillers that need not stay in memory, and how much of it they can move now.
+// spillable returns how many bytes of the Spillers' state could go to disk, and how many of those can go right now.
 func (k *Keyed) spillable() (all, now int64) {
 	if !k.spills() || !k.Version.Has(feature.SpilledWindows) {
 		return 0, 0
@@ -37,7 +37,8 @@ func (k *Keyed) spillable() (all, now int64) {
 	return k.graph.Spillable()
 }
 
-// spill moves the state of Spillers to the store if they take much of the allowance, and reports whether it did.
+// spill moves the Spillers' state to the keyed store if it takes over half of the allowance, and reports whether it
+// did.
 func (k *Keyed) spill() (spilled bool, err error) {
 	if _, now := k.spillable(); now <= k.allowance/2 {
 		return false, nil
@@ -52,10 +53,10 @@ func (k *Keyed) FollowVersion() {
 	}
 }
 
-// Nothing is evicted within a step. So a step is limited by the state that it may add, and by what it may read from
-// disk.
+// Nothing is evicted within a step. The next two methods therefore limit a step by the state that it may add, and by
+// the state that it may read from disk.
 
-// StepBytes returns the size of the records after which a step ends.
+// StepBytes returns the maximum bytes of records in one step.
 func (k *Keyed) StepBytes() int {
 	if !k.spills() {
 		return math.MaxInt
@@ -63,8 +64,8 @@ func (k *Keyed) StepBytes() int {
 	return int(min(max(k.allowance/8, statebudget.StepGrowth/8), 2*statebudget.StepGrowth))
 }
 
-// RowsOfWideState returns how many records a step may have if each reads an entry from disk. That entry may be far
-// larger than the record, as when a row with a long text is deleted.
+// RowsOfWideState returns the maximum number of records in one step, assuming that each reads the widest entry from
+// disk. An entry may be far larger than its record, as when a row with a long text is deleted.
 func (k *Keyed) RowsOfWideState() int {
 	if k.spills() {
 		if widest := k.store.Usage().Widest; widest > 0 {
@@ -74,9 +75,9 @@ func (k *Keyed) RowsOfWideState() int {
 	return math.MaxInt
 }
 
-// setAllowance sets the memory that the keyed state and the Spillers may take: what the limit of the query leaves, and at most
-// their share of the node's budget. wanted is the memory that the keyed state would take if none of it were on disk,
-// and held what it takes now.
+// setAllowance computes the memory that the keyed state and the Spillers may use. It is what other state leaves of the
+// query's limit, capped by the query's share of the node's budget. wanted is the size that the keyed state would have
+// if all of it were in memory, and held is its current size in memory.
 func (k *Keyed) setAllowance(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
@@ -88,20 +89,20 @@ func (k *Keyed) setAllowance(wanted, held int64) {
 	k.allowance = min(own, k.Account.Share(min(own, wanted), held))
 }
 
-// room returns the part of the allowance that the Spillers leave to the keyed state. Those that are in the middle of
-// their output do not count, because they are about to free their memory.
+// room returns the part of the allowance that the Spillers leave to the keyed state. Spillers that are in the middle of
+// emitting rows do not count, because they are about to free their memory.
 func (k *Keyed) room() int64 {
 	_, spillable := k.spillable()
 	return k.allowance - spillable
 }
 
-// IsOverLimit reports whether the keyed state and the Spillers take more memory than they may.
+// IsOverLimit updates the allowance, and reports whether the keyed state and the Spillers exceed it.
 func (k *Keyed) IsOverLimit() bool {
 	return k.spills() && k.UpdateAllowance() > k.room()
 }
 
-// UpdateAllowance tells the budget what the state takes, so that other queries make room for it, and sets the allowance. It
-// returns the memory of the keyed state.
+// UpdateAllowance reports the size of the state to the budget, so that other queries make room for it, and recomputes
+// the allowance. It returns the bytes of keyed state in memory.
 func (k *Keyed) UpdateAllowance() (held int64) {
 	if !k.spills() {
 		return 0
@@ -112,12 +113,12 @@ func (k *Keyed) UpdateAllowance() (held int64) {
 	return u.Memory + cached
 }
 
-// Evict frees a part of the memory. All changes must be durable in the keyed log.
+// Evict drops entries from memory until the state is below its allowance. All changes must be durable in the keyed log.
 func (k *Keyed) Evict(ctx context.Context) error {
 	if err := k.copy.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
-	cached, _ := k.graph.Cached() // the caches will soon be as large again
+	cached, _ := k.graph.Cached() // leave room for the caches, which will soon be as large again
 	k.graph.Release()
 	k.store.Evict(k.copy, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	k.UpdateAllowance()
@@ -127,7 +128,7 @@ func (k *Keyed) Evict(ctx context.Context) error {
 // CanFill reports whether entries on disk would fit in memory.
 func (k *Keyed) CanFill() bool { return k.spills() && k.store.CanFill(k.room()) }
 
-// Fill reads a few of the entries on disk into memory, if they fit. Once all are there, the disk is no longer read.
+// Fill loads some evicted entries back into memory, if they fit. Once all are loaded, the disk is no longer read.
 func (k *Keyed) Fill() error {
 	if !k.spills() {
 		return nil

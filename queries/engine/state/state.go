@@ -21,23 +21,23 @@ type Config struct {
 	Topics    Topics
 	Logs      *epochstore.Store
 	Account   *statebudget.Account
-	Version   feature.Source // of the cluster; it decides what may spill
+	Version   feature.Source // the version of the cluster, which decides what may spill
 	HoldCopy  func() Copy    // returns the local copy, or nil if all state has to fit in memory
 	IsBehind  func() bool    // reports whether the job has unread records, or the operators hold more output
 	Transient bool           // no job continues from the checkpoints of this one, so keyed state is not written
 }
 
-// Options are sizes in bytes. Package engine's Options explains them, and has their defaults.
+// Options holds sizes in bytes. engine.Options documents them and supplies their defaults.
 type Options struct {
-	MemoryLimit  int64 // of all state of the query
-	KeyedMemory  int64 // of keyed state that can spill; 0 for no limit
+	MemoryLimit  int64 // the limit for all state of the query
+	KeyedMemory  int64 // the limit for keyed state that can spill; 0 for none
 	ReadBytes    int
 	ChunkBytes   int
 	LogBytes     int64
 	RewriteBytes int64
 }
 
-// env is what the parts of a State share.
+// env holds what Keyed, Limits and stateLog share.
 type env struct {
 	Config
 	options       Options
@@ -55,7 +55,7 @@ type State struct {
 	log stateLog
 }
 
-// New returns a State without operators. Only Keyed.Close may be called before open.
+// New returns a State without operators. Only Keyed.Close may be called before Open.
 func New(c Config) *State {
 	s := &State{env: env{Config: c}}
 	s.Keyed.env = &s.env
@@ -109,7 +109,7 @@ func (s *State) Spill() (canEvict, unsaved bool, err error) {
 // NeedsCommit reports whether the state needs a commit although the job has nothing to read.
 func (s *State) NeedsCommit() bool { return s.log.rewriting || s.Keyed.needsCommit() }
 
-// BufferBytes returns the memory that freeBuffers frees.
+// BufferBytes returns the memory that FreeBuffers frees.
 func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }
 
 // FreeBuffers frees the buffers that are kept for the next snapshot.

@@ -12,31 +12,32 @@ import (
 	"leat/queries/results/output"
 )
 
-// The state log has the state of the Stateful operators (see dataflow/state.go), epoch by epoch. Each epoch appends the
-// entries that have changed. When the log has become much longer than the state, the job rewrites it: each epoch also
-// writes some of the other entries again, and once all have been written, the log is trimmed to where that began.
+// The state log holds the state of the Stateful operators (see dataflow/state.go). Each epoch appends the entries that
+// have changed. When the log has become much longer than the state, each epoch also rewrites some unchanged entries.
+// Once all have been rewritten, the log is trimmed to where the rewrite began.
 //
-// A full snapshot is a rewrite within one epoch, which stops the query for as long as it takes. It is used only
+// A full snapshot is a rewrite within a single epoch, and blocks the query while it runs. It is used only
 //   - if the state is so small that one epoch would rewrite it anyway,
 //   - when the keyed state moves to its own log,
 //   - after operators have spilled, which leaves little state in memory, and
-//   - after a start that has found the log far too long, because earlier jobs ended before their rewrites did.
+//   - at a start that finds the log far too long, because earlier jobs ended before their rewrites did.
 
-// Keys of the records that the job adds to the entries of an epoch, in the transaction of its checkpoint.
+// These are the keys of the control records that follow the entries of an epoch. They are written in the transaction of
+// its checkpoint.
 const (
-	// epochEnd is the last record. Its value is the number of the epoch, a uvarint. Records after the last of these
-	// belong to an epoch that was never committed.
+	// epochEnd is the last record of an epoch. Its value is the epoch number as a uvarint. Records after the last epochEnd
+	// were never committed.
 	epochEnd = "\xff"
-	// epochBegin has the byte 1 and the offset at which the epoch begins, a uvarint. Records between the previous epoch
-	// and that offset were never committed. It is written if there are any, and at the end of a rewrite. To release 0.3
-	// it looks like keyedMark, so that release refuses a log that it would misread.
+	// epochBegin gives the offset at which the epoch begins: the byte 1, then a uvarint. Records between the previous
+	// epoch and that offset were never committed. It is written if there are such records, and at the end of a rewrite.
+	// Release 0.3 takes it for keyedMark, and so refuses a log that it would misread.
 	epochBegin = "\xfe\x01"
 	// spilledMark is written at the end of a rewrite while operators have spilled state. Releases up to 0.5 would
 	// continue without that state. The key names an operator that does not exist, so they refuse the query instead.
 	spilledMark = "\xfe\x02"
 )
 
-// stateLogFactor is how many times larger than the state its log may be before it is rewritten.
+// The log is rewritten when it is more than stateLogFactor times as large as the state.
 const stateLogFactor = 4
 
 // stateLog writes the state of a job at the end of an epoch.
@@ -52,8 +53,8 @@ type stateLog struct {
 	restored    bool  // there has been no snapshot since the restore
 	needsFull   bool  // operators have spilled, so the next snapshot has to be a full one
 	uncommitted int64 // bytes at the end of the log that belong to no epoch
-	// inflation is the size of the entries for each byte of memory, as the last rewrite has found it. It is above 1 if
-	// many entries repeat a long group key.
+	// inflation is the ratio of the entries' size in the log to their size in memory, as measured by the last rewrite. It
+	// exceeds 1 if many entries repeat a long group key.
 	inflation float64
 
 	rewriting bool
@@ -63,9 +64,9 @@ type stateLog struct {
 
 // stateRewrite is the progress of a rewrite.
 type stateRewrite struct {
-	from      log.Offset // where the log will begin; set with the first bytes
-	logBytes  int64      // size of the log from there on
-	rewritten int64      // the part of logBytes that has not changed
+	from      log.Offset // the offset of the rewrite's first record; set with the first write
+	logBytes  int64      // the size of the log from that offset on
+	rewritten int64      // the part of logBytes that consists of unchanged entries
 	live      int64      // the largest size of the state so far
 }
 
@@ -74,8 +75,8 @@ func (s *stateLog) resume(uncommitted int64) {
 	*s = stateLog{env: s.env, keyed: s.keyed, restored: true, uncommitted: uncommitted}
 }
 
-// snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in the
-// checkpoint. txn has the part of the state that is written in the transaction of the checkpoint.
+// snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in
+// next. Full chunks are written ahead. txn holds the remainder, which has to be committed together with next.
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,
@@ -84,7 +85,7 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
 	var begins bool
-	if !s.Transient { // otherwise the log is not kept
+	if !s.Transient { // a transient job keeps no log that would need a rewrite
 		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
 		w.Full, s.needsFull = w.Full || migrates || s.needsFull, false
 	}
@@ -110,8 +111,8 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	return txn, nil
 }
 
-// decide returns whether the next snapshot is a full one and, if not, whether a rewrite begins after it. live is the
-// size of the state, and changed that of its changes.
+// decide returns whether the next snapshot is a full one and, if it is not, whether a rewrite begins after it. live is
+// the size of the state, and changed is the size of its unsaved changes.
 func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begins bool) {
 	encoded := int64(s.inflation * float64(live))
 	longest := max(o.LogBytes, stateLogFactor*live, 2*encoded)
@@ -123,7 +124,7 @@ func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begi
 	return full, due && !s.rewriting
 }
 
-// rewriteQuota returns how many bytes an epoch with so many bytes of changes writes again.
+// rewriteQuota returns how many bytes of unchanged entries an epoch rewrites. changed is the size of its changes.
 func rewriteQuota(o *Options, changed int64) int64 {
 	return cmp.Or(o.RewriteBytes, max(rewriteFactor*changed, int64(o.ChunkBytes)))
 }
@@ -152,10 +153,11 @@ func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bo
 	return done, err
 }
 
-// maxInflation limits stateLog.inflation, which says little if the state was nearly empty.
+// maxInflation caps stateLog.inflation, which is unreliable if the state was nearly empty.
 const maxInflation = 64
 
-// endEpoch adds the last records of the epoch to txn, if it has entries or completes a rewrite.
+// endEpoch adds the last chunk and the control records of the epoch to txn. It adds nothing if the epoch has no entries
+// and completes no rewrite.
 func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint, txn *bus.Txn, rewritten bool) {
 	if len(w.Chunks) == 0 && !rewritten {
 		return

@@ -7,20 +7,20 @@ import (
 	"leat/internal/headroom"
 )
 
-// The state of a job is measured after each step. Within a step, few records can add gigabytes to it, so the operators
-// charge a Account while they work.
+// The state of a job is measured after each step. But a few records can add gigabytes within one step, so the operators
+// also charge their growth to an Account while they work.
 const (
 	// StepGrowth is the growth of the state after which a step ends early.
 	StepGrowth = 16 << 20
-	// uncheckedGrowth is how much the state may grow within a step regardless of its limit. The watermark at the end of
-	// the step may release state again.
+	// uncheckedGrowth is how much the state may grow within a step before its limit is checked. This allows for state that
+	// the watermark releases at the end of the step.
 	uncheckedGrowth = 32 << 20
 )
 
 const (
 	// CodeStateLimit is the code of the errors for exceeded limits.
 	CodeStateLimit = "state_limit"
-	// NoLimit is larger than any state, and small enough for sums.
+	// NoLimit is larger than any state, but small enough to be added without overflow.
 	NoLimit = 1 << 60
 )
 
@@ -31,8 +31,8 @@ type Account struct {
 	limit Limit
 	reservation
 
-	measured int64        // state at the last call of settle
-	grown    atomic.Int64 // since then
+	measured int64        // bytes of state at the last call of Settle
+	grown    atomic.Int64 // bytes charged since then
 	watch    growthWatch
 	meter    func(stateBytes int64) error // nil if there is none
 }
@@ -40,13 +40,14 @@ type Account struct {
 // Limit is the limit on the memory of one job's state, with advice for the error messages.
 type Limit struct {
 	Bytes int64
-	// Spills means that charges may be for keyed state that goes to disk after the step. Such charges may exceed bytes.
+	// Spills means that keyed state can go to disk after the step. Charges within a step may then exceed Bytes.
 	Spills bool
-	// The advice if the state exceeds bytes, if it exceeds the budget, and if the process runs out of memory.
+	// These are appended to the error if the state exceeds Bytes, if it exceeds the budget, and if the process runs out of
+	// memory.
 	LimitAdvice, BudgetAdvice, MemoryAdvice string
 }
 
-// NewAccount returns the account of a query. Call setLimit before the first charge, and release at the end.
+// NewAccount returns the account of a query. Call SetLimit before the first charge, and Release at the end.
 //
 // budget may be nil. yields, if not nil, reports whether other jobs may take this job's part of the budget. meter, if
 // not nil, gets the size of the state after each change. It may block, and its error is returned to the operator.
@@ -68,7 +69,7 @@ func (a *Account) BudgetBytes() int64 {
 	return a.budget.max
 }
 
-// SettledBytes returns the size of the state at the last call of settle.
+// SettledBytes returns the size of the state at the last call of Settle.
 func (a *Account) SettledBytes() int64 { return a.measured }
 
 // EndsStep reports whether the state has grown so much that the step should end early.
@@ -77,7 +78,7 @@ func (a *Account) EndsStep() bool { return a.grown.Load() > StepGrowth }
 // AdmitReadAhead counts the job among those that read ahead. It returns false if maxJobs of them do so already.
 func (a *Account) AdmitReadAhead(maxJobs int) bool { return a.budget.admitAhead(maxJobs) }
 
-// EndReadAhead undoes admitReadAhead.
+// EndReadAhead undoes AdmitReadAhead.
 func (a *Account) EndReadAhead() { a.budget.releaseAhead() }
 
 // Report passes the current size of the state to the meter, and returns its error.
@@ -92,7 +93,7 @@ func (a *Account) reportBytes(held int64) error {
 
 // Yield implements dataflow.Yielder.
 func (a *Account) Yield() {
-	_ = a.Report() // the end of the step gets the error again
+	_ = a.Report() // Settle gets the same error at the end of the step
 }
 
 // Charge implements dataflow.Account.
@@ -115,7 +116,7 @@ func (a *Account) Charge(bytes int64) error {
 	return a.check(a.measured + grown)
 }
 
-// Remeasure replaces the charges since the last call of settle by the real growth of the state.
+// Remeasure replaces the estimated charges since the last call of Settle. held is the real size of the state.
 func (a *Account) Remeasure(held int64) error {
 	a.grown.Store(held - a.measured)
 	if err := a.Charge(0); err != nil {
@@ -124,7 +125,7 @@ func (a *Account) Remeasure(held int64) error {
 	return a.checkHeadroom(held)
 }
 
-// Settle checks the memory that the state takes at the end of a step.
+// Settle records held as the size of the state at the end of a step, and returns an error if that exceeds a limit.
 func (a *Account) Settle(held int64) error {
 	a.measured = held
 	a.grown.Store(0)
@@ -146,7 +147,7 @@ func (a *Account) check(held int64) error {
 	return a.reserve(held)
 }
 
-// reserve takes the memory from the budget.
+// reserve resizes the job's reservation to held bytes, or returns an error if the budget has no room.
 func (a *Account) reserve(held int64) error {
 	if others, ok := a.resize(held); !ok {
 		return fault.New(fault.Unprocessable, CodeStateLimit,

@@ -10,26 +10,26 @@ import (
 	"leat/internal/memory"
 )
 
-// Budget limits the state of all jobs that share it. A job may yield: then the other jobs can take its memory, and it
-// fails. Budget is safe for concurrent use.
+// Budget limits the total state of all jobs that share it. It is safe for concurrent use. A job can be marked as
+// yielding: other jobs may then take its memory, which makes it fail.
 //
-// It is a part of the node's budget. State that can spill gets only what the node has left. Other state is counted
-// there, but fails only at max, or when the process really runs out of memory.
+// A Budget is part of the node's memory budget. State that can spill gets only what the node has left. Other state is
+// counted in the node's budget, but fails only at max, or when the process really runs out of memory.
 //
-// Invariant: reserved is the sum of all reservations, and lent the sum of those of yielding jobs. reserved - lent never
-// grows beyond max.
+// Invariant: reserved is the sum of all reservations, and lent is the sum of the reservations of yielding jobs.
+// reserved - lent never grows beyond max.
 type Budget struct {
 	max               int64
 	pinned, spillable *memory.Pool
 
 	mu             sync.Mutex
 	reserved, lent int64
-	requests       []*shareRequest // of keyed state, which is not part of reserved
-	wanted         int64           // sum over claims
-	ahead          int             // jobs that read ahead
+	requests       []*shareRequest // for keyed state, which does not count in reserved
+	wanted         int64           // the sum of wanted over all requests
+	ahead          int             // the number of jobs that read ahead
 }
 
-// New returns a budget of at most max bytes within that of a node, which may be nil.
+// New returns a budget of at most max bytes. node is the node's memory budget, and may be nil.
 func New(max int64, node *memory.Budget) *Budget {
 	b := &Budget{max: max, pinned: node.Pool(memory.PinnedState), spillable: node.Pool(memory.SpillableState)}
 	b.spillable.OnPressure(func(int64) {
@@ -43,7 +43,7 @@ func New(max int64, node *memory.Budget) *Budget {
 // isOverdrawn reports whether the state that cannot spill takes more than the node has left for it.
 func (b *Budget) isOverdrawn() bool { return b != nil && b.pinned.Used() > b.pinned.Limit() }
 
-// admitAhead counts a job among those that read ahead, unless there are most already. A nil budget admits all.
+// admitAhead counts one more job as reading ahead, or returns false if that would exceed most. A nil budget admits all.
 func (b *Budget) admitAhead(most int) bool {
 	if b == nil {
 		return true
@@ -67,18 +67,17 @@ func (b *Budget) releaseAhead() {
 	b.ahead--
 }
 
-// reservation is the part of a budget that a job has reserved. Without a budget there is no
-// limit.
+// reservation is the part of a budget that one job has reserved. If budget is nil, there is no limit.
 type reservation struct {
 	budget  *Budget
 	bytes   int64
-	lent    int64         // part of bytes that the job yields
-	yields  func() bool   // nil = never
-	request *shareRequest // nil before the first call of share
+	lent    int64         // the part of bytes that other jobs may take
+	yields  func() bool   // reports whether the job is yielding; nil means never
+	request *shareRequest // nil before the first call of Share
 }
 
-// resize changes the reservation. It fails, and changes nothing, if the reservation would grow by
-// more than the budget has left.
+// resize sets the reservation to bytes. If the budget has too little left, it changes nothing and ok is false. others
+// is the memory that the other jobs have reserved.
 func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	b := r.budget
 	if b == nil {

@@ -5,20 +5,20 @@ import (
 	"slices"
 )
 
-// Keyed state shares the part of a Budget that other state leaves. It never fails for lack of memory. A third of that
-// part is left for the caches and buffers of the local copies. If the queries want more than the rest, the small ones
-// get what they want and the large ones get equal shares.
+// Keyed state can spill to disk, so it never fails for lack of memory. It shares the part of a Budget that other state
+// leaves free. A third of that part is set aside for the caches and buffers of the copies on disk. If the queries want
+// more than the rest, the small ones get what they want, and the large ones get equal shares.
 
 // minShare is the memory that the keyed state of a query gets even if the budget is used up.
 const minShare = 256 << 10
 
-// shareRequest is what a job asks of the budget for its keyed state, in bytes. It is guarded by the mutex of the budget.
+// shareRequest is the memory that a job wants and holds for its keyed state, in bytes. Budget.mu guards it.
 type shareRequest struct {
 	wanted, held int64
-	pressure     chan struct{} // has an element if the job may hold more than its share
+	pressure     chan struct{} // is signaled when the job may hold more than its share
 }
 
-// Share records the memory that the keyed state wants and holds, and returns what it may hold.
+// Share records how many bytes the job's keyed state wants and holds, and returns how many it may hold.
 func (r *reservation) Share(wanted, held int64) int64 {
 	b := r.budget
 	if b == nil {
@@ -39,10 +39,11 @@ func (r *reservation) Share(wanted, held int64) int64 {
 	return b.divide(r.request)
 }
 
-// shared returns the memory for the keyed state of all jobs.
+// shared returns the memory that is available for the keyed state of all jobs together.
 func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
-// divide returns the largest share when the jobs want more than there is. It wakes those that hold more, except one.
+// divide computes the largest share that a job gets when the jobs want more than is available. It signals each request
+// that holds more than that share, other than except.
 func (b *Budget) divide(except *shareRequest) (share int64) {
 	wanted := make([]int64, len(b.requests))
 	for i, c := range b.requests {
@@ -68,7 +69,7 @@ func (b *Budget) divide(except *shareRequest) (share int64) {
 	return share
 }
 
-// Pressure returns a channel that gets an element when the job should call share again; nil if it has never called it.
+// Pressure returns a channel that is signaled when the job should call Share again. It is nil before the first Share.
 func (r *reservation) Pressure() <-chan struct{} {
 	if r.request == nil {
 		return nil

@@ -5,28 +5,29 @@ import (
 	"leat/internal/headroom"
 )
 
-// The limits of a query and the budget count what the state contains. The process needs more than that, and the budget
-// may have been set too high for the machine. So a job whose state grows also asks what the process really has left.
-// If that is too little, keyed state continues on disk, and other state fails the query. Large copies within a step are
-// checked where operators make them, see package headroom.
+// The limit of a query and the budget count only the contents of the state. The process needs more than that, and the
+// budget may be too high for the machine. A job whose state grows therefore also checks how much memory the process
+// really has left. If that is too little, keyed state spills to disk, and other state fails the query. Operators check
+// large copies within a step themselves, see package headroom.
 
 const (
-	// minWatchedBytes is the size below which a state is not to blame for a shortage.
+	// minWatchedBytes is the size below which a state is too small to be blamed for a shortage.
 	minWatchedBytes = 16 << 20
-	// overdrawnStep is the growth after which even a smaller one is checked, if all together exceed the node's budget.
+	// While all state together exceeds the node's budget, even a small state is checked every overdrawnStep bytes.
 	overdrawnStep = 1 << 20
-	// checksPerState is how often a state is checked while it grows by its own size. A check may collect garbage.
+	// checksPerState is the number of checks while a state doubles in size. A check may run the garbage collector.
 	checksPerState = 32
-	// copyBytes is the memory that keyed state leaves to its local copy, besides a third of its own size. The copy takes
-	// it in bursts that no check precedes, however little state is in memory: compactions read blocks of many tables, and
-	// Pebble encodes the first and last keys of all tables in one buffer.
+	// copyBytes is the memory that keyed state leaves free for its copy on disk, in addition to a third of its own size.
+	// The copy allocates in unchecked bursts, however little state is in memory: compactions read blocks of many tables,
+	// and Pebble encodes the first and last keys of all tables in one buffer.
 	copyBytes = 64 << 20
 )
 
 // growthWatch decides when a state has grown so much that the memory of the process is checked again.
 type growthWatch struct{ held, grown int64 }
 
-// due takes the present size of the state. It returns 0 if no check is due, else the growth until the next one.
+// due records held as the current size of the state. If a check is due, it returns the growth in bytes until the next
+// check. Otherwise it returns 0.
 func (w *growthWatch) due(held int64) (next int64) {
 	w.held, w.grown = held, w.grown+max(0, held-w.held)
 	if next = max(headroom.Step, held/checksPerState); held < minWatchedBytes || w.grown < next {
@@ -62,8 +63,8 @@ type Ceiling struct {
 	watch growthWatch
 }
 
-// Adjust takes the memory that the keyed state holds now, and returns the most that it may hold. That falls by a third
-// at each shortage, and rises slowly otherwise.
+// Adjust records held as the current memory of the keyed state, and returns the new ceiling. The ceiling drops to two
+// thirds of held at each shortage, and rises slowly otherwise.
 func (c *Ceiling) Adjust(held int64) int64 {
 	switch next := c.watch.due(held); {
 	case next == 0:

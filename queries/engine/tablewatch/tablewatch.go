@@ -14,15 +14,15 @@ import (
 	"leat/queries/spec"
 )
 
-// Cuts do not protect a job from all changes of a table. It may read the records as a stream, which has no cuts, and it
-// may name a label of an enum that reaches it through another query.
+// Cuts do not protect a job from every schema change. A job may read a table as a stream, which has no cuts. Or its
+// query may name an enum label that reaches it through another query.
 //
-// A source stores the description of a table before the first record that needs it, or together with that. So the job
-// reads without a check, and compares the descriptions before it ends an epoch. If they do not fit the plan, it gives
-// up the epoch, and waits until the query gets another plan or the change is undone.
+// A source stores the new description of a table no later than the first record that needs it. The job can therefore
+// read without checks, and compare the descriptions before each commit. If they do not fit the plan, it aborts the
+// epoch, and waits until the query gets another plan or the change is undone.
 //
-// A label may be renamed and get its name back while the job reads the records in between. So every change of a label
-// ends the job. The next one begins at a newer cut, and waits until the queries that it reads have passed the change.
+// A label may be renamed and renamed back while the job reads the records in between. Every change of a label therefore
+// ends the job. The next job begins at a newer cut, and waits until the queries that it reads have passed the change.
 
 // Watch compares a plan with the descriptions of its tables. The zero value has no tables.
 type Watch struct {
@@ -30,14 +30,14 @@ type Watch struct {
 	topics moments.Topics
 	docs   moments.Documents
 	tables []watchedTable
-	Change string // the result of the last comparison, see CutWait.Change
-	// fitted means that a comparison has found no change, and that the writers had the present labels then.
+	Change string // describes the mismatch that the last Check found; "" if there was none
+	// fitted is true once a Check has found that the tables fit, and that the queries read have the current labels.
 	fitted bool
 }
 
 type watchedTable struct {
 	topic          bus.Topic
-	shard, version uint64 // of the document
+	shard, version uint64 // of the document that describes the table
 	stored         tablestore.Table
 	present        *spec.SourceTable // nil if the table has no columns yet
 }
@@ -52,8 +52,9 @@ func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
 	return w
 }
 
-// Check reports whether a table does not fit the plan. Like Follower.describe, it compares such a table each
-// time.
+// Check reports whether the job has to abort its epoch because a table has changed. A table that does not fit is
+// compared again at every call, even if its description is the same, because the cause may be a sink that can be
+// deleted.
 func (w *Watch) Check() (changed bool, _ error) {
 	compare, relabeled := !w.fitted || w.Change != "", false
 	for i := range w.tables {
@@ -85,15 +86,15 @@ func (w *Watch) Check() (changed bool, _ error) {
 	return w.Change != "" || relabeled && len(w.plan.Strings()) > 0, nil
 }
 
-// laggingWriter describes a query that the job reads, and whose results may still have former labels. It returns "" if
-// there is none.
+// laggingWriter returns a message if the job reads a query whose results may still have old enum labels, and otherwise
+// "".
 func (w *Watch) laggingWriter() (string, error) {
 	for _, t := range w.tables {
 		if !leftForLabels(&t.stored) {
 			continue
 		}
 		for _, writer := range w.plan.Reads() {
-			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) { // or its clock may be another's
+			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) { // with several sources, WholeMs may be the time of another database
 				continue
 			}
 			results, err := w.topics.Partition(writer.Topic(), 0)
@@ -112,16 +113,16 @@ func (w *Watch) laggingWriter() (string, error) {
 	return "", nil
 }
 
-// leftForLabels reports whether the labels of a table may have changed since it last left the cut, and it has rows to
-// copy. Only then its readers are sure to commit a round after Table.LeftMs.
+// leftForLabels reports whether a table may have left the cut because its labels changed, and has rows to copy. Only
+// then are the queries over it certain to commit a round after Table.LeftMs.
 func leftForLabels(t *tablestore.Table) bool {
 	changed := t.LastStateFits != nil && !*t.LastStateFits
 	return t.LabelChanges != nil && changed && (t.State != tablestore.Following || t.Copied > 0)
 }
 
-// load updates a description, and reports whether its document has changed.
+// load reloads the description of a table, and reports whether it has changed.
 func (w *Watch) load(t *watchedTable) (newer bool, err error) {
-	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID { // the query that reads it fails
+	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID { // the topic was replaced, which fails the query that reads it
 		return false, nil
 	}
 	p, err := w.topics.Partition(t.topic.Name, 0)
