@@ -7,9 +7,9 @@ import (
 	"leat/queries/plan"
 )
 
-// AtCuts returns topics for a run that stores nothing. The tables of sources in the plan end at their newest cuts. Such
-// a run does not wait, so a table that is being copied has all of its records so far; incomplete has the topics
-// of those tables.
+// AtCuts wraps topics for a run that stores nothing, so that the tables of database sources in p end at their newest
+// cuts. It does not wait for a table that is still being copied. Such a table keeps all of its records so far, and its
+// topic is listed in incomplete.
 func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete []string, _ error) {
 	ends, incomplete, err := cuts.NewestEnds(p, topics, docs)
 	if err != nil {
@@ -18,7 +18,7 @@ func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete [
 	return endedTopics{topics, ends}, incomplete, nil
 }
 
-// endedTopics are topics of which some seem to end earlier than they do.
+// endedTopics hides the records of some topics from a given offset on.
 type endedTopics struct {
 	Topics
 	ends map[string]log.Offset

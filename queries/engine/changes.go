@@ -24,12 +24,12 @@ type changes struct {
 	consistent func() bool // see CatchUp.IsConsistent
 	pending    bool        // rows have been used since changes were emitted
 	last       time.Time   // time at which changes were last emitted
-	// backoff is the least interval after last. It keeps changes that read a whole group from disk from taking more than
-	// half of the job's time.
+	// backoff is the minimum interval between emissions. It keeps changes that read a whole group from disk from taking
+	// more than half of the job's time.
 	backoff time.Duration
 }
 
-// noteEmitted is called when all changes have been emitted. For rescanned see flow.takeRescanned.
+// noteEmitted records that all changes have been emitted, starting at began. rescanned comes from flow.takeRescanned.
 func (c *changes) noteEmitted(began time.Time, rescanned bool) {
 	c.pending, c.last, c.backoff = false, c.clock.Now(), 0
 	if rescanned && !c.plan.FollowsCuts() { // the readers of such a query wait for the changes of each cut
@@ -50,7 +50,7 @@ func (c *changes) left() time.Duration {
 	return c.last.Add(every).Sub(c.clock.Now())
 }
 
-// timer fires when changes are due while there is nothing to read; nil if there are none.
+// timer returns a channel that fires when changes are due, or nil if there are none.
 func (c *changes) timer() <-chan time.Time {
 	if !c.held() || !c.consistent() {
 		return nil

@@ -48,7 +48,7 @@ type claimEnv struct {
 	cutScope  func(context.Context) cuts.Scope // see Job.currentScope
 }
 
-// claimer claims the query of a job. It keeps what it has found out about the sources at that moment.
+// claimer claims the query of a job, and keeps what it learned about the sources during the claim.
 type claimer struct {
 	claimEnv
 	deletions []log.Offset // by source: Partition.Deletions; nil for streams
@@ -56,8 +56,8 @@ type claimer struct {
 	scope     cuts.Scope
 }
 
-// run loads the checkpoint, or makes the first one, and claims the query unless it has completed. The store has that
-// checkpoint afterwards.
+// run loads the checkpoint, or creates the first one, and claims the query unless it has completed. Afterwards that
+// checkpoint is in store.Saved.
 func (c *claimer) run(ctx context.Context) error {
 	if err := c.store.CreateLogs(ctx); err != nil {
 		return err
@@ -116,7 +116,8 @@ func (c *claimer) try(ctx context.Context) error {
 	return c.store.Commit(ctx, next, bus.Txn{})
 }
 
-// setRounds makes a checkpoint say which rounds the job has. If the query had none, its results so far count as one.
+// setRounds initializes the fields of next that describe rounds. If the query had no rounds so far, its existing
+// results count as one.
 func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 	next.Inputs, next.WithoutSource = c.plan.Topics(), c.scope.Some && !c.plan.FollowsSource()
 	if !c.scope.Total || !c.plan.IsInStep() {
@@ -135,8 +136,8 @@ func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 	return nil
 }
 
-// checkOrigin returns an error if the state has been deferred with another plan. That can happen to a caller who has
-// looked at the checkpoint while an earlier job was still committing, and who should then try again.
+// checkOrigin returns an error if the state was deferred under another plan. That happens if the caller read the
+// checkpoint while an earlier job was still committing. The caller should then retry.
 func (c *claimer) checkOrigin() error {
 	if d := c.store.Saved.Deferred; d != nil && !bytes.Equal(d.Origin, c.origin) {
 		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
@@ -145,7 +146,7 @@ func (c *claimer) checkOrigin() error {
 	return nil
 }
 
-// readsAgain reports whether a partition of a table is read from its first record on once more.
+// readsAgain reports whether checkpoint c has a table partition that is being reread from its first record.
 func readsAgain(c *checkpoint.Checkpoint) bool {
 	return c.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Again != nil })
 }
@@ -176,7 +177,7 @@ func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
 	return nil
 }
 
-// skipDeletedSince moves a source partition of the saved epoch past deleted records, to the offset first. read is the
+// skipDeletedSince moves one partition in the deferred state d past deleted records, to offset first. read is the
 // offset of that partition in the checkpoint. d may be nil.
 func skipDeletedSince(d *checkpoint.DeferredState, source, partition int, read, first log.Offset) {
 	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {

@@ -2,15 +2,15 @@ package engine
 
 import "context"
 
-// While several partitions have a backlog, a step has only one batch of one of them. Its watermark would release so few
-// rows that the workers spend much of their time waiting for each other. So the operators get the watermark once for
-// several steps. That is the same as a watermark that jumps, so the results do not change.
+// While several partitions have a backlog, a step processes only one batch of one partition. Its watermark would
+// release so few rows that the workers would spend much of their time waiting for each other. The watermarks of several
+// steps are therefore coalesced. To the operators this looks like a watermark that jumps, so the results do not change.
 
 // The operators get the watermark after coalescedBatches times Options.BatchRows rows, or after maxCoalescedSteps steps
 // if the records are large.
 const coalescedBatches, maxCoalescedSteps = 2, 8
 
-// coalescedSteps are the steps whose watermark the operators have not got.
+// coalescedSteps counts the steps and rows since the operators last got a watermark.
 type coalescedSteps struct{ steps, rows int64 }
 
 func (g *coalescedSteps) add(rows int64) { g.steps, g.rows = g.steps+1, g.rows+rows }

@@ -12,16 +12,16 @@ import (
 	"leat/queries/results/output"
 )
 
-// A commit ends an epoch. The job continues with the next epochs while the store writes it, see pipeline.go.
+// A commit ends an epoch. The job continues with the next epochs while package epochstore writes it.
 //
 // Invariants:
 //
-//  1. The output of an epoch, its changes of the state and its checkpoint become durable together, or not at all.
-//  2. The inputs are checked after the last record of the epoch has been read. If that fails, nothing is written.
-//  3. A commit that writes state begins only when all earlier ones are durable. One without state need not wait for
-//     them during a backlog.
+//  1. The output of an epoch, its state changes and its checkpoint become durable together, or not at all.
+//  2. The inputs are checked after the last record of the epoch has been read. If the check fails, nothing is written.
+//  3. A commit that writes state begins only when all earlier commits are durable. During a backlog, a commit without
+//     state need not wait for them.
 //  4. Idle markers take effect only when they are durable. A bounded run ends only when its last epoch is durable.
-//  5. A skipped epoch gets no number. The next commit continues its checkpoint, and so includes it.
+//  5. A skipped epoch gets no number. The next commit continues from its checkpoint, and so includes it.
 
 // lastCommitTime limits how long a job that is being stopped tries to commit the epochs that it has skipped.
 const lastCommitTime = time.Second
@@ -41,7 +41,7 @@ type commitEnv struct {
 	snapshot     func(context.Context, *checkpoint.Checkpoint) (bus.Txn, error)
 	applyMarkers func()
 
-	isBehind func() bool                // more epochs follow at once
+	isBehind func() bool                // more epochs will follow immediately
 	help     func(done <-chan struct{}) // may do other work until done is closed
 	report   func(activity.Phase)
 }
@@ -131,7 +131,7 @@ func (c *committer) commitState(ctx context.Context) error {
 	return c.commit(ctx, false)
 }
 
-// finish waits until no more than most commits are pending. It also takes note of the others that are durable.
+// finish waits until no more than most commits are pending. It also finishes any others that are already durable.
 func (c *committer) finish(most int) error {
 	for s := c.store; s.NumPending() > most || s.CanFinishOldest(); {
 		if err := s.FinishOldest(); err != nil {
@@ -160,8 +160,8 @@ func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
 	return nil
 }
 
-// saveSkipped is called when the job is stopped or has failed. The status has shown the records of skipped epochs as
-// read, so they may be deleted, and a query that is resumed or edited must not read them again.
+// saveSkipped commits the skipped epochs when the job is stopped or has failed. The status has reported their records
+// as read, so the user may delete them, and a resumed or edited query must not need them again.
 func (c *committer) saveSkipped(ctx context.Context) error {
 	if c.skipped == nil {
 		return nil

@@ -14,21 +14,21 @@ import (
 	"leat/queries/engine/input"
 )
 
-// During a backlog, most of the state that an epoch would write is gone or replaced a few seconds later. So a job with
-// a repeatable plan defers it: the epoch commits its results and offsets, and the state is saved only once in
-// Options.SaveInterval. A job that starts from such a checkpoint restores the saved state and processes the records
-// after it again, see recompute.go.
+// During a backlog, most of the state that an epoch would write is deleted or replaced a few seconds later. A job with
+// a repeatable plan therefore defers its state: epochs commit their results and offsets, but the state is saved only
+// once per Options.SaveInterval. A job that starts from such a checkpoint restores the saved state, and processes the
+// later records again, see recompute.go.
 //
 // Invariants:
 //
-//  1. A checkpoint has a Deferred if and only if the logs of the state are behind it.
-//  2. What has happened since the last save follows from the records alone. So the state is saved together with new
-//     idle markers, and with rejected rows that a second run might order or judge differently.
+//  1. A checkpoint has a Deferred if and only if the saved state is behind it.
+//  2. Everything since the last save can be recomputed from the records alone. The state is therefore saved together
+//     with new idle markers, and with rejected rows that a second run might order or classify differently.
 //  3. The state is saved before the job rests, evicts keyed state or completes. It is also saved when the job is
-//     stopped, and before it fails because records have been deleted. After other failures it is computed again,
-//     see Job.SaveDeferred.
+//     stopped, and before it fails because records have been deleted. After other failures it is recomputed, see
+//     Job.SaveDeferred.
 
-// addValues continues a CRC-32C with the values of the first records of a block.
+// addValues updates the CRC-32C checksum with the values of the first records records in the block of.
 func addValues(checksum uint32, of log.Block, records int) uint32 {
 	table, cursor := crc32.MakeTable(crc32.Castagnoli), of.Records(0, 0)
 	for range records {
@@ -53,7 +53,7 @@ type deferralEnv struct {
 type deferral struct {
 	deferralEnv
 	enabled  bool
-	since    time.Time // when the work began whose state has not been saved
+	since    time.Time // when the first epoch with unsaved state began
 	mustSave bool      // the next commit has to save the state
 
 	// unsaved is true from before a commit without the state until the next save is durable. Another goroutine reads it
@@ -78,7 +78,7 @@ func (d *deferral) isPossible() bool {
 
 // enable is called when the operators have been restored. overlaps says that commits may overlap.
 func (d *deferral) enable(overlaps bool) {
-	// When a guided source stops being guided depends on timing, and it changes which rows are late.
+	// The end of guidance depends on timing and changes which rows are late, so it could not be recomputed.
 	guided := d.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
 	d.enabled = d.flow.stateful && overlaps && !guided && d.isPossible()
 }
@@ -100,8 +100,8 @@ func (d *deferral) isAllowed() bool {
 	return (d.flow.hasBacklog() || from.Bounded()) && !slices.ContainsFunc(from.Readers, d.cannotReplay)
 }
 
-// cannotReplay reports whether a later job could not read the same records of a partition since the last save.
-// Compaction removes other records on each replica. A deletion may have been decided before the state was deferred.
+// cannotReplay reports whether a later job might be unable to read the same records of a partition since the last save.
+// Compaction removes different records on each replica, and retention may have deleted records already.
 func (d *deferral) cannotReplay(r *input.Reader) bool {
 	saved := d.latest().Sources
 	if d.isActive() {
@@ -133,12 +133,12 @@ func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 	return &state
 }
 
-// noteSaves is called when commits have become durable.
+// noteSaves updates unsaved. It is called when commits have become durable.
 func (d *deferral) noteSaves() { d.unsaved.Store(d.saved.Deferred != nil || d.isActive()) }
 
-// withTimeToSave returns the context for the work of a job. It ends with ctx, unless the job has state to save: the operators
-// cannot be saved once they have been interrupted. The job then has maxSaveTime to find out from stopped that it should
-// end. Call release when it has.
+// withTimeToSave returns the context for the job's work. It normally ends with ctx. But interrupted operators cannot be
+// saved, so if the job has unsaved state, it ends up to maxSaveTime later. In that time the job learns from stopped
+// that it should save its state and end. Call release once the job has ended.
 func (d *deferral) withTimeToSave(ctx context.Context) (work context.Context, release func()) {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	done := make(chan struct{})

@@ -6,14 +6,14 @@ import (
 )
 
 // Another query may read the results of this one. It gets event times and watermarks from the stamps of the rows, see
-// output.AppendStamp. They are always written, because a reader also reads the rows from before it was created. When no
-// row follows, it takes the watermark from the Frontier, see upstream. So a job that has readers keeps its watermark
-// moving, and commits it, even if none of its own rows waits for it.
+// output.AppendStamp. Stamps are always written, because a reader also reads rows from before it was created. When no
+// further row comes, the reader takes the watermark from the checkpoint's Frontier. A job with readers therefore keeps
+// advancing and committing its watermark, even if none of its own rows waits for it.
 //
 // Invariants:
 //
 //  1. Once a job has had a reader, it behaves as if it had one until it ends.
-//  2. A job does not come to rest with a watermark that its readers wait for and its checkpoint lacks.
+//  2. A job does not rest while its checkpoint lacks a watermark that its readers wait for.
 
 // downstream says whether other queries read the rows of a job, and what they need from it.
 type downstream struct {
@@ -40,8 +40,8 @@ func (r *downstream) useCheckpoints() bool { return r.topic || r.exist }
 // waitForWatermark reports whether a reader of the results needs the watermark of the job to move.
 func (r *downstream) waitForWatermark() bool { return r.exist && !r.changes }
 
-// lackWatermark reports whether the job has acted on a watermark that other queries need and a checkpoint does not
-// have. That happens when the watermark moves without any output.
+// lackWatermark reports whether other queries need the watermark advanced, and the checkpoint last does not have it.
+// That happens when the watermark moves without any output.
 func (r *downstream) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpoint) bool {
 	return (r.topic || r.waitForWatermark()) && advanced != dataflow.MinTime &&
 		(last.Advanced == nil || *last.Advanced < int64(advanced))

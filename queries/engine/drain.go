@@ -35,7 +35,7 @@ type drainEnv struct {
 type drainer struct {
 	drainEnv
 	output epoch.Buffer
-	active bool // drain is running, so more epochs follow at once
+	active bool // drain is running, so more epochs will follow immediately
 }
 
 // drain calls emit until the operators hold no more output, over as many epochs as that takes.
@@ -93,6 +93,6 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 	}
 }
 
-// drainedBytes is the output after which an epoch ends while operators hold more. It is more than that at which an
-// epoch is due, because the state of a window that has been emitted need not be saved.
+// drainedBytes returns the output size at which an epoch ends while the operators have more to emit. It exceeds the
+// usual size of an epoch, because a longer epoch need not save the state of the windows that it has emitted.
 func (d *drainer) drainedBytes() int { return d.flow.options.EpochBytes * 3 / 2 }

@@ -97,8 +97,8 @@ func (f *flow) setSources(
 	}
 }
 
-// releasableBytes returns the memory of the state that watermarks release: all but that of the nodes in endless. It
-// includes what operators have cached, because that counts against the limits too.
+// releasableBytes returns the memory of the state that watermarks release, which excludes the nodes in endless. It
+// includes the caches of the operators, because those count against the limits too.
 func (f *flow) releasableBytes() int64 {
 	_, held := f.graph.Cached()
 	held += f.graph.StateBytes()
@@ -128,7 +128,7 @@ func (f *flow) hasUnstableDeadLetters() bool {
 	return f.plan.Unnests
 }
 
-// passEarly moves the changes that the operators hold as far on as is possible without writing any.
+// passEarly pushes the operators' pending changes as far down the graph as possible without writing any results.
 func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 	if f.gathers > 0 {
 		return f.graph.ChangesBefore(f.gathers, sink)

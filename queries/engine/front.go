@@ -11,11 +11,11 @@ import (
 	"leat/queries/engine/input"
 )
 
-// front is a batch that has been read ahead, with the memory in which a worker prepares it: see dataflow.Front. It
-// belongs to that worker until prepared is closed, and then to the job.
+// front is a batch that has been read ahead, with the copy of the graph in which a worker prepares it, see
+// dataflow.Front. It belongs to that worker until prepared is closed, and then to the job.
 //
-// The job does not have to use what has been prepared. If that has failed, or has been done with another idle marker,
-// it processes the records itself, and so reports an error if it recurs.
+// The job need not use the prepared results. If the preparation has failed, or used an outdated idle marker, the job
+// processes the records itself, and reports the error if it recurs.
 type front struct {
 	input.Batch
 	memory   *readBuffer // has the records
@@ -40,7 +40,7 @@ type frontDecoder struct {
 	framed codecs.FramedDecoder // nil if the decoder needs no preparation
 }
 
-// timeRule is what decides the watermarks of a partition besides its records.
+// timeRule holds what determines the watermarks of a partition apart from its records.
 type timeRule struct {
 	mark   dataflow.Time // the last idle marker
 	guided bool
@@ -50,12 +50,12 @@ func (f *flow) timeRule(source int) timeRule {
 	return timeRule{f.sources.Times[source].Mark(source), f.sources.Readers[source].Guided}
 }
 
-// timeRelay passes the progress of event time in a partition from one batch to the next. A batch waits only for the one
-// before it, which another worker has begun earlier.
+// timeRelay passes a partition's event time from one batch to the next. A batch waits only for its predecessor, which
+// another worker has started earlier.
 type timeRelay struct {
 	done     chan struct{} // closed when the other fields are set
 	progress operators.TimeProgress
-	known    bool // false if a batch has not got as far as its event times
+	known    bool // false if the batch failed before its event times were computed
 }
 
 func newTimeRelay() *timeRelay { return &timeRelay{done: make(chan struct{})} }
@@ -108,10 +108,10 @@ func (f *front) prepare(ctx context.Context, of *flow, a *aheadQueue) {
 	err := f.graph.Prepare(f.ForOperators(f.source, operators.MaxElements), o)
 	o.Enter(0)
 	o.DivideTime(of.crew.Len())
-	f.usable = err == nil && ctx.Err() == nil // expressions may have been stopped, and their rows are no dead letters
+	f.usable = err == nil && ctx.Err() == nil // canceled expressions must not turn rows into dead letters
 }
 
-// decode returns false if a schema is missing.
+// decode decodes the records of the front. It returns false if a schema is missing.
 func (f *front) decode(ctx context.Context, a *aheadQueue) bool {
 	d := &f.decoders[a.input]
 	if d.Decoder == nil {

@@ -11,14 +11,14 @@ import (
 	"leat/queries/results/output"
 )
 
-// maxProbes limits the event times from which HighestBefore estimates.
+// maxProbes limits the number of event times that HighestBefore samples.
 const maxProbes = 1000
 
-// HighestBefore estimates the highest event time of the records before an offset, which may have been deleted, in a
-// partition of a plan with one source. It is MaxTime if no later record has an event time.
+// HighestBefore estimates the highest event time among the records before offset from, which may have been deleted. The
+// plan must have one source. The result is MaxTime if no later record has an event time.
 //
-// A record that is not late is at most the watermark delay older than any record before it. The first one may be late,
-// so the estimate uses a hundredth of the partition.
+// A record that is not late is at most the watermark delay older than any earlier record. Since the first record may be
+// late, the estimate samples a hundredth of the remaining records.
 func HighestBefore(
 	ctx context.Context, topics Topics, values Values, p *plan.Plan, partition int32, from log.Offset,
 ) (dataflow.Time, error) {

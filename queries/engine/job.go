@@ -57,11 +57,11 @@ type Config struct {
 	Options Options
 	Budget  *statebudget.Budget // memory limit for state, shared with other jobs; nil = none
 	Feeds   *feeds.Cache        // decoded records that jobs share; nil = none
-	// Admission limits the memory for buffers, shared with other jobs; nil = no limit. It excludes ReadOnce.
+	// Admission limits the memory for buffers, shared with other jobs; nil = no limit. It must be nil if ReadOnce is set.
 	Admission *admission.Controller
 	// Turns limits how often the job commits once it has caught up; nil = it commits whenever records have come.
 	Turns Turns
-	// Yields reports whether the job gives up its part of the budget when others need it; nil = never.
+	// Yields reports whether other jobs may take this job's part of the budget; nil = never.
 	Yields func() bool
 	// Report is called by the goroutine of the job at every change of its phase, and after each epoch. It must not block.
 	Report func(activity.Activity)
@@ -170,7 +170,7 @@ func (j *Job) SaveDeferred(ctx context.Context) error {
 	return nil
 }
 
-// runUntil is Run for a job that also ends with the error of stopped, once its state has been saved.
+// runUntil is like Run, but also ends when stopped returns an error, once the state has been saved.
 func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	work := ctx
 	j.deferral.stopped = stopped
@@ -274,7 +274,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 	}
 }
 
-// stopIfAsked ends a job that has been stopped, and first saves its state if that is behind.
+// stopIfAsked returns an error if the job has been stopped. It first saves any deferred state.
 func (j *Job) stopIfAsked(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -309,7 +309,7 @@ func (j *Job) grow(ctx context.Context) error {
 	return j.open(ctx)
 }
 
-// evictIfNeeded moves state to disk if it takes more memory than it may. The epoch ends if it has changed the state.
+// evictIfNeeded moves state to disk if it exceeds its memory allowance. Unsaved changes are committed first.
 func (j *Job) evictIfNeeded(ctx context.Context) error {
 	k := j.keyed
 	k.FollowVersion()
@@ -350,7 +350,7 @@ func (j *Job) pause(ctx context.Context) error {
 	return j.lease.duringOutput(ctx)
 }
 
-// largeBacklogs is the multiple of Options.Backlog from which a stream does not stop at cuts.
+// A stream does not stop at cuts while it has more than largeBacklogs times Options.Backlog unread records.
 const largeBacklogs = 4
 
 // followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when a
@@ -388,8 +388,8 @@ func (j *Job) stopWorkers() {
 	}
 }
 
-// explainLoss replaces an error by the loss of a source topic that caused it. If all topics
-// exist, a partition that its shard does not know has yet to be opened.
+// explainLoss replaces a NotFound error by a clearer one if a source topic has been deleted. If all topics exist, an
+// unknown partition has just not been opened yet, and the error becomes retryable.
 func (j *Job) explainLoss(err error) error {
 	f := fault.As(err)
 	if f == nil || f.Kind != fault.NotFound {
@@ -405,7 +405,7 @@ func (j *Job) explainLoss(err error) error {
 	return err
 }
 
-// ErrTablesChanged ends a job that has given up an epoch. The next job can begin at once.
+// ErrTablesChanged ends a job that has aborted its epoch because a table changed. The next job can start immediately.
 var ErrTablesChanged error = fault.New(fault.Unavailable, "not_ready", "a table of the query has changed")
 
 // tableCheck is the time between two comparisons while a job waits.
@@ -420,8 +420,8 @@ func (j *Job) checkTables() error {
 	return err
 }
 
-// awaitTables is called with the result of a run, which has released its state. If a change of a table is the cause, it
-// returns only when ctx ends or the tables fit again.
+// awaitTables returns the error of a run that has ended with cause, and has released its state. If a table has changed,
+// it first waits until the tables fit the plan again, or ctx ends.
 func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
 		return cause
@@ -437,7 +437,7 @@ func (j *Job) awaitTables(ctx context.Context, cause error) error {
 	return cause
 }
 
-// momentsBecameAvailable reports whether the last node has got moments since the job began.
+// momentsBecameAvailable reports whether all nodes now support moments, which they did not when the job began.
 func (j *Job) momentsBecameAvailable(ctx context.Context) bool {
 	return j.scope.AwaitsMoments && j.finder.HasMoments(ctx)
 }

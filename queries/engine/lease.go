@@ -30,7 +30,7 @@ const (
 	crowdedDivisor = 4
 )
 
-// leaseEnv is what a workspace needs from its job.
+// leaseEnv is what a leaseHolder needs from its job.
 type leaseEnv struct {
 	flow          *flow
 	epoch         *epoch.Output
@@ -45,7 +45,7 @@ type leaseEnv struct {
 // leaseHolder acquires and yields flow.lease.
 type leaseHolder struct {
 	leaseEnv
-	mustStep bool // it has waited for the next step, so it does not yield before that
+	mustStep bool // it has waited for the lease, so it takes a step before it yields again
 }
 
 func (w *leaseHolder) bytes() int64 {
@@ -92,7 +92,7 @@ func (w *leaseHolder) beforeStep(ctx context.Context) (interrupted bool, err err
 		return true, err
 	}
 	w.mustStep = true
-	return true, w.queue(ctx, work, 0, w.flow.account.Pressure()) // state can spill only in a turn
+	return true, w.queue(ctx, work, 0, w.flow.account.Pressure()) // spilling needs the lease too
 }
 
 // beforeDisk acquires the lease before state moves to or from the disk.
@@ -144,7 +144,8 @@ func (w *leaseHolder) endEpoch(ctx context.Context) error {
 	return w.commits.commitState(ctx)
 }
 
-// queue frees the buffers, and waits for the next turn unless the work is small. The operators keep suspended bytes.
+// queue frees the buffers, and waits for the lease unless the work is small. suspended is the memory that the operators
+// keep in the meantime.
 func (w *leaseHolder) queue(ctx context.Context, work admission.Work, suspended int64, hurry <-chan struct{}) error {
 	if err := w.commits.finish(0); err != nil {
 		return err

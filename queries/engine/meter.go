@@ -13,7 +13,7 @@ const (
 	meteredCellBytes   = 32
 	// maxForecastBytes limits the estimate of read buffers that do not exist yet. The job may never need them.
 	maxForecastBytes = 2 << 20
-	// outputCopies is how often the output is in memory: in the last operator, a worker, the epoch and its commit.
+	// outputCopies is the number of copies of the output: in the last operator, a worker, the epoch and its commit.
 	outputCopies = 4
 )
 
@@ -23,7 +23,7 @@ type jobMeter struct {
 	input, output int64 // bytes
 }
 
-// set reports the memory of a job whose state has a size. The state has spare capacity, and grows by copying.
+// set reports the job's memory, given the size of its state. It adds a quarter for spare capacity and for growth.
 func (m *jobMeter) set(state int64) error {
 	return m.report(meteredJobBytes + m.input + m.output + state + state/4)
 }

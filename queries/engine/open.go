@@ -112,7 +112,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 		Clock:    func() dataflow.Time { return min(j.time.Limit(), j.cuts.ClockOfAll(j.plan.Sources)) },
 		Tables:   j.tables,
 	}, saved, p.Next)
-	if j.plan.StopOnError && !j.scope.Stream { // a row that only a part of a transaction has must not stop the query
+	if j.plan.StopOnError && !j.scope.Stream { // half of a database transaction must not stop the query
 		j.flow.gathers = 0
 	}
 	config := cuts.FollowerConfig{Topics: j.topics, Docs: j.docs, Finder: j.finder, Clock: j.clock, Pinned: pinned}

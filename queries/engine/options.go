@@ -14,13 +14,13 @@ import (
 // Options tune a job. They affect speed, memory and how much is repeated after a crash, but never
 // results. Zero values stand for the defaults.
 type Options struct {
-	BatchRows  int // rows a batch has at most: 4096
-	BatchBytes int // bytes of records a batch has at most, unless it is a single one: 512 KiB
+	BatchRows  int // maximum rows in a batch: 4096
+	BatchBytes int // maximum bytes in a batch of several records: 512 KiB
 	ReadBytes  int // bytes read at once from a partition: 256 KiB, less with many partitions
 
-	EpochRows     int           // most rows of an epoch: 524288
-	EpochBytes    int           // most bytes of its output or changed state: 1 MiB
-	EpochInterval time.Duration // or so much time: 200 ms
+	EpochRows     int           // maximum rows in an epoch: 524288
+	EpochBytes    int           // maximum bytes of its output or changed state: 1 MiB
+	EpochInterval time.Duration // its usual maximum duration: 200 ms
 
 	// Commits is how many epochs may wait for the log during a backlog, if they write no state. Default: 4.
 	Commits int
@@ -31,9 +31,8 @@ type Options struct {
 	// SharedRows is the number of rows from which an operator shares a piece of work with the other workers. Default:
 	// 256.
 	SharedRows int
-	// Backlog is how many records must be left in a partition for other processors to read and
-	// decode ahead of the job. At the end of a partition they belong to the producers. Default:
-	// 16384.
+	// Backlog is the number of unread records in a partition from which workers read and decode ahead. With fewer, the
+	// processors are left to the producers. Default: 16384.
 	Backlog int
 	// SharedBacklog is how many records must be left in a partition for the job to share their decoding with other
 	// queries. Near the end of a partition, each shared chunk would have only the few records that its first reader
@@ -51,7 +50,7 @@ type Options struct {
 
 	StateChunkBytes int   // changed state above this size is written in separate transactions: 256 KiB
 	StateLogBytes   int64 // the state log may grow to it, or 4 times the live state: 1 MiB
-	// RewriteBytes, if not 0, makes the job rewrite the state log all the time, with so many bytes in each epoch.
+	// RewriteBytes, if not 0, makes the job rewrite the state log continuously, this many bytes per epoch.
 	RewriteBytes int64
 
 	// SaveInterval is how long a job with a backlog may commit its results without its state, if its plan is repeatable.
@@ -113,7 +112,7 @@ func setDefault[T int | int64](n *T, value T) {
 	}
 }
 
-// Limit returns the memory that the state of a query may take, apart from the budget.
+// stateLimit returns the memory limit of a query's state, regardless of the node's budget.
 func (o *Options) stateLimit(of *plan.Plan) int64 {
 	limit := int64(statebudget.NoLimit)
 	if of.MaxStateBytes > 0 {

@@ -15,10 +15,10 @@ const (
 	// written, so an epoch should have room for several times the rows that wait for the watermark.
 	residentFactor = 32
 
-	// While a job has a backlog, it works snapshotFactor times as long between two snapshots as the last one took, up to
-	// maxIntervalFactor times the usual interval. Otherwise a state in which most entries change all the time, such as
-	// many sets, would take longer to save than to compute. The logs take several times as long as the snapshot itself
-	// to write it.
+	// During a backlog, the time between two snapshots is snapshotFactor times the duration of the last one, up to
+	// maxIntervalFactor times the usual interval. Otherwise a state whose entries change all the time, such as many sets,
+	// would take longer to save than to compute. Writing a snapshot to the logs takes several times as long as encoding
+	// it.
 	snapshotFactor    = 30
 	maxIntervalFactor = 10
 )
@@ -74,8 +74,8 @@ func (p *pacer) mostKeyedBytes() int64 {
 	return min(changedFactor*resident, int64(residentFactor*p.flow.options.EpochBytes))
 }
 
-// noteSnapshot records how long a commit has taken to encode the state. An epoch that only continues the output of the
-// one before counts together with that.
+// noteSnapshot records how long a commit took to encode the state. If the epoch read no records, and only continued the
+// output of the previous one, their times are added.
 func (p *pacer) noteSnapshot(took time.Duration) {
 	if p.epoch.Read > 0 {
 		p.snapshotTime = 0
@@ -83,7 +83,7 @@ func (p *pacer) noteSnapshot(took time.Duration) {
 	p.snapshotTime += took
 }
 
-// shortestEpoch returns how long an epoch lasts at least, unless it is full.
+// shortestEpoch returns the minimum duration of an epoch that is not full.
 func (p *pacer) shortestEpoch() time.Duration {
 	if !p.flow.hasBacklog() {
 		return 0

@@ -1,5 +1,14 @@
-// Package engine runs the plan of a query. A Job reads the partitions of its sources, drives the
-// operators, and commits their output together with a checkpoint, epoch by epoch.
+// Package engine runs the plan of a query. A Job reads the partitions of its sources, drives the operators, and commits
+// their output together with a checkpoint.
+//
+// A step is one turn of the job's loop, which processes a few batches. An epoch is the work between two commits. This
+// package has the loop, the workers, and the decisions about when to commit. The other parts of a job are packages:
+//
+//   - input reads the source partitions.
+//   - eventtime advances watermarks and now() when no records arrive.
+//   - cuts decides when the inputs are consistent, and tablewatch notices schema changes.
+//   - epoch collects the output, and epochstore commits it.
+//   - state saves, restores and spills the operators' state, and statebudget limits its memory.
 package engine
 
 import (
@@ -26,10 +35,9 @@ type SourceTopics interface {
 // Topics is the replicated log. Errors are faults.
 type Topics interface {
 	SourceTopics
-	// Quiet returns how many ms are missing until the partition has had no append for a span of
-	// log time; 0 or less if that is the case. A partition without records counts from the
-	// creation of its topic. end is the end of the partition, at least as recent as the answer.
-	// If nothing else moves log time, Quiet does.
+	// Quiet returns how many ms remain until the partition has had no append for spanMs of log time, or at most 0 if that
+	// is already so. A partition without records counts from the creation of its topic. end is the end offset of the
+	// partition, at least as recent as the answer. If nothing else advances the log time, Quiet does.
 	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
 	// LogTimes returns the end of each partition of a topic with the log time up to which it is complete there. If
 	// nothing else moves log time, LogTimes does, but only once the clock of the shard has reached wantMs.
@@ -69,7 +77,7 @@ type Copy interface {
 	// Open returns the keyedlog.End.Next of the last epoch that the copy has, which is not below the first offset of the
 	// log. It returns 0 if there is no such copy. The copy may also have some entries of later epochs.
 	Open(ctx context.Context) (log.Offset, error)
-	// Advance returns when the copy has the epoch that ends at an offset. It makes the copy if there is none.
+	// Advance returns once the copy includes the epoch that ends at offset next. It creates the copy if there is none.
 	Advance(ctx context.Context, next log.Offset) error
 	// Release is called when the job no longer uses the copy. All cursors have been closed.
 	Release()

@@ -43,7 +43,8 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if interrupted, err := j.lease.beforeStep(ctx); interrupted {
 		return err
 	}
-	if j.topicWatch.HasNewPartitions() { // the job may have waited since its last check, and these rows would move the watermark
+	// Partitions may have been added while the job waited. They must be added before the watermark moves.
+	if j.topicWatch.HasNewPartitions() {
 		return nil
 	}
 	before := j.epoch.Rows.In
@@ -171,7 +172,7 @@ func (j *Job) take(ctx context.Context, source int, o *epoch.Buffer) error {
 	if j.flow.sources.MarkProcessed(source) { // perhaps past hidden records only
 		j.epoch.Counted = true
 		j.catchUp.NoteRead()
-		// Readers judge a query that is in step by its offsets. But after a gap, its results may lack changes.
+		// Readers of a query that follows moments go by its offsets, but after a gap its results may lack changes.
 		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.Saved.Inputs != nil
 	}
 	ended, err := j.flow.sources.EndReread(source)
@@ -179,9 +180,9 @@ func (j *Job) take(ctx context.Context, source int, o *epoch.Buffer) error {
 	return err
 }
 
-// saveBeforeLoss is called when a step has failed. If that is only because its next records have been deleted, the
-// operators are intact, and the records since the last save are gone too. So it commits what the workers have done,
-// together with the state.
+// saveBeforeLoss is called when a step has failed. If the only cause is that the next records have been deleted, the
+// operators are intact, but their state could not be recomputed. It therefore commits the workers' output together with
+// the state.
 func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
 	if j.transient || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {

@@ -8,11 +8,11 @@ import (
 	"leat/queries/engine/epoch"
 )
 
-// Committing an epoch without output only saves reading its records again after a crash. So a job that has caught up
-// commits such epochs at a limited rate.
+// The only benefit of committing an epoch without output is that its records are not read again after a crash. A job
+// that has caught up therefore limits the rate of such commits.
 //
-// An epoch is quiet if it has not changed the state either, as when no record matches the filter of an alarm. Between
-// commits its checkpoint stays in memory, where the status of the query finds it.
+// An epoch is quiet if it has not changed the state either, as when no record matches the filter of an alarm. Most
+// quiet epochs are skipped: their checkpoint stays in memory, where the status of the query finds it.
 //
 // An epoch that has changed the state, as in an open window, is extended by the next records instead. The status does
 // not show its records as read, because they must not be deleted before the state is durable.
@@ -102,7 +102,7 @@ func (q *quietEpochs) hurry() {
 	}
 }
 
-// untilCommit returns the time until the extended epoch or the skipped ones have to be committed; false if there are none.
+// untilCommit returns the time left until an extended or skipped epoch must be committed, and false if there is none.
 func (q *quietEpochs) untilCommit() (time.Duration, bool) {
 	if q.epoch.Extended {
 		return q.left(), true
@@ -116,7 +116,7 @@ func (q *quietEpochs) needsCommit() bool {
 	return owed && left <= 0
 }
 
-// timer fires when owesCommit becomes true; nil if it never does.
+// timer returns a channel that fires when needsCommit becomes true, or nil if it never will.
 func (q *quietEpochs) timer() <-chan time.Time {
 	left, owed := q.untilCommit()
 	if !owed {

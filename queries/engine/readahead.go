@@ -12,28 +12,27 @@ import (
 	"leat/queries/plan"
 )
 
-// While a partition has a backlog, the workers of a job read its next batches and prepare them, see front. They do that
-// whenever the job has no task for them. The job takes the batches in the order of the log, and its scheduler still
-// decides which partition comes next. So reading ahead changes neither the results nor their order. A record is read
-// twice only if the job has to give up its buffers.
+// While a partition has a backlog, idle workers read its next batches and prepare them, see front. The job takes the
+// batches in log order, and its scheduler still decides which partition comes next. Reading ahead therefore changes
+// neither the results nor their order. A record is read twice only if the job has to free its buffers.
 
-// aheadState is what limits reading ahead, see Keyed.
+// aheadState is the part of state.Keyed that limits reading ahead.
 type aheadState interface {
 	RowsOfWideState() int
 	IsOnDisk() bool
 }
 
-// readAhead has the partitions of a job that are being read ahead.
+// readAhead manages the partitions of a job that are being read ahead.
 type readAhead struct {
 	flow   *flow
 	state  aheadState // only the job calls it
 	ctx    context.Context
 	cancel context.CancelFunc
-	// admitted: the budget counts the job among those that read ahead. Only the job uses it.
+	// admitted is true while the budget counts the job as reading ahead. Only the job's goroutine uses it.
 	admitted   bool
 	smallLease bool // the lease has room for only a few fronts
 
-	mu        sync.Mutex    // guards the fields below, and those of each ahead
+	mu        sync.Mutex    // guards the fields below, and those of each aheadQueue
 	changed   sync.Cond     // a read has ended
 	active    []*aheadQueue // only the job changes it, so the job may read it without mu
 	queued    int           // fronts in all queues
@@ -42,7 +41,7 @@ type readAhead struct {
 	buffers   [][]byte // not used by any batch
 }
 
-// aheadQueue is a partition that is being read ahead.
+// aheadQueue holds the fronts of one partition that is being read ahead.
 type aheadQueue struct {
 	of     *readAhead
 	source int
@@ -51,7 +50,7 @@ type aheadQueue struct {
 	rows   int          // most records in a batch
 	fanOut atomic.Int64 // see lane
 
-	reader  *input.Prefetcher // is after the last front; belongs to the worker that has set reading
+	reader  *input.Prefetcher // positioned after the last front; belongs to the worker that has set reading
 	current *readBuffer       // of reader
 	reading bool
 	ended   bool       // no front follows
@@ -76,7 +75,7 @@ const (
 	maxAheadMirrored = 16
 	// frontBytes estimates the memory of a front, with its records and its output.
 	frontBytes = 1 << 20
-	// retryAfterRows is how many rows of a partition the job processes alone after a front was of no use.
+	// retryAfterRows is how many rows of a partition the job processes without reading ahead after an unusable front.
 	retryAfterRows = 64 << 10
 )
 
@@ -87,8 +86,8 @@ func newReadAhead(ctx context.Context, of *flow, state aheadState) *readAhead {
 	return s
 }
 
-// start begins to read ahead in the partitions with a large backlog. While it reads any, a smaller backlog is enough,
-// because the job then takes one partition at a time.
+// start begins to read ahead in the partitions with a large backlog. Once any partition is read ahead, a smaller
+// backlog is enough for the others, because the job then processes one partition at a time.
 func (s *readAhead) start() {
 	if s.flow.crew.Len() == 1 || s.hasTooManyPartitions() {
 		return
@@ -136,8 +135,8 @@ func (s *readAhead) roomFor(partitions int, lowMemory bool) int {
 	return max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*partitions)
 }
 
-// admit reports whether the job may read ahead. At most as many jobs of a node do so as there are workers. They keep
-// the processors busy, and the fronts of further jobs would only take memory. It adds the fronts to the lease.
+// admit reports whether the job may read ahead, and adds the memory of the fronts to its lease. No more jobs of a node
+// read ahead than there are workers: they keep the processors busy, and further fronts would only take memory.
 func (s *readAhead) admit() bool {
 	if s.admitted || !s.flow.account.AdmitReadAhead(s.flow.crew.Len()) {
 		return s.admitted
@@ -153,7 +152,7 @@ func (s *readAhead) admit() bool {
 	return s.admitted
 }
 
-// leave lets another job read ahead. This one still takes the fronts of the partitions that it has begun.
+// leave lets another job read ahead. This job still finishes the partitions that it has started.
 func (s *readAhead) leave() {
 	if s.admitted {
 		s.flow.account.EndReadAhead()
@@ -188,7 +187,7 @@ func (s *readAhead) fillLevel() float64 {
 	return min(1, max(0, 2*float64(s.queued)/float64(s.room())-1))
 }
 
-// workOn is like work, but takes the next batch of a partition first if none of it has been read.
+// workOn is like work, but prefers the partition wanted if its queue is empty.
 func (s *readAhead) workOn(wanted *aheadQueue) bool {
 	a, f := s.claim(wanted)
 	if a == nil {
@@ -227,8 +226,8 @@ func (s *readAhead) claim(wanted *aheadQueue) (best *aheadQueue, f *front) {
 	return best, f
 }
 
-// read fills a front with the next records of a partition, and makes one if f is nil. It returns nil at the end, and
-// after an error or a panic. The job then reads on itself, and reports the failure if it recurs.
+// read fills f with the next records of a partition, and creates a front if f is nil. It returns nil at the end, and
+// after an error or a panic. The job then reads the partition itself, and reports the failure if it recurs.
 func (s *readAhead) read(a *aheadQueue, f *front) *front {
 	o := s.flow.options
 	defer func() { fault.LogPanic(o.Logger, "reading ahead", recover()) }()
@@ -246,8 +245,8 @@ func (s *readAhead) read(a *aheadQueue, f *front) *front {
 	return f
 }
 
-// batchRows returns the most records of the next front. The rows that unnest makes of them have to fit in one batch,
-// also if their arrays are twice as long as recent ones.
+// batchRows returns the maximum number of records in the next front. The rows that unnest makes of them have to fit in
+// one batch, even if their arrays are twice as long as recent ones.
 func (a *aheadQueue) batchRows() int {
 	return min(a.rows, max(1, operators.MaxElements/2/max(1, int(a.fanOut.Load()))))
 }
@@ -377,7 +376,7 @@ func (r *lane) consumeFront(records int) {
 	}
 }
 
-// end lets no front follow those that have been read.
+// end stops reading the partition, and waits for a read in progress. The queued fronts remain.
 func (a *aheadQueue) end() {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()

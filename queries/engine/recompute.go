@@ -43,11 +43,11 @@ type recomputation struct {
 	recomputeEnv
 	active bool // the operators are behind the checkpoint; otherwise the following fields mean nothing
 
-	target   checkpoint.Checkpoint // that the operators have to reach
-	ceiling  dataflow.Time         // of the watermark
-	reading  bool                  // phase 1
-	dropped  int64                 // results since the save
-	checksum uint32                // of these
+	target   checkpoint.Checkpoint // the checkpoint that the operators have to reach
+	ceiling  dataflow.Time         // the highest watermark that the operators may get
+	reading  bool                  // phase 1 is in progress
+	dropped  int64                 // the number of recomputed results that have been dropped
+	checksum uint32                // the checksum of those results
 	differs  bool                  // other rows were rejected than in the first run
 }
 

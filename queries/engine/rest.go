@@ -55,8 +55,8 @@ func (j *Job) rest(ctx context.Context) error {
 	return j.wait(ctx)
 }
 
-// needsEmittedCommit reports whether a checkpoint has to say that the job holds no output any more. Readers need that, and
-// so do the age of a result that follows cuts and a SELECT that waits for the view.
+// needsEmittedCommit reports whether a commit is needed to record that the job has emitted all output. Other queries
+// need that, and so do a SELECT that waits for the view, and the age of a result that follows cuts.
 func (j *Job) needsEmittedCommit() bool {
 	needed := j.downstream.exist || j.cuts != nil || !j.options.FixedEpochs
 	return needed && (j.store.Saved.Draining || !j.holdsOutput() && j.store.Saved.HoldsChanges())
@@ -112,8 +112,8 @@ func (j *Job) wait(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// wakeups returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to look
-// at its sources anyway. arrived is true if there is a new cut already. A job that waits for its turn gets only the
+// wakeups returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to
+// check its sources anyway. arrived is true if there is a new cut already. A job that waits for its turn gets only the
 // timer.
 func (j *Job) wakeups(ctx context.Context) (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
 	if j.turn.isAwaited() {

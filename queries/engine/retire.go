@@ -23,7 +23,7 @@ func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id
 	if err != nil || saved.Ends != nil {
 		return err
 	}
-	// Without the owner, a job that does not know the outcome of its last epoch does not take this for it.
+	// The owner is cleared, so that a job with an unknown commit outcome does not take this checkpoint for its own.
 	saved.Owner, saved.Completed, saved.Ends = "", true, map[output.Log]log.Offset{}
 	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
 		p, err := topics.Partition(of.Topic(id), 0)

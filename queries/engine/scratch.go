@@ -30,7 +30,7 @@ type Output struct {
 	Steps func(map[string]StepTotal)
 }
 
-// StepTotal is the work of a step in a whole run. Time in which several workers have run it counts once.
+// StepTotal is the work of a step in a whole run. Time during which several workers ran the step counts once.
 type StepTotal struct {
 	In, Out int64
 	Busy    time.Duration

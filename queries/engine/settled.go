@@ -2,7 +2,7 @@ package engine
 
 import "slices"
 
-// settledEpochs finds Activity.Settled, for which a sweep waits before it takes the results for complete.
+// settledEpochs computes Activity.Settled. A sweep waits for that epoch before it treats the results as complete.
 //
 // Invariants:
 //

@@ -68,12 +68,13 @@ func (s *status) reportChange(change string) {
 	}
 }
 
-// lull returns the lull of a job that has nothing to read.
+// lull describes the rows that wait for newer records, in a job that has nothing to read. It is zero if none do.
 func (s *status) lull() activity.Lull {
 	w := s.flow.sources.LowestByEvents()
 	waits, span := s.plan.Waits()
+	// A query that reads another one reports no lull, because the remedy would be in that query.
 	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.AdvancesWhenIdle() ||
-		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil { // the remedy would be in the other query
+		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil {
 		return activity.Lull{}
 	}
 	if slices.ContainsFunc(s.flow.sources.Readers, func(r *input.Reader) bool { return r.Withheld }) {

@@ -9,12 +9,12 @@ import (
 	"leat/queries/engine/state"
 )
 
-// The operators get the watermark of the sources after each step. During a backlog they may get it later, see gather.go
-// and postpone.go.
+// The operators get the watermark of the sources after each step. During a backlog they may get it later, see
+// coalesce.go and postpone.go.
 //
 // Invariants:
 //
-//  1. The watermark of the operators never decreases, and is not above that of the sources.
+//  1. The watermark of the operators never decreases, and never exceeds that of the sources.
 //  2. It counts as advanced only when the operators have emitted all that it releases, which may take several epochs.
 
 // watermarksEnv is what watermarks need from their job.

@@ -71,7 +71,8 @@ func (j *Job) connectProcessing(c *Config) {
 	}
 	j.eventTime = eventtime.NewTracker(eventtime.Config{
 		Plan: c.Plan, Topics: c.Topics, Clock: c.Clock, Finder: j.finder, Writers: c.Writers, Mirrors: c.Mirrors,
-		Transient: c.Transient, HasReader: func() bool { return j.downstream.exist }, ReaderWaits: j.downstream.waitForWatermark,
+		Transient: c.Transient, HasReader: func() bool { return j.downstream.exist },
+		ReaderWaits:     j.downstream.waitForWatermark,
 		ReleasableBytes: j.flow.releasableBytes, CutClock: func(s *plan.Source) int64 { return j.cuts.ClockOf(s) },
 	})
 	j.watermarks.watermarksEnv = watermarksEnv{

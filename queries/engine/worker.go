@@ -33,9 +33,9 @@ type worker struct {
 
 // stepQuota is how much one source may do in a step.
 type stepQuota struct {
-	rows  int // limit of rows to process
-	bytes int // and of the bytes of their records; the last batch may exceed both
-	wide  int // further limit of the rows of a batch, see Keyed.RowsOfWideState
+	rows  int // maximum rows to process
+	bytes int // maximum bytes of records; the last batch may exceed both limits
+	wide  int // maximum rows in a batch, see state.Keyed.RowsOfWideState
 	batch struct{ rows, bytes int }
 	alone bool // no other source takes part
 }
@@ -45,8 +45,8 @@ type stepQuota struct {
 // sources wait for their turn: the further a source gets ahead of them, the more windows are open.
 const batchesPerStep = 4
 
-// failureOf returns the error of the first worker that has one of its own. The caller decides by it whether the job can
-// be retried, so an error that only follows from that of another worker must not hide it.
+// failureOf returns the error of the first worker that has failed by itself, rather than been interrupted by another.
+// The caller decides from that error whether the job can be retried.
 func failureOf(workers []*worker) (err error) {
 	for _, w := range workers {
 		if headroom.IsShortage(w.panic) { // it leaves an operator half changed, in which other workers may then fail
@@ -55,7 +55,7 @@ func failureOf(workers []*worker) (err error) {
 	}
 	for _, w := range workers {
 		if w.panic != nil {
-			panic(w.panic) // where the owner of the job can recover it
+			panic(w.panic) // on the job's goroutine, where its caller can recover
 		}
 		if w.err != nil && !errors.Is(w.err, dataflow.ErrInterrupted) {
 			return w.err
@@ -74,8 +74,8 @@ func (w *worker) run(ctx context.Context) {
 	w.err = w.process(ctx)
 }
 
-// process passes batches to the operators until the share is used up, the source has no more
-// rows, or the buffer is full.
+// process passes batches to the operators until the quota is used up, the source has no more rows, or the buffer is
+// full.
 func (w *worker) process(ctx context.Context) error {
 	r := w.flow.lanes[w.source]
 	w.retries, r.NeedsOwnStep = r.NeedsOwnStep, false
@@ -136,8 +136,8 @@ func (w *worker) process(ctx context.Context) error {
 	return nil
 }
 
-// conclude moves the reader past a batch, or back before it, depending on the result of processing it. It returns the
-// most records of the next batch, and whether the worker's part of the step ends.
+// conclude moves the reader past a batch or puts the batch back, depending on result, the error from processing it. It
+// returns the maximum number of records in the next batch, and whether the worker's part of the step ends.
 func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) (int, bool, error) {
 	n := len(w.records.Values)
 	large, full := errors.Is(result, dataflow.ErrLargeBatch), errors.Is(result, dataflow.ErrFull)
@@ -248,8 +248,8 @@ func (w *worker) refreshValues(ctx context.Context) error {
 	return nil
 }
 
-// nextBatchSize returns the size of the next batch, of at most most rows; 0 if there is no room
-// for one.
+// nextBatchSize returns the limits of the next batch, with no more than most rows. They are 0 if the buffer has no
+// room.
 func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 	rows, bytes = w.quota.batch.rows, w.quota.batch.bytes
 	switch used := w.output.Bytes(); {

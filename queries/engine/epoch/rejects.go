@@ -97,7 +97,8 @@ func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) [
 	if b.Names != nil {
 		names = b.Names
 	}
-	for i, name := range names[:min(len(names), len(b.Columns.Cols))] { // the columns for the remaining names come from later operators
+	// The columns for the remaining names come from later operators.
+	for i, name := range names[:min(len(names), len(b.Columns.Cols))] {
 		if i > 0 {
 			e.row = append(e.row, ',')
 		}

@@ -10,9 +10,9 @@ import (
 	"leat/queries/plan"
 )
 
-// A query keeps the rows of a table that it has read. If compaction removes the record that deletes a row before the
-// query has read it, the row would stay for ever. So the partition is then read again from its first record on. Rows
-// that do not come again do not exist.
+// A query keeps the rows of a table that it has read. If compaction removes a deletion before the query has read it,
+// the deleted row would stay forever. The query therefore rereads the partition from its first record, and drops the
+// rows that do not appear again.
 
 // table is the part of tables.Table that a reread needs.
 type table interface {

@@ -94,7 +94,8 @@ func (w *Watch) laggingWriter() (string, error) {
 			continue
 		}
 		for _, writer := range w.plan.Reads() {
-			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) { // with several sources, WholeMs may be the time of another database
+			// With several sources, WholeMs may be the time of another database.
+			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) {
 				continue
 			}
 			results, err := w.topics.Partition(writer.Topic(), 0)
@@ -122,7 +123,8 @@ func leftForLabels(t *tablestore.Table) bool {
 
 // load reloads the description of a table, and reports whether it has changed.
 func (w *Watch) load(t *watchedTable) (newer bool, err error) {
-	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID { // the topic was replaced, which fails the query that reads it
+	// The topic was replaced, which fails the query that reads it.
+	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID {
 		return false, nil
 	}
 	p, err := w.topics.Partition(t.topic.Name, 0)
