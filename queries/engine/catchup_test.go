@@ -39,9 +39,9 @@ type passRig struct {
 }
 
 // startPasses begins to catch up like a job. earlier is Checkpoint.CatchUp of the job before.
-func startPasses(t *testing.T, b *fakebus.Bus, members string, earlier *checkpoint.CatchUp) *passRig {
+func startPasses(t *testing.T, b *fakebus.Bus, fields string, earlier *checkpoint.CatchUp) *passRig {
 	t.Helper()
-	p := querytest.Plan(t, b, `{"name":"q",`+members+`}`)
+	p := querytest.Plan(t, b, `{"name":"q",`+fields+`}`)
 	saved, s := startSources(t, b, p)
 	saved.CatchUp = earlier
 	scope := cuts.Scope{Some: p.Sources[0].Cuts}
@@ -83,13 +83,13 @@ func someRecords(n int) []string { return slices.Repeat([]string{`{"id":1}`}, n)
 func TestWhoCatchesUp(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		members string
+		fields  string
 		records int
 		want    bool
 	}{{tableIn, 1, true}, {tableIn, 0, false}, {`"source":{"topic":"in"}`, 1, false}} {
-		r := startPasses(t, querytest.Bus(t, someRecords(c.records)), c.members, nil)
+		r := startPasses(t, querytest.Bus(t, someRecords(c.records)), c.fields, nil)
 		if r.IsConsistent() == c.want || (r.Saved() != nil) != c.want {
-			t.Errorf("%s with %d records: consistent %v, progress %+v", c.members, c.records, r.IsConsistent(), r.Saved())
+			t.Errorf("%s with %d records: consistent %v, progress %+v", c.fields, c.records, r.IsConsistent(), r.Saved())
 		}
 	}
 }

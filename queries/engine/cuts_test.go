@@ -357,7 +357,7 @@ func TestPreviewEndsAtTheCut(t *testing.T) {
 
 // invariants are queries whose rows are the same in all states of the bank, in which a transaction moves an amount
 // between the rows of an id, and inserts or deletes an id in both tables. "pairs" has the rows of a join.
-var invariants = []struct{ name, members, rows string }{
+var invariants = []struct{ name, fields, rows string }{
 	{"pairs", `"join":{"type":"full","on":[["id","id"]],"left":` + tableA + `,"right":` + tableB + `},` +
 		`"select":{"a":"left.v","b":"right.v"}`, ""},
 	{"reader", `"source":{"query":"pairs"},"aggregate":{"v":"sum((a ?? 0) + (b ?? 0) - 200)"}`, `{"v":0}`},
@@ -371,7 +371,7 @@ var invariants = []struct{ name, members, rows string }{
 }
 
 // alignedInvariants read the source in two ways, so they hold only with moments.
-var alignedInvariants = []struct{ name, members, rows string }{
+var alignedInvariants = []struct{ name, fields, rows string }{
 	{"sumOfA", `"source":` + tableA + `,"aggregate":{"v":"sum(v - 100)"}`, ""},
 	{"sumOfB", `"source":{"topic":"bank.b","table":{"key":"id"}},"aggregate":{"v":"sum(v - 100)"}`, ""},
 	{"views", `"join":{"left":{"query":"sumOfA"},"right":{"query":"sumOfB"}},"select":{"v":"left.v + right.v"}`, `{"v":0}`},
@@ -412,7 +412,7 @@ func runTransfers(r *bankRig, random *rand.Rand) (partial int) {
 		invariants = slices.Concat(invariants, alignedInvariants)
 	}
 	for _, c := range invariants {
-		all = append(all, r.query(c.name, c.members))
+		all = append(all, r.query(c.name, c.fields))
 	}
 	failures := rand.New(rand.NewPCG(random.Uint64(), 1))
 	r.Interfere(func(_ int, t bus.Txn) fakebus.Outcome {

@@ -188,9 +188,9 @@ func (r *bankRig) noteCheckpoint(t bus.Txn) {
 }
 
 // query starts a query. It may read those before it.
-func (r *bankRig) query(name, members string) *bankQuery {
+func (r *bankRig) query(name, fields string) *bankQuery {
 	r.t.Helper()
-	body := fmt.Appendf(nil, `{"name":%q,%s}`, name, members)
+	body := fmt.Appendf(nil, `{"name":%q,%s}`, name, fields)
 	p, _, problems := plan.Names{Topics: r, Others: r.writers, Tables: r.described}.Compile(r.t.Context(), body)
 	if len(problems) > 0 {
 		r.t.Fatal(problems)

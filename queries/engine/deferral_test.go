@@ -167,7 +167,7 @@ func TestWhatIsDeferred(t *testing.T) {
 	if some == 0 || 2*some > all {
 		t.Errorf("with a short interval, %d of %d epochs in a row leave out the state", some, all)
 	}
-	with := func(spec, members string) string { return strings.TrimSuffix(spec, "}") + "," + members + "}" }
+	with := func(spec, fields string) string { return strings.TrimSuffix(spec, "}") + "," + fields + "}" }
 	for name, c := range map[string]struct {
 		spec   string
 		change func(*fakebus.Bus, *Config)

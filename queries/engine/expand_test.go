@@ -10,7 +10,7 @@ import (
 	"leat/queries/querytest"
 )
 
-// overSQL returns the members of a query that reads the topic "in" as the table t, as the stream s, or as the stream e
+// overSQL returns the fields of a query that reads the topic "in" as the table t, as the stream s, or as the stream e
 // with event times.
 func overSQL(statement string) string {
 	const columns = `"topic":"in","columns":{"id":"int","n":"bigint","list":"int[]"}`

@@ -21,7 +21,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// sharedQueries read different members, begin at different places, and add columns of their own.
+// sharedQueries read different fields, begin at different places, and add columns of their own.
 var sharedQueries = []string{
 	`"source":{"topic":"in","event_time":"t","until":"end"},"group_by":["k"],"window":{"tumbling":100},"aggregate":{"n":"count()","s":"sum(v)"}`,
 	`"source":{"topic":"in","until":"end"},"filter":"v > 50"`,

@@ -107,7 +107,7 @@ func (g *growing) during(what func()) {
 	}
 }
 
-// read tells whether the checkpoint has so many partitions and records of each source.
+// read reports whether the checkpoint has the given numbers of partitions and records for each source.
 func (g *growing) read(want ...int) bool {
 	saved, _, err := checkpoint.Load(g.b, fakebus.DataShard, "q1")
 	for i, s := range saved.Sources {

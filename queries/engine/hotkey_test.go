@@ -63,11 +63,11 @@ func hotKeyQueries() map[string]string {
 	for name, window := range map[string]string{
 		"tumbling": `"tumbling":"1d"`, "hopping": `"hopping":3000,"every":1000`, "sessions": `"session":100`,
 	} {
-		members := stream + `"window":{` + window + `},` + hotValues
-		all[name+" without keys"] = members + `}`
-		all[name+" without keys, with changes"] = members + `},"emit":"changes"`
-		all[name+" with stddev"] = grouped + members + `,"d":"stddev(v)"}`
-		all[name+" with changes"] = grouped + members + `,"l":"last(v)"},"emit":"changes"`
+		fields := stream + `"window":{` + window + `},` + hotValues
+		all[name+" without keys"] = fields + `}`
+		all[name+" without keys, with changes"] = fields + `},"emit":"changes"`
+		all[name+" with stddev"] = grouped + fields + `,"d":"stddev(v)"}`
+		all[name+" with changes"] = grouped + fields + `,"l":"last(v)"},"emit":"changes"`
 	}
 	return all
 }
@@ -78,21 +78,21 @@ func TestHotKey(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	in := hotKeyInput()
-	for name, members := range hotKeyQueries() {
+	for name, fields := range hotKeyQueries() {
 		t.Run(name, func(t *testing.T) {
 			random := testenv.Rand(t)
-			plain := newSpillTrial(t, in, members, Options{})
+			plain := newSpillTrial(t, in, fields, Options{})
 			want := plain.rows(plain.run())
 			o := Options{BatchRows: 40, EpochRows: 40, Workers: 1 + random.IntN(3)}
-			steady := newSpillTrial(t, in, members+hotLimit, o)
+			steady := newSpillTrial(t, in, fields+hotLimit, o)
 			steady.wantRows("spilled", steady.run(), want)
-			killed := newSpillTrial(t, in, members+hotLimit, o)
+			killed := newSpillTrial(t, in, fields+hotLimit, o)
 			killed.killSome(random, steady.transactions)
 			killed.wantRows("spilled and killed", killed.run(), want)
 			if steady.diskBytes < 300<<10 {
 				t.Fatalf("only %d bytes have been on disk", steady.diskBytes)
 			}
-			if left := killed.saved().Keyed.EncodedBytes; left > 0 && strings.Contains(members, `},`+hotValues) {
+			if left := killed.saved().Keyed.EncodedBytes; left > 0 && strings.Contains(fields, `},`+hotValues) {
 				t.Errorf("%d bytes are left on disk after the last window", left)
 			}
 		})

@@ -67,7 +67,7 @@ func BenchmarkLanes(b *testing.B) {
 }
 
 // BenchmarkLookup is select with what a namespace holds of each row's user, each as a
-// record of some members, and without.
+// record of some fields, and without.
 func BenchmarkLookup(b *testing.B) {
 	const rows = 400_000
 	for _, c := range []struct{ name, spec string }{
@@ -167,7 +167,7 @@ func BenchmarkKeyedSteps(b *testing.B) {
 	const users = benchSource + `,"group_by":["user"],"max_state_bytes":1000000000,`
 	const stream = benchSource + `,"select":{"id":"id"},`
 	const table = `"source":{"topic":"in","until":"end","table":{"key":"id"}},"aggregate":{"total":"sum(amount)"},`
-	for _, c := range []struct{ name, members string }{
+	for _, c := range []struct{ name, fields string }{
 		{"distinct/few", stream + `"distinct":{"by":["user"],"within":"30s"}`},
 		{"distinct/many", stream + `"distinct":{"by":["id"],"within":"30s"}`},
 		{"lag/few", stream + `"lag":{"by":["user"],"within":"30s","values":{"before":"amount"}}`},
@@ -181,7 +181,7 @@ func BenchmarkKeyedSteps(b *testing.B) {
 		{"top/per", table + `"group_by":["user","qty"],"top":{"by":"-total","n":3,"per":["user"]}`},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			runJobs(b, benchBus(b, rows, 1), `{"name":"q",`+c.members+`}`, rows, Options{EpochRows: 20_000})
+			runJobs(b, benchBus(b, rows, 1), `{"name":"q",`+c.fields+`}`, rows, Options{EpochRows: 20_000})
 		})
 	}
 }

@@ -66,15 +66,15 @@ func TestLeasesDoNotChangeResults(t *testing.T) {
 		in.add("in", 0, nil, fmt.Appendf(nil, `{"t":%d,"k":%d}`, i, i%5000))
 	}
 	const source = `{"topic":"in","event_time":"t","until":"end"}`
-	for name, members := range map[string]string{
+	for name, fields := range map[string]string{
 		"copy":   `"source":` + source + `,"select":{"t":"t"}`,
 		"window": `"source":` + source + `,"window":{"tumbling":7000},"group_by":["k"],"aggregate":{"s":"sum(t)"}`,
 		"join": `"join":{"left":` + source + `,"right":` + source + `,"on":[["k","k"]],"window":{"tumbling":7000}},` +
 			`"select":{"l":"left.t","r":"right.t"}`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			plain := newSpillTrial(t, in, members, Options{})
-			s := newSpillTrial(t, in, members, Options{
+			plain := newSpillTrial(t, in, fields, Options{})
+			s := newSpillTrial(t, in, fields, Options{
 				Workers: 2, Backlog: 1, BatchRows: 70, EpochRows: 500, EpochBytes: 8 << 10, SaveInterval: time.Hour,
 			})
 			got, waits := s.runInTurns()

@@ -126,7 +126,7 @@ func TestLookups(t *testing.T) {
 }
 
 // TestLookupOwnField: where rows are whole records, what is looked up takes the place
-// of a member of that name, and expressions see it and not the record's own.
+// of a field of that name, and expressions see it and not the record's own.
 func TestLookupOwnField(t *testing.T) {
 	t.Parallel()
 	got := lookupTrial(t, querytest.Bus(t, []string{`{ "airport" : [1, {"airport":2}] , "o":"JFK","t":1, "airpor\u0074":5, "z":{"airport": 1}}`, `{"t":2,"o":"EWR","airport":{"size":7}}`}),

@@ -40,9 +40,9 @@ type timedRig struct {
 	stop    func()
 }
 
-func withTimedRig(t *testing.T, members string, test func(r *timedRig)) {
+func withTimedRig(t *testing.T, fields string, test func(r *timedRig)) {
 	synctest.Test(t, func(t *testing.T) {
-		r := &timedRig{Bus: fakebus.New(), t: t, spec: `{"name":"q",` + members + `}`, stop: func() {}}
+		r := &timedRig{Bus: fakebus.New(), t: t, spec: `{"name":"q",` + fields + `}`, stop: func() {}}
 		for _, topic := range []string{"orders", "payments"} {
 			if err := r.CreateTopic(topic, 1); err != nil {
 				t.Fatal(err)
@@ -253,8 +253,8 @@ func firstIDs(n int) (ids []int) {
 func TestFirstRowsOfTimedQueriesAreFinal(t *testing.T) {
 	t.Parallel()
 	const rows, recent, consolidator = 2500, `"filter":"t > now() - duration('1h')"`, 253
-	for _, members := range append([]string{`"source":` + ordersTable + `},` + recent}, unpaidSpecs...) {
-		withTimedRig(t, members, func(r *timedRig) {
+	for _, fields := range append([]string{`"source":` + ordersTable + `},` + recent}, unpaidSpecs...) {
+		withTimedRig(t, fields, func(r *timedRig) {
 			var waited atomic.Int64
 			r.Watch(func(txn bus.Txn) {
 				for _, a := range txn.Appends {
@@ -271,7 +271,7 @@ func TestFirstRowsOfTimedQueriesAreFinal(t *testing.T) {
 			r.options.EpochBytes = 1 << 10
 			r.start()
 			if out := r.checkpoint().Rows.Out; out != rows || waited.Load() > 0 {
-				t.Errorf("%s: %d rows, and %d entries for those that have waited", members, out, waited.Load())
+				t.Errorf("%s: %d rows, and %d entries for those that have waited", fields, out, waited.Load())
 			}
 		})
 	}
@@ -334,7 +334,7 @@ func TestRowsAreNotFinalBeforeTheirTime(t *testing.T) {
 func TestTimedRows(t *testing.T) {
 	t.Parallel()
 	const recent, old = `"t > now() - duration('20m')"`, `"t < now() - duration('20m')"`
-	for _, c := range []struct{ members, first, later string }{
+	for _, c := range []struct{ fields, first, later string }{
 		{`"source":{"topic":"orders"},"filter":` + old + `,"select":{"i":"id"}`, ``, `{"i":1} {"i":1}`},
 		{`"source":{"topic":"orders"},"filter":` + recent + `,"select":{"i":"id"}`, `{"i":1} {"i":1}`,
 			`{"i":1,"withdrawn":true} {"i":1,"withdrawn":true}`},
@@ -351,7 +351,7 @@ func TestTimedRows(t *testing.T) {
 			`{"id":1,"n":2}`, ``},
 		{`"source":{"topic":"orders","until":"end"},"filter":` + old, ``, ``},
 	} {
-		withTimedRig(t, c.members, func(r *timedRig) {
+		withTimedRig(t, c.fields, func(r *timedRig) {
 			r.at(100)
 			r.add("orders", 1, 1)
 			r.at(110)
@@ -360,7 +360,7 @@ func TestTimedRows(t *testing.T) {
 			r.at(130)
 			r.want(strings.Fields(c.later)...)
 			if r.t.Failed() {
-				t.Errorf("for %s", c.members)
+				t.Errorf("for %s", c.fields)
 			}
 		})
 	}

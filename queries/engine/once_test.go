@@ -18,9 +18,9 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-func planOnce(t testing.TB, b *fakebus.Bus, members string) *plan.Plan {
+func planOnce(t testing.TB, b *fakebus.Bus, fields string) *plan.Plan {
 	t.Helper()
-	return querytest.Plan(t, b, `{"name":"q",`+strings.ReplaceAll(members, "ROWS", insertOnly)+`}`).Once()
+	return querytest.Plan(t, b, `{"name":"q",`+strings.ReplaceAll(fields, "ROWS", insertOnly)+`}`).Once()
 }
 
 // runOnce runs a plan as a single SELECT does: a dead letter is an error.
@@ -46,7 +46,7 @@ func TestOnceComputesNoTransientRows(t *testing.T) {
 		return `"with":{"all":{"source":{"topic":"in"}},"s":{` + stage + `}},"join":{` + onAnything +
 			`,"left":{"query":"s","filter":"1 / int(v / 4999) > 0"},"right":ROWS}`
 	}
-	for members, want := range map[string]int{
+	for fields, want := range map[string]int{
 		`"join":{"type":"full",` + mirrored + `},"filter":"1 / (left.k ?? 0) / (right.k ?? 0) > 0"`: 5000,
 		`"join":{"type":"anti",` + mirrored + `},"filter":"1 / (k - 1) > 0"`:                        0,
 		withStage(`"source":{"topic":"in","table":{"key":"k"}}`):                                    5000,
@@ -54,12 +54,12 @@ func TestOnceComputesNoTransientRows(t *testing.T) {
 		withStage(`"source":ROWS,"aggregate":{"v":"max(v)"}`):                                       5000,
 		withStage(`"source":ROWS,"top":{"by":"-v","n":1}`):                                          5000,
 	} {
-		p := planOnce(t, b, members+`,"aggregate":{"n":"count()"}`)
+		p := planOnce(t, b, fields+`,"aggregate":{"n":"count()"}`)
 		rows, err := runOnce(t.Context(), b, p, Options{BatchRows: 300})
 		if err != nil {
-			t.Errorf("%s: %v", members, err)
+			t.Errorf("%s: %v", fields, err)
 		}
-		querytest.WantRows(t, members, rows, fmt.Sprintf(`{"n":%d}`, want))
+		querytest.WantRows(t, fields, rows, fmt.Sprintf(`{"n":%d}`, want))
 	}
 }
 
@@ -129,14 +129,14 @@ func TestOnceStopsInAJoinWithoutRows(t *testing.T) {
 
 // compareRefusalsOnce is like compareRefusals for the operators of plan.Plan.Once.
 func compareRefusalsOnce(t *testing.T, refused map[string]bool) {
-	members := refusalParts.Replace(`"with":{"s":{"source":TABLE_X,"group_by":["id","k"],"aggregate":{"v":"count()"}}},` +
+	fields := refusalParts.Replace(`"with":{"s":{"source":TABLE_X,"group_by":["id","k"],"aggregate":{"v":"count()"}}},` +
 		`"join":{"type":"full",ON,"left":{"query":"s"},"right":TABLE_Y},"select":PAIR`)
-	refuseOnceAfter(t, refused, members, "hashjoin.Join", "stages.Final")
+	refuseOnceAfter(t, refused, fields, "hashjoin.Join", "stages.Final")
 	refuseOnceAfter(t, refused, `"source":{"topic":"x"},"group_by":["k"],"aggregate":{"n":"count()"},"max_disk_bytes":"1GiB"`,
 		"windows.Whole")
 }
 
-func refuseOnceAfter(t *testing.T, refused map[string]bool, members string, operators ...string) {
+func refuseOnceAfter(t *testing.T, refused map[string]bool, fields string, operators ...string) {
 	var want []string
 	for _, after := range append([]string{""}, operators...) {
 		b, random := fakebus.New(), rand.New(rand.NewPCG(1, 0))
@@ -146,7 +146,7 @@ func refuseOnceAfter(t *testing.T, refused map[string]bool, members string, oper
 			}
 		}
 		j := NewJob(Config{
-			ID: "q", Shard: fakebus.DataShard, Plan: planOnce(t, b, members), Topics: b, Docs: b, Clock: querytest.Clock{}, Transient: true,
+			ID: "q", Shard: fakebus.DataShard, Plan: planOnce(t, b, fields), Topics: b, Docs: b, Clock: querytest.Clock{}, Transient: true,
 		})
 		f := &refuser{job: j, refusing: map[int]bool{}}
 		onceBuilt(j, func(op dataflow.Operator) dataflow.Operator {
@@ -170,8 +170,8 @@ func refuseOnceAfter(t *testing.T, refused map[string]bool, members string, oper
 
 func BenchmarkOnce(b *testing.B) {
 	for _, c := range []struct {
-		name, members string
-		records       int
+		name, fields string
+		records      int
 	}{
 		{"constant", `"source":{"values":[{"v":1}]}`, 0},
 		{"stream", `"source":{"topic":"in"},"filter":"v > 1"`, 10},
@@ -181,7 +181,7 @@ func BenchmarkOnce(b *testing.B) {
 	} {
 		b.Run(c.name, func(b *testing.B) {
 			topics := querytest.Bus(b, eachNumber(`{"v":%d}`, c.records))
-			p := planOnce(b, topics, c.members)
+			p := planOnce(b, topics, c.fields)
 			for b.ReportAllocs(); b.Loop(); {
 				if _, err := runOnce(b.Context(), topics, p, Options{}); err != nil {
 					b.Fatal(err)

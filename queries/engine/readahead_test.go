@@ -180,7 +180,7 @@ type stateOnDisk struct{ aheadState }
 
 func (stateOnDisk) IsOnDisk() bool { return true }
 
-// TestFewFrontsWhileStateIsOnDisk: memory is short then, so the job also gives up the fronts that it has.
+// TestFewFrontsWhileStateIsOnDisk: memory is short then, so the job also frees the fronts that it has.
 func TestFewFrontsWhileStateIsOnDisk(t *testing.T) {
 	t.Parallel()
 	j, _ := readingAhead(t, sharedSpec, strings.Fields(strings.Repeat(`{"t":1,"k":"a"} `, 1000)))

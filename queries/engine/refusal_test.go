@@ -93,17 +93,17 @@ func TestEveryBatchIsRefusedOnce(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	refused, queries := map[string]bool{}, 0 // by the type of the operator
-	for name, members := range refusalQueries {
+	for name, fields := range refusalQueries {
 		t.Run(name, func(t *testing.T) {
 			queries++
 			for _, workers := range []int{1, 3} {
-				withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(members), workers, false, refused) })
+				withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(fields), workers, false, refused) })
 			}
 		})
 	}
-	for name, members := range forkedQueries {
+	for name, fields := range forkedQueries {
 		t.Run(name, func(t *testing.T) {
-			withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(members), 1, true, refused) })
+			withBank(t, func(r *bankRig) { compareRefusals(r, refusalParts.Replace(fields), 1, true, refused) })
 		})
 	}
 	compareRefusalsOnce(t, refused)
@@ -174,7 +174,7 @@ func (f *refuser) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error 
 }
 
 // compareRefusals runs a query with a refuser after each of its operators in turn, and adds their types to refused.
-func compareRefusals(r *bankRig, members string, workers int, forked bool, refused map[string]bool) {
+func compareRefusals(r *bankRig, fields string, workers int, forked bool, refused map[string]bool) {
 	random, values := rand.New(rand.NewPCG(uint64(workers), 0)), &fakebus.Values{}
 	for k := range 3 {
 		values.Put("names", fmt.Sprint(k), fmt.Sprintf(`{"n":%d}`, k%2))
@@ -186,10 +186,10 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 	r.described = spansTable()
 	// Changes are emitted only when nothing is left to read, so that all runs see the same states of their tables.
 	r.options = Options{Workers: workers, SharedRows: 1, EpochInterval: time.Hour}
-	if strings.Contains(members, `"writer"`) {
+	if strings.Contains(fields, `"writer"`) {
 		r.query("writer", refusalParts.Replace(`"source":TABLE_X,"group_by":["k"],"aggregate":SUM`))
 	}
-	if strings.Contains(members, `"until"`) { // a loaded file is read only at the start
+	if strings.Contains(fields, `"until"`) { // a loaded file is read only at the start
 		r.check(r.AppendBlock("y", 0, refusalRecords(random, 0)))
 	}
 	var refusers []*refuser
@@ -200,7 +200,7 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 			return nil
 		})
 	}
-	plain := r.query("plain", members)
+	plain := r.query("plain", fields)
 	var runs []*bankQuery
 	for i, f := range refusers {
 		r.adapt = func(j *Job) {
@@ -213,9 +213,9 @@ func compareRefusals(r *bankRig, members string, workers int, forked bool, refus
 				return f
 			})
 		}
-		runs = append(runs, r.query(fmt.Sprint("q", i), members))
+		runs = append(runs, r.query(fmt.Sprint("q", i), fields))
 	}
-	sized := !strings.Contains(members, `"lag"`) // it packs its keys into blocks at the end of each epoch
+	sized := !strings.Contains(fields, `"lag"`) // it packs its keys into blocks at the end of each epoch
 	// A union without state passes on each batch branch by branch, so the order of its rows depends on the batches.
 	ordered := !forked || refusers[0].job.flow.stateful
 	for round := range 4 {

@@ -41,7 +41,7 @@ func TestSpilledGroupsOfSeveralPieces(t *testing.T) {
 		hopping  = `"window":{"hopping":160,"every":80},`
 		sessions = `"window":{"session":50},`
 	)
-	for name, members := range map[string]string{
+	for name, fields := range map[string]string{
 		"runs":                       tumbling + large + `}`,
 		"runs of hopping windows":    hopping + large + `}`,
 		"windows that are read back": tumbling + large + rounded + `}`,
@@ -54,7 +54,7 @@ func TestSpilledGroupsOfSeveralPieces(t *testing.T) {
 			random := testenv.Rand(t)
 			// A large group gets about 40 KiB for each of two aggregates from a batch.
 			in := eventsOfKeys(1200, 500, func(int) int { return max(random.IntN(2), random.IntN(120)-100) })
-			rows := checkSpilled(t, in, timedEvents+members, Options{KeyedMemory: 1, BatchRows: 200})
+			rows := checkSpilled(t, in, timedEvents+fields, Options{KeyedMemory: 1, BatchRows: 200})
 			largest := 0
 			for _, row := range rows {
 				largest = max(largest, len(row))
@@ -76,11 +76,11 @@ func TestSpilledRowsOfLagAndDistinct(t *testing.T) {
 		at, key := i/2+random.IntN(550), random.IntN(200)
 		in.add("in", i%2, nil, fmt.Appendf(nil, `{"t":%d,"k":%d,"s":"%0100d"}`, at, key, i))
 	}
-	for _, members := range []string{
+	for _, fields := range []string{
 		`"lag":{"by":["k"],"within":100,"values":{"before":"s"}},"select":{"s":"s","before":"before"}`,
 		`"distinct":{"by":["k"],"within":100},"select":{"s":"s"}`,
 	} {
-		checkSpilled(t, in, source+members, Options{KeyedMemory: 1, BatchRows: 200})
+		checkSpilled(t, in, source+fields, Options{KeyedMemory: 1, BatchRows: 200})
 	}
 }
 
@@ -120,8 +120,8 @@ func TestSmallGroupsThatAreReadBackFit(t *testing.T) {
 		}
 		in.add("in", i%2, nil, fmt.Appendf(nil, `{"t":1,"k":"%02000d","v":1.5}`, key))
 	}
-	const members = timedEvents + `"max_state_bytes":150000,"window":{"tumbling":"1h"},"aggregate":{"d":"stddev(v)"}`
-	s := newSpillTrial(t, in, members, Options{Workers: 1, BatchRows: 100, EpochRows: 100})
+	const fields = timedEvents + `"max_state_bytes":150000,"window":{"tumbling":"1h"},"aggregate":{"d":"stddev(v)"}`
+	s := newSpillTrial(t, in, fields, Options{Workers: 1, BatchRows: 100, EpochRows: 100})
 	if got := s.run(); len(got.Results) != 1995 || s.marks == 0 {
 		t.Errorf("%d rows after %d spills", len(got.Results), s.marks)
 	}
@@ -134,16 +134,16 @@ func TestOnlySpilledStateHasAKeyedLog(t *testing.T) {
 	t.Parallel()
 	const side = `{"topic":"in","event_time":"t","until":"end","max_out_of_orderness":"1h"}`
 	in := eventsOfManyKeys()
-	for _, members := range []string{
+	for _, fields := range []string{
 		countsOfKeys,
 		timedEvents + `"window":{"session":"1h"},"aggregate":{"n":"count()"}`,
 		`"join":{"left":` + side + `,"right":` + side + `,"on":[["k","k"]],"window":{"within":"1h"}}`,
 	} {
 		for limit, spills := range map[string]bool{"64MiB": false, "64KiB": true} {
-			s := newSpillTrial(t, in, members+`,"max_state_bytes":"`+limit+`"`, Options{BatchRows: 500, EpochRows: 500})
+			s := newSpillTrial(t, in, fields+`,"max_state_bytes":"`+limit+`"`, Options{BatchRows: 500, EpochRows: 500})
 			if got := s.run(); len(got.Results) != 6000 || s.hasKeyedLog() != spills || (s.marks > 0) != spills {
 				t.Errorf("%s within %s: %d rows and %d marks; it has a keyed log: %v",
-					members, limit, len(got.Results), s.marks, s.hasKeyedLog())
+					fields, limit, len(got.Results), s.marks, s.hasKeyedLog())
 			}
 		}
 	}

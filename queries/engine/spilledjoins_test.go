@@ -9,7 +9,7 @@ import (
 	"leat/internal/testenv"
 )
 
-// joinOfTopics returns a join of the topics "left" and "right" on k. table has further members of the right source.
+// joinOfTopics returns a join of the topics "left" and "right" on k. table has further fields of the right source.
 func joinOfTopics(join, table string) string {
 	const side = `{"event_time":"t","until":"end","topic":`
 	selected := `"l":"left.id","a":"left.s"`
@@ -22,7 +22,7 @@ func joinOfTopics(join, table string) string {
 
 // joinKind is a join, and the least numbers of rows that it makes of the inputs of two tests.
 type joinKind struct {
-	name, members  string
+	name, fields   string
 	hot, atOneTime int
 }
 
@@ -78,7 +78,7 @@ func TestSpilledJoinOfAHotKey(t *testing.T) {
 				}
 			}
 			o := Options{KeyedMemory: 1, BatchRows: 100, EpochBytes: 200 << 10}
-			if rows := checkSpilled(t, in.spillInput, kind.members, o); len(rows) < kind.hot {
+			if rows := checkSpilled(t, in.spillInput, kind.fields, o); len(rows) < kind.hot {
 				t.Errorf("%d rows, want at least %d", len(rows), kind.hot)
 			}
 		})
@@ -97,7 +97,7 @@ func TestSpilledJoinOfOneInstant(t *testing.T) {
 				in.addRows(at, 1, func() int { return in.random.IntN(15_000) })
 			}
 			o := Options{KeyedMemory: 100_000, BatchRows: 1000, EpochBytes: 50 << 10}
-			if rows := checkSpilled(t, in.spillInput, kind.members, o); len(rows) < kind.atOneTime {
+			if rows := checkSpilled(t, in.spillInput, kind.fields, o); len(rows) < kind.atOneTime {
 				t.Errorf("%d rows, want at least %d", len(rows), kind.atOneTime)
 			}
 		})
@@ -128,9 +128,9 @@ func TestSpilledTableOfDebezium(t *testing.T) {
 		in.addChange(start+i/2, in.random.IntN(keys))
 		in.add("left", i%2, nil, fmt.Appendf(nil, `{"id":%d,"t":%d,"k":%d}`, i, start+i/2, in.random.IntN(keys)))
 	}
-	members := joinOfTopics(`"type":"left"`, `,"table":{"envelope":"debezium","ttl":100}`)
+	fields := joinOfTopics(`"type":"left"`, `,"table":{"envelope":"debezium","ttl":100}`)
 	unmatched, completed := 0, 0
-	for _, row := range checkSpilled(t, in.spillInput, members, Options{KeyedMemory: 1, BatchRows: 100}) {
+	for _, row := range checkSpilled(t, in.spillInput, fields, Options{KeyedMemory: 1, BatchRows: 100}) {
 		var left, right, text int
 		if n, _ := fmt.Sscanf(row, `{"l":%d,"a":null,"r":%d,"b":"text %d"}`, &left, &right, &text); n == 1 {
 			unmatched++
@@ -157,8 +157,8 @@ func TestDiskUseOfASpilledTable(t *testing.T) {
 					in.add(topic, i%2, nil, fmt.Appendf(nil, `{"id":%d,"t":%[1]d,"k":%d,"s":"text"}`, i, i%c.keys))
 				}
 			}
-			members := joinOfTopics(`"type":"inner"`, fmt.Sprintf(`,"table":{"ttl":%d}`, c.ttl))
-			s := newSpillTrial(t, in, members, Options{KeyedMemory: 1, BatchRows: 50, EpochRows: 50})
+			fields := joinOfTopics(`"type":"inner"`, fmt.Sprintf(`,"table":{"ttl":%d}`, c.ttl))
+			s := newSpillTrial(t, in, fields, Options{KeyedMemory: 1, BatchRows: 50, EpochRows: 50})
 			if got := s.run(); len(got.Results) != rows || s.marks == 0 {
 				t.Fatalf("%s: %d of %d rows, after %d spills", name, len(got.Results), rows, s.marks)
 			}

@@ -41,10 +41,10 @@ func (c *countingCursor) SeekPrefixGE(key []byte) bool {
 }
 
 // countLookups runs a query with one worker and little memory.
-func countLookups(t *testing.T, in spillInput, members string, o Options) *lookupCounter {
+func countLookups(t *testing.T, in spillInput, fields string, o Options) *lookupCounter {
 	t.Helper()
 	o.Workers, o.EpochRows = 1, o.BatchRows
-	s := newSpillTrial(t, in, members, o)
+	s := newSpillTrial(t, in, fields, o)
 	counter := &lookupCounter{Copy: s.copy}
 	s.config.HoldCopy = func() Copy { return counter }
 	s.run()
@@ -64,7 +64,7 @@ func TestLookupsOnDiskAreInOrder(t *testing.T) {
 		}
 	}
 	const counted, unbounded = `"aggregate":{"n":"count()"}`, `,"max_disk_bytes":"1GiB"`
-	for name, members := range map[string]string{
+	for name, fields := range map[string]string{
 		"windows":        timedEvents + `"window":{"tumbling":"1h"},"aggregate":{"d":"stddev(id)"}`,
 		"sessions":       timedEvents + `"window":{"session":"1h"},` + counted,
 		"running groups": timedEvents + counted + unbounded,
@@ -74,7 +74,7 @@ func TestLookupsOnDiskAreInOrder(t *testing.T) {
 		"join of tables": `"join":{"on":[["k","k"]],"left":{"topic":"left",` + table + `,"right":{"topic":"right",` + table +
 			`},` + counted + unbounded,
 	} {
-		got := countLookups(t, in, members, Options{KeyedMemory: 1, BatchRows: 500})
+		got := countLookups(t, in, fields, Options{KeyedMemory: 1, BatchRows: 500})
 		if all, back := got.lookups.Load(), got.backwards.Load(); all < rows/4 || back > all/10 {
 			t.Errorf("%s: %d of %d lookups go backwards", name, back, all)
 		}
@@ -88,11 +88,11 @@ func TestChangesOfHoppingWindowsAreReadBackInRounds(t *testing.T) {
 	t.Parallel()
 	const keys, panes = 500, 10
 	in := eventsOfKeys(keys*panes, 1, func(row int) int { return row/2%(keys/2)*2 + row%2 })
-	const members = timedEvents + `"window":{"hopping":100,"every":10},"emit":"changes",` +
+	const fields = timedEvents + `"window":{"hopping":100,"every":10},"emit":"changes",` +
 		`"aggregate":{"n":"count()","m":"mode(v)"}`
 	o := Options{KeyedMemory: 1, BatchRows: keys}
-	if most := countLookups(t, in, members, o).mostInARow.Load(); most < keys || most > keys*panes/2 {
+	if most := countLookups(t, in, fields, o).mostInARow.Load(); most < keys || most > keys*panes/2 {
 		t.Errorf("%d lookups were made in a row", most)
 	}
-	checkSpilled(t, in, members, o)
+	checkSpilled(t, in, fields, o)
 }

@@ -39,7 +39,7 @@ type spillTrial struct {
 	diskBytes    int64 // the most that a checkpoint has had
 }
 
-func newSpillTrial(t *testing.T, in spillInput, members string, o Options) *spillTrial {
+func newSpillTrial(t *testing.T, in spillInput, fields string, o Options) *spillTrial {
 	t.Helper()
 	s := &spillTrial{t: t, bus: fakebus.New()}
 	for _, topic := range slices.Sorted(maps.Keys(in)) {
@@ -48,7 +48,7 @@ func newSpillTrial(t *testing.T, in spillInput, members string, o Options) *spil
 			s.appendInChunks(topic, int32(p), all)
 		}
 	}
-	s.config = trialConfig(s.bus, querytest.Plan(t, s.bus, `{"name":"q",`+members+`}`), o)
+	s.config = trialConfig(s.bus, querytest.Plan(t, s.bus, `{"name":"q",`+fields+`}`), o)
 	s.copy = &fakebus.Copy{Bus: s.bus, ID: s.config.ID}
 	s.config.HoldCopy = func() Copy { return s.copy }
 	s.bus.Watch(s.note)
@@ -185,21 +185,21 @@ func (s *spillTrial) wantUnmatchedOf(other *spillTrial) {
 
 // checkSpilled runs a query in memory, then with little memory, and then so again with kills and turns. All runs must
 // have the same rows, which it returns.
-func checkSpilled(t *testing.T, in spillInput, members string, o Options) (want []string) {
+func checkSpilled(t *testing.T, in spillInput, fields string, o Options) (want []string) {
 	t.Helper()
 	random := testenv.Rand(t)
-	plain := newSpillTrial(t, in, members, Options{})
+	plain := newSpillTrial(t, in, fields, Options{})
 	want = plain.rows(plain.run())
 	if plain.marks > 0 {
 		t.Fatal("the query has spilled without a limit")
 	}
 	o.EpochRows = o.BatchRows // state spills only between steps, and these would otherwise take many batches
 	o.Workers = []int{1, 2, 7}[random.IntN(3)]
-	steady := newSpillTrial(t, in, members, o)
+	steady := newSpillTrial(t, in, fields, o)
 	steady.wantRows("spilled", steady.run(), want)
 
 	o.Workers, o.ReadSeed = []int{1, 2, 7}[random.IntN(3)], random.Uint64()
-	killed := newSpillTrial(t, in, members, o)
+	killed := newSpillTrial(t, in, fields, o)
 	killed.killSome(random, steady.transactions)
 	got, _ := killed.runInTurns()
 	killed.wantRows("spilled and killed", got, want)

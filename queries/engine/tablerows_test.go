@@ -128,7 +128,7 @@ func TestNumberedRowsComeExactlyOnce(t *testing.T) {
 	t.Parallel()
 	rows := eachNumber(`{"v":%d}`, 3500)
 	values := `{"values":[` + strings.Join(rows, ",") + `]}`
-	for _, members := range []string{
+	for _, fields := range []string{
 		`"source":` + values, `"source":` + insertOnly,
 		`"join":{"type":"left","on":[["v","v"]],"left":` + values + `,"right":` + insertOnly + `},"select":{"v":"right.v"}`,
 	} {
@@ -137,7 +137,7 @@ func TestNumberedRowsComeExactlyOnce(t *testing.T) {
 			querytest.Append(t, r.Bus, 0, rows[:2000]...)
 			querytest.Append(t, r.Bus, 1, rows[2000:]...)
 			r.killOften()
-			q := r.query("q", members)
+			q := r.query("q", fields)
 			q.wantPresent(len(rows), rows...)
 			if q.jobs < 3 {
 				t.Errorf("only %d jobs have run", q.jobs)

@@ -29,7 +29,7 @@ func successors(kind string) string {
 // end, and the waiting changes are moved to disk, while the joins are emitting.
 func TestNoTransientRows(t *testing.T) {
 	t.Parallel()
-	for members, want := range map[string]int{
+	for fields, want := range map[string]int{
 		successors("inner"): 1499,
 		successors("left"):  1500,
 		successors("right"): 1500,
@@ -41,11 +41,11 @@ func TestNoTransientRows(t *testing.T) {
 	} {
 		for _, o := range []Options{{}, {EpochBytes: 4000, KeyedMemory: 100_000}} {
 			b := idRows(t)
-			config := trialConfig(b, querytest.Plan(t, b, `{"name":"q",`+members+`}`), o)
+			config := trialConfig(b, querytest.Plan(t, b, `{"name":"q",`+fields+`}`), o)
 			config.HoldCopy = func() Copy { return &fakebus.Copy{Bus: b, ID: config.ID} }
 			got, err := RunTrial(t.Context(), config, nil)
 			if err != nil || len(got.Results) != want {
-				t.Errorf("%s with %+v: %d rows, want %d; %v", members, o, len(got.Results), want, err)
+				t.Errorf("%s with %+v: %d rows, want %d; %v", fields, o, len(got.Results), want, err)
 			}
 		}
 	}

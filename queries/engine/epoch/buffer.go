@@ -103,7 +103,7 @@ func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	}
 }
 
-// SetRoom tells the buffer that the epoch has used bytes already. Full returns true once both together have full bytes.
+// SetRoom sets the size of the epoch so far, and the combined size of epoch and buffer at which Full returns true.
 func (o *Buffer) SetRoom(used, full int) { o.before, o.full = used, full }
 
 // SetConcurrency says how many buffers are filled at the same time. The epoch divides their busy time by n.

@@ -76,8 +76,8 @@ func (e *rejectEncoder) stage(name string) {
 	}
 }
 
-func (e *rejectEncoder) number(member string, n int64) {
-	e.buf = append(e.buf, member...)
+func (e *rejectEncoder) number(field string, n int64) {
+	e.buf = append(e.buf, field...)
 	e.buf = strconv.AppendInt(e.buf, n, 10)
 }
 
