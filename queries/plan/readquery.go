@@ -61,7 +61,7 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 		return at + 1
 	}
 	for column, path := range s.Paths {
-		switch name := onlyMember(path); {
+		switch name := rowformat.ColumnName(path); {
 		case name == rowformat.WholeIdentity && w.Table:
 			c.Whole = column
 		case index(name) >= 0 && name != lower.RecordKey:
@@ -74,14 +74,6 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 		}
 	}
 	return c
-}
-
-// onlyMember returns the name in a path of one member, "" for other paths.
-func onlyMember(path codecs.Path) string {
-	if steps := path.Steps(); len(steps) == 1 {
-		return steps[0].Member
-	}
-	return ""
 }
 
 // ofResults adapts the table of a source to the records that operators.ResultKeys makes.

@@ -101,7 +101,7 @@ func (b *sinkBinder) names(field spec.Field, part int) bool {
 	}
 	name := field.Text
 	if !slices.Contains(rows.Members, name) && field.Expr == "" { // see bindKey
-		name = onlyMember(field.Path)
+		name = rowformat.ColumnName(field.Path)
 	}
 	if !slices.Contains(rows.Members, name) {
 		return false
@@ -162,7 +162,7 @@ func (b *sinkBinder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	switch {
 	case selects == nil:
 	case b.spec.Select == nil:
-		text += `, with ` + selectText(b.wholeMembers(), selects)
+		text += `, with ` + advice.Select(b.wholeMembers(), selects)
 	default:
 		text += `, and add ` + strings.Join(selects, ", ") + ` to "select"`
 	}

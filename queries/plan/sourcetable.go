@@ -23,7 +23,7 @@ func (p *Plan) SourceTables() spec.PinnedTables { return p.query.SourceTables }
 // hasPrimaryKey reports whether a source reads the topic of a source as a table with the key of its records.
 func hasPrimaryKey(s *spec.Source) bool {
 	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(lower.DeclaredKey(s),
-		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && onlyMember(f.Path) == name })
+		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && rowformat.ColumnName(f.Path) == name })
 }
 
 // readTable describes a source that reads the topic of a source.

@@ -88,7 +88,7 @@ func (t *table) build(b *building) error {
 			c.KeyPaths = nil
 		}
 		for _, path := range c.KeyPaths {
-			c.KeyKinds = append(c.KeyKinds, rowformat.Column(from.described.Row, onlyMember(path)).Kinds)
+			c.KeyKinds = append(c.KeyKinds, rowformat.Column(from.described.Row, rowformat.ColumnName(path)).Kinds)
 		}
 	}
 	if from.Writer != nil {

@@ -8,6 +8,7 @@ import (
 	"leat/codecs"
 	"leat/operators"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/rowformat"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )
@@ -94,7 +95,7 @@ func timeMember(rows *relation.Node) (member, unit string) {
 		if from.Writer != nil {
 			name, unit = cmp.Or(from.Writer.EventTime, from.Writer.CountedTime), from.Writer.TimeUnits[from.Writer.CountedTime]
 		} else if isField && cmp.Or(from.Instants.Zone, time.UTC) == time.UTC {
-			name, unit = onlyMember(source.EventTime.Expr.Tree.Field()), from.Instants.Unit.Name()
+			name, unit = rowformat.ColumnName(source.EventTime.Expr.Tree.Field()), from.Instants.Unit.Name()
 		}
 	} else if _, union := relation.Find[relation.Union](read); union != nil && len(union.Inputs) == 1 {
 		name, unit = timeMember(union.Inputs[0])

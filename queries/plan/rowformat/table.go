@@ -81,3 +81,11 @@ func ColumnNames(row *codecs.Type) (names []string) {
 	}
 	return names
 }
+
+// ColumnName returns the name in a path of one member, "" for other paths.
+func ColumnName(path codecs.Path) string {
+	if steps := path.Steps(); len(steps) == 1 {
+		return steps[0].Member
+	}
+	return ""
+}
