@@ -14,7 +14,7 @@ import (
 	"leat/queries/spec"
 )
 
-// brokers implements plan.Brokers with the drivers of the node.
+// brokers implements sinkbind.Brokers with the drivers of the node.
 type brokers struct {
 	catalogue *catalogue.Catalogue
 	version   feature.Source
@@ -48,7 +48,7 @@ func (b brokers) isUnchanged(query string, s *sink.Sink) bool {
 	return old != nil && old.Text() == s.Text()
 }
 
-// Probe implements plan.Brokers.
+// Probe implements sinkbind.Brokers.
 func (b brokers) Probe(ctx context.Context, query string, s *sink.Sink, inputs []string) ([]string, error) {
 	if err := cmp.Or(b.version.Get().Require(feature.KafkaConnectors), b.checkLoop(s, inputs)); err != nil {
 		return nil, err
@@ -88,7 +88,7 @@ func (b brokers) prepare(ctx context.Context, p *plan.Plan) error {
 	return nil
 }
 
-// Formats implements plan.Brokers.
+// Formats implements sinkbind.Brokers.
 func (b brokers) Formats(query string, to *sink.Target) sink.Formats {
 	return brokerFormats{b.driver(to).Formats(to), cmp.Or(b.stored(query, to), &sink.Sink{}), b.dryRun}
 }

@@ -89,7 +89,7 @@ func (c *compiler) newNames(ctx context.Context) plan.Names {
 	return names
 }
 
-// sinkCheck implements plan.SinkCheck.
+// sinkCheck implements sinkbind.TargetCheck.
 type sinkCheck struct {
 	catalogue *catalogue.Catalogue
 	driver    func(to *sink.Target) sink.Driver

@@ -12,7 +12,7 @@ import (
 	"leat/queries/plan/sample"
 )
 
-// formatHistory implements plan.History.
+// formatHistory implements sourcebind.History.
 type formatHistory struct {
 	topics    engine.Topics
 	catalogue *catalogue.Catalogue

@@ -16,11 +16,11 @@ type Difference04 struct {
 // DiffersFrom04 returns the operations of the query that have other results with the arithmetic of release 0.4.
 func (p *Plan) DiffersFrom04(ctx context.Context) (d Difference04) {
 	q := p.query
-	readsTable := func(s Source) bool { return s.described != nil || s.Writer != nil && s.Writer.OfTables }
+	readsTable := func(s Source) bool { return s.Described != nil || s.Writer != nil && s.Writer.OfTables }
 	if !p.ExactKeys && slices.ContainsFunc(p.Sources, readsTable) { // it was lowered without the types of its times
-		c := &catalog{Names: *p.last().names, Reporter: q.Reporter(), ctx: ctx, parsed: q}
-		c.Keys = ExactKeys
-		q = c.withTypes()
+		n := *p.last().names
+		n.Keys = ExactKeys
+		q = n.bindSources(ctx, q).Query
 	}
 	for _, stage := range q.All {
 		d.Times, d.Divides = cmp.Or(d.Times, stage.ByValue), d.Divides || stage.Divides

@@ -54,7 +54,7 @@ func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) (warnings
 func (p *Plan) MissingVersions(topics Topics) (warnings spec.Warnings) {
 	for i := range p.Sources {
 		in, number := p.stageOf(i)
-		if s := &p.Sources[i]; s.sqlTable != nil && in.tableTTL(number) > 0 && isCompacted(topics, s.Topic) {
+		if s := &p.Sources[i]; s.SQLTable != nil && in.tableTTL(number) > 0 && isCompacted(topics, s.Topic) {
 			warnings = append(warnings, fmt.Sprintf(`compaction may have removed earlier versions of the rows in topic %q, `+
 				`which as_of then does not find`, s.Topic))
 		}

@@ -3,7 +3,6 @@ package plan
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"leat/queries/plan/relation"
@@ -50,11 +49,11 @@ func (n Names) compileParsed(
 // CompileSpec is like Compile, for a query that was parsed without problems.
 func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings, spec.Problems) {
 	b := n.bindProtobuf(ctx, q)
-	n = b.Names
+	n.unpacksAny = b.UnpackAny
 	if b.Found() > 0 || q.Flawed {
 		return nil, nil, b.Problems()
 	}
-	p, failure := n.layOut(n.rewrite(b.spec), b.sinks)
+	p, failure := n.layOut(n.rewrite(b.Query), b.sinks.Sinks)
 	if failure != nil {
 		at, _ := failure.at.(*spec.Node)
 		b.Invalid(cmp.Or(at, q.SQL, q.At), "%v", failure.err)
@@ -66,25 +65,7 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	}
 	p.stored = n.StatefulNodes
 	p.keepIntegerSums()
-	return p, n.warnings(ctx, p, b), nil
-}
-
-// bind lowers a query with the types of its topics, and checks its sinks. It also finds further problems in a spec that
-// has some already.
-func (n Names) bind(ctx context.Context, q *Query) *sinkBinder {
-	b := &sinkBinder{catalog: &catalog{Names: n, Reporter: q.Reporter(), ctx: ctx, parsed: q}}
-	b.spec = b.withTypes()
-	b.bindSinks()
-	b.checkRetractions()
-	return b
-}
-
-// withTypes returns the query with the types of its topics.
-func (c *catalog) withTypes() *Query {
-	c.zones, c.topics, c.described = maps.Clone(c.parsed.Zones), c.parsed.Topics(), map[int]*topicSource{}
-	settings := c.Semantics.settings()
-	settings.Rules = c.zones
-	return c.parsed.WithTypes(lower.Options{Settings: settings, Catalog: c, Existing: c.Existing}, c.Reporter)
+	return p, n.warnings(ctx, p, q, b), nil
 }
 
 // rewrite returns the stages of a query after the passes that apply to it.
@@ -98,16 +79,19 @@ func (n Names) rewrite(q *Query) []*relation.Node {
 }
 
 // describe adds to a plan what its spec says besides the tree.
-func (p *Plan) describe(b *sinkBinder) {
-	q := b.spec
-	p.query, p.zones, p.sinkFormats = q, b.zones, b.sinkFormats
+func (p *Plan) describe(b bound) {
+	q := b.Query
+	p.query, p.zones, p.sinkFormats = q, b.Zones, b.sinks.RowFormats
 	p.StopOnError, p.MaxStateBytes, p.MaxDiskBytes = q.StopOnError, q.MaxStateBytes, q.MaxDiskBytes
 	p.Notices = slices.Clone(q.Warnings)
-	p.Row, p.Traits = b.annotatedRow(), q.Traits
+	p.Row, p.Traits = b.AnnotatedResultType(), q.Traits
 	tree := q.Tree()
 	for _, stage := range q.All {
 		p.stages[len(p.stages)-len(tree)+slices.Index(tree, stage.Rows)].spec = stage // ShareScans has put its stages first
 		p.Notices = append(p.Notices, stage.Notices...)
 	}
-	p.Notices = slices.Concat(p.Notices, b.notices, p.followCuts(), p.arrivalNotices(), p.messageNotices())
+	p.Notices = slices.Concat(p.Notices, b.sinks.Notices, p.followCuts(), p.arrivalNotices())
+	for i := range p.Sources {
+		p.Notices = append(p.Notices, p.Sources[i].MessageNotices()...)
+	}
 }

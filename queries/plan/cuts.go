@@ -23,8 +23,8 @@ func (s *Source) followed() []string {
 		return nil
 	case s.Writer != nil:
 		return s.Writer.Sources
-	case s.topic.Owned:
-		return []string{s.topic.Source()}
+	case s.Info.Owned:
+		return []string{s.Info.Source()}
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (p *Plan) FollowsCuts() bool {
 // IsInStep reports whether the results of the query at a cut follow from that cut alone, whenever it is reached.
 func (p *Plan) IsInStep() bool {
 	// The changes of a source's table are read as a stream also in the middle of a transaction.
-	isApart := func(s Source) bool { return s.UntilEnd || s.topic.Owned && !s.Table }
+	isApart := func(s Source) bool { return s.UntilEnd || s.Info.Owned && !s.Table }
 	return p.FollowsCuts() && !p.Timed() && p.ChangesEveryMs == 0 && !slices.ContainsFunc(p.Sources, isApart)
 }
 

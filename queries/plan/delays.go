@@ -65,7 +65,7 @@ func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
 	}
 	query := p.Subject()
 	switch {
-	case slices.ContainsFunc(sources, func(s *Source) bool { return s.topic.Mirrored }): // it cannot have "max_delay"
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }): // it cannot have "max_delay"
 		return setIdleAdvance(query, sources)
 	case !sampled:
 		return "for live records, " + setMaxDelay(query, sources, shortDelayMs) + "; for older ones, " + query.RunOnce()
@@ -141,7 +141,7 @@ func setIdleAdvance(query advice.Subject, sources []*Source) string {
 func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 	var replaced []string
 	for _, s := range sources {
-		replaced = append(replaced, s.replaced...)
+		replaced = append(replaced, s.ReplacedByMaxDelay...)
 		ms = max(ms, s.MaxOutOfOrderness)
 	}
 	replaced = slices.Compact(slices.Sorted(slices.Values(replaced)))

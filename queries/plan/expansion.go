@@ -1,17 +1,13 @@
 package plan
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
 
 	"leat/codecs"
 	"leat/internal/fault"
-	"leat/queries/expr"
-	"leat/queries/sink"
 	"leat/queries/spec"
-	"leat/queries/sql"
 	"leat/queries/sql/sqltable"
 )
 
@@ -50,13 +46,13 @@ func (p *Plan) PlainProtobuf() bool {
 
 // bindProtobuf is like bind, but unpacks each Any if the query reads inside one. Other queries do not get that, because
 // it changes the whole value.
-func (n Names) bindProtobuf(ctx context.Context, q *Query) *sinkBinder {
+func (n Names) bindProtobuf(ctx context.Context, q *Query) bound {
 	b := n.bind(ctx, q)
 	if n.Records06 || n.PlainProtobuf {
 		return b
 	}
-	hasAny, hasExtensions := b.expansions()
-	needed := hasAny && b.statementReadsAny()
+	hasAny, hasExtensions := b.ProtobufFeatures()
+	needed := hasAny && b.StatementReadsAny()
 	if needed || hasAny && b.Found() > 0 {
 		n.unpacksAny = true
 		if other := n.bind(ctx, q); needed || other.Found() <= b.Found() {
@@ -64,51 +60,49 @@ func (n Names) bindProtobuf(ctx context.Context, q *Query) *sinkBinder {
 		}
 	}
 	if n.fit != nil {
-		n.fit.optional = q.Sink != nil && !needed && (hasExtensions || b.unpacksAny)
+		n.fit.optional = q.Sink != nil && !needed && (hasExtensions || b.UnpackAny)
 	}
 	return b
 }
 
-// expansions reports what the schemas of the sources have.
-func (c *catalog) expansions() (hasAny, hasExtensions bool) {
-	for _, s := range c.described {
-		hasAny = hasAny || s.Protobuf().HasAny
-		hasExtensions = hasExtensions || s.Protobuf().HasExtensions
-	}
-	return hasAny, hasExtensions
+// namedFields returns the fields that the spec names, by topic. It binds the spec to formats that have every field.
+func (n Names) namedFields(ctx context.Context, q *Query) map[string][]codecs.Path {
+	named := map[string][]codecs.Path{}
+	n.Formats = fieldRecorder{n.Formats, named}
+	n.History, n.Records, n.Sinks, n.Brokers = nil, nil, nil, nil
+	n.bind(ctx, q)
+	return named
 }
 
-// statementReadsAny reports whether a statement or a generated column may read inside an Any.
-func (b *sinkBinder) statementReadsAny() bool {
-	if b.spec.Statement == nil {
-		return false
-	}
-	reads := b.spec.Statement.JSONReads(func(table *sql.Table, column *sql.Column) *codecs.Type {
-		return cmp.Or(b.schemaType(table, column), codecs.UnknownType())
-	})
-	for _, s := range b.described {
-		if s.sqlTable != nil && s.Protobuf().HasAny {
-			reads = append(reads, s.sqlTable.JSONReads(s.Format)...)
-		}
-	}
-	return slices.ContainsFunc(reads, func(r sql.JSONRead) bool {
-		if r.Of != nil {
-			return expr.CheckAny(r.Of, codecs.NewPath(r.Steps...)) != nil
-		}
-		return slices.ContainsFunc(r.Steps, func(s codecs.Step) bool {
-			return !s.IsIndex && s.Member != "type_url" && s.Member != "value"
-		})
-	})
+// fieldRecorder implements Formats for namedFields.
+type fieldRecorder struct {
+	formats Formats
+	named   map[string][]codecs.Path
 }
 
-// noteLack sets sinkFit.lacks for the rows of a statement. Their jsonb fits any message when the query is created, so
-// the sink would otherwise skip each row that has an extension there.
-func (b *sinkBinder) noteLack(formats sink.Formats, format codecs.FormatSpec) {
-	if _, hasExtensions := b.expansions(); b.fit == nil || !hasExtensions || format.Keys {
-		return
+func (r fieldRecorder) Source(ctx context.Context, q codecs.FormatSpec) (codecs.Format, error) {
+	untyped, err := r.formats.Source(ctx, codecs.FormatSpec{Topic: q.Topic, Name: codecs.FormatJSON})
+	if err != nil || q.Message != "" || q.Keys {
+		return untyped, err
 	}
-	format.Schema = cmp.Or(format.Schema, format.Topic+"-value")
-	_, err := formats.Sink(b.ctx, format, format.Passed)
-	member, is := errors.AsType[*codecs.MemberError](err)
-	b.fit.lacks = is && member.NoField
+	return recordingFormat{untyped, func(path codecs.Path) {
+		if !slices.ContainsFunc(r.named[q.Topic], path.Equal) {
+			r.named[q.Topic] = append(r.named[q.Topic], path)
+		}
+	}}, nil
+}
+
+func (fieldRecorder) Sink(context.Context, codecs.FormatSpec, *codecs.Type) (codecs.RowFormat, error) {
+	return nil, errors.ErrUnsupported
+}
+
+// recordingFormat reports the paths whose types are asked for.
+type recordingFormat struct {
+	codecs.Format
+	record func(codecs.Path)
+}
+
+func (f recordingFormat) TypeAt(path codecs.Path) (*codecs.Type, error) {
+	f.record(path)
+	return f.Format.TypeAt(path)
 }

@@ -20,13 +20,13 @@ func (p *Plan) Features() (needed []feature.Feature) {
 	need(feature.RegroupedRows, p.query.Statement != nil && p.query.Statement.Tables.Options().UniqueBy != nil)
 	for i := range p.Sources {
 		s := &p.Sources[i]
-		need(feature.RecordOptions, s.hasLines)
+		need(feature.RecordOptions, s.HasLines)
 		need(feature.MaxDelay, s.MaxDelay > 0)
-		need(feature.MessageChoice, s.message != "")
+		need(feature.MessageChoice, s.Message != "")
 		need(feature.RecordType, slices.ContainsFunc(s.Paths, codecs.RecordType.Equal))
-		need(feature.DecodedKeys, s.decodesKeys())
-		if s.sqlTable != nil {
-			needed = append(needed, s.sqlTable.Features()...)
+		need(feature.DecodedKeys, s.DecodesKeys())
+		if s.SQLTable != nil {
+			needed = append(needed, s.SQLTable.Features()...)
 		}
 	}
 	for _, q := range p.query.All {

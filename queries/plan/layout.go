@@ -71,7 +71,7 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 		}
 		if t := from.rows.Op.(relation.Source).EventTime; t.Expr.Tree != nil {
 			from.eventTime, _ = from.columns.operand(t, &from.computed)
-		} else if from.from != nil && from.from.byTimestamp && from.table == nil {
+		} else if from.from != nil && from.from.ByTimestamp && from.table == nil {
 			from.eventTime = from.field(expr.ProduceTimePath())
 		}
 	}

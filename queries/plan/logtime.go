@@ -29,8 +29,8 @@ func (s *Source) hasAppendTimes() bool {
 		return true
 	case unit != codecs.UnstatedUnit && unit != codecs.Milliseconds:
 		return false
-	case s.sqlTable != nil:
-		return s.sqlTable.HasAppendTimes()
+	case s.SQLTable != nil:
+		return s.SQLTable.HasAppendTimes()
 	}
 	return meta >= 0 && meta < len(s.Meta) && s.Meta[meta].Of == dataflow.AppendTime && s.Meta[meta].Field < 0
 }

@@ -6,6 +6,8 @@ import (
 	"leat/codecs"
 	"leat/queries/plan/rowformat"
 	"leat/queries/plan/sample"
+	"leat/queries/plan/sinkbind"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -36,7 +38,7 @@ type Names struct {
 	// schemas have been registered since. nil selects the current ones.
 	Pins []string
 	// History is what the messages of Protobuf schemas are inferred from; nil selects the first of each file.
-	History History
+	History sourcebind.History
 	// Zones is the result of Plan.Zones from the creation of the query; nil selects the current rules.
 	Zones codecs.ZoneRules
 	// Columns is the result of Plan.Columns or Plan.Order for an earlier spec of the query, whose state it has.
@@ -49,9 +51,9 @@ type Names struct {
 	// SinkKinds reads the member "sink". It is required for compiling a spec that may have one.
 	SinkKinds sink.Kinds
 	// Sinks checks the targets of new queries; nil: they are not checked.
-	Sinks SinkCheck
+	Sinks sinkbind.TargetCheck
 	// Brokers is for sinks with a connection; nil: their brokers are not checked, and their formats not resolved.
-	Brokers Brokers
+	Brokers sinkbind.Brokers
 	// Writers spares warnings about topics that queries write; nil: there are none.
 	Writers WriterCheck
 	// Others are the queries that a spec may read; nil: there are none. PresentRows may be nil too.
@@ -77,10 +79,4 @@ type Names struct {
 	fit            *sinkFit // nil unless PlainProtobuf is being chosen
 	// request is set while the columns of a table are found. It says who reads the table, and which columns.
 	request *sqltable.Request
-}
-
-// SinkCheck decides where a query may write.
-type SinkCheck interface {
-	// Check returns an error if this node would not write the rows of a query to a target.
-	Check(query string, to sink.Target) error
 }

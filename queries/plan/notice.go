@@ -1,15 +1,13 @@
 package plan
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
-	"leat/codecs"
-	"leat/codecs/debezium"
 	"leat/log"
 	"leat/queries/plan/rowformat"
 	"leat/queries/plan/sample"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/spec"
 )
 
@@ -17,25 +15,14 @@ import (
 
 func (n Names) reader() sample.Reader { return sample.Reader{Topics: n.Topics, Records: n.Records} }
 
-// sampled describes how the records of a source are decoded, and which of their fields the query reads.
-func (s *Source) sampled() *sample.Source {
-	return &sample.Source{
-		Format: s.Format, Envelope: s.Debezium, Options: s.Options, Topic: s.Topic, Paths: s.Paths,
-		EventTime: s.EventTime, Unit: s.Instants.Unit, Decode: s.decode,
-		Converter: func(paths []codecs.Path) *debezium.Decoder {
-			return debezium.NewTyped(paths, *cmp.Or(s.Options, &debezium.Options{}), s.envelopeDecoder)
-		},
-	}
-}
-
 // sampled describes source i of a stage; nil if it reads other stages.
 func (p *Plan) sampled(q *Query, i int) *sample.Source {
-	from, _ := q.Inputs[i].From.(*Source)
+	from, _ := q.Inputs[i].From.(*sourcebind.Source)
 	if from == nil {
 		return nil
 	}
-	s := p.Sources[from.index].sampled()
-	s.Query, s.Table = p.Subject(), p.Sources[from.index].sqlTable
+	s := p.Sources[from.Index].Sampled()
+	s.Query, s.Table = p.Subject(), p.Sources[from.Index].SQLTable
 	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
 	// Whole records are those of the first source. If the members are known, checkNeeds has refused other names.
 	for k := 0; k < len(p.Sinks) && q == p.query && i == 0 && q.Rows.Members == nil; k++ {

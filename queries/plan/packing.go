@@ -32,7 +32,7 @@ func (s *source) planPacking(p *stage) {
 // packedPaths returns the paths for the decoder of the topic, or nil if it cannot pack arrays.
 func (s *source) packedPaths() []codecs.Path {
 	from := s.from
-	if from == nil || from.Debezium || from.sqlTable != nil || from.Writer != nil {
+	if from == nil || from.Debezium || from.SQLTable != nil || from.Writer != nil {
 		return nil
 	}
 	if _, packs := from.Format.(packingFormat); !packs && from.Format != nil {

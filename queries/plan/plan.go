@@ -6,11 +6,14 @@
 package plan
 
 import (
+	"context"
 	"slices"
 
 	"leat/codecs"
+	"leat/internal/fault"
 	"leat/queries/plan/advice"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
@@ -71,9 +74,9 @@ func (p *Plan) Topics() []string {
 }
 
 // Subject returns the query as the subject of advice.
-func (p *Plan) Subject() advice.Subject { return subjectOf(p.query) }
-
-func subjectOf(q *Query) advice.Subject { return advice.For(q.Name, q.Query, q.SQLPins()) }
+func (p *Plan) Subject() advice.Subject {
+	return advice.For(p.query.Name, p.query.Query, p.query.SQLPins())
+}
 
 // Zones are the rules of the time zones that the query names: see Names.
 func (p *Plan) Zones() codecs.ZoneRules { return p.zones }
@@ -117,4 +120,45 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 		}
 	}
 	return p
+}
+
+// keepsDetails reports whether the output rows may have values with a codecs.Detail.
+func (p *Plan) keepsDetails() bool {
+	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.Details })
+}
+
+// Pins returns texts that select the formats of the sources, and after them those of the sink, again later, see Names.
+// It registers a schema that was derived for the sink.
+func (p *Plan) Pins(ctx context.Context) ([]string, error) {
+	var pins []string
+	for i := range p.Sources {
+		if f := p.Sources[i].Format; f != nil {
+			pins = append(pins, f.Pin())
+		}
+	}
+	for _, f := range p.sinkFormats {
+		pin, err := f.Register(ctx)
+		if err != nil {
+			return nil, noRegistration(err)
+		}
+		pins = append(pins, pin)
+	}
+	return pins, nil
+}
+
+// noRegistration explains why the schema of the sink cannot be registered.
+func noRegistration(err error) error {
+	f := fault.As(err)
+	if f == nil || f.Kind != fault.Unprocessable && f.Kind != fault.Invalid {
+		return err
+	}
+	return fault.New(fault.Unprocessable, spec.CodeInvalid, "%w", err).With("pointer", "/sink/format")
+}
+
+// boundSources returns the part of each of Sources that other packages know.
+func (p *Plan) boundSources() (list []*sourcebind.Source) {
+	for i := range p.Sources {
+		list = append(list, &p.Sources[i].Source)
+	}
+	return list
 }

@@ -21,7 +21,7 @@ type prefilter struct {
 // planPrefilter returns the prefilter of a described source, or nil if it has none.
 func (s *source) planPrefilter(p *stage, d *Source) *prefilter {
 	_, supports := d.Format.(codecs.PrefilteringFormat)
-	if d.Debezium || d.isTable || d.Writer != nil || !d.convertsColumns() && (!supports || d.sqlTable != nil) {
+	if d.Debezium || d.isTable || d.Writer != nil || !d.ConvertsColumns() && (!supports || d.SQLTable != nil) {
 		return nil
 	}
 	first := s.firstFilter(p)
@@ -42,7 +42,7 @@ func (s *source) planPrefilter(p *stage, d *Source) *prefilter {
 	}
 	f := &prefilter{condition: condition}
 	for column, path := range d.Paths {
-		if !slices.Contains(early, column) && (d.convertsColumns() || isNested(d.Format, path)) {
+		if !slices.Contains(early, column) && (d.ConvertsColumns() || isNested(d.Format, path)) {
 			f.deferred = append(f.deferred, column)
 		}
 	}
@@ -77,14 +77,13 @@ func isNested(f codecs.Format, path codecs.Path) bool {
 	return err == nil && !t.Anything() && (t.Kinds.Has(codecs.Object) || t.Kinds.Has(codecs.Array))
 }
 
-// prefilteredDecoder is Decoder for a source with a prefilter.
-func (s *Source) prefilteredDecoder() (codecs.Decoder, codecs.FramedDecoder) {
-	p := codecs.Prefilter{
+// Decoder returns a new decoder for the source's records. The second result is the same decoder if it has to be
+// prepared for each batch, otherwise nil. Rows that the first filter of the query drops may have wrong cells.
+func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) {
+	if s.prefilter == nil {
+		return s.DecoderOf(s.DecodedPaths())
+	}
+	return s.PrefilteredDecoder(s.DecodedPaths(), codecs.Prefilter{
 		Deferred: s.prefilter.deferred, Candidates: operators.NewCandidates(s.prefilter.condition.Filter()).Of,
-	}
-	if s.convertsColumns() {
-		return s.decoderWith(s.DecodedPaths(), p)
-	}
-	d := s.Format.(codecs.PrefilteringFormat).PrefilteredDecoder(s.DecodedPaths(), p)
-	return d, d
+	})
 }

@@ -10,7 +10,6 @@ import (
 	"leat/internal/howto"
 	"leat/operators"
 	"leat/operators/tables"
-	"leat/queries/expr"
 	"leat/queries/plan/rowformat"
 	"leat/queries/results/output"
 	"leat/queries/spec"
@@ -19,16 +18,6 @@ import (
 
 // The source of the stage that stands for another query reads the result log of that query, see spec.Writer. The value
 // of a record has the members of a row. Its key has the identity of the row, and its stamp the event time.
-
-// readQuery describes a source that reads the results of another query.
-func (c *catalog) readQuery(s *topicSource) {
-	w := s.Writer
-	s.Format = rowformat.Results(c.ctx, w, c.PresentRows, c.PresentTypes)
-	s.fields.Format = s.Format
-	if w.Evolves {
-		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
-	}
-}
 
 // buildResults adds the operators that turn the records of a result log into the rows of a stream or of a table.
 func (s *source) buildResults(b *building) error {

@@ -12,32 +12,6 @@ import (
 	"leat/queries/expr"
 )
 
-// keyFormat resolves the format of the record keys of a source.
-func (c *catalog) keyFormat(s *topicSource) {
-	f := s.Format
-	if s.hasLines && c.Formats != nil && !c.Records06 {
-		var err error
-		q := codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: c.SchemasOf, Keys: true}
-		if f, err = c.Formats.Source(c.ctx, q); err != nil {
-			c.noFormat(s.spec, err)
-		}
-	}
-	s.keyFormat, _ = f.(recordkey.Format)
-	if s.keyFormat != nil && c.KeySchemas != nil {
-		s.keyFormat = s.keyFormat.WithKeySubjects(c.KeySubjects[s.Topic])
-	}
-	switch {
-	case s.keyFormat == nil || c.Records06 || s.sqlTable != nil:
-	case c.KeySchemas == nil:
-		var err error
-		if s.fields.KeyType, err = s.keyFormat.KeyType(); err != nil {
-			c.noFormat(s.spec, err)
-		}
-	case slices.Contains(c.KeySchemas, s.Topic):
-		s.fields.KeyType = codecs.UnknownType()
-	}
-}
-
 // KeySchemas returns the Semantics.KeySchemas that give the same plan again.
 func (p *Plan) KeySchemas() (topics []string) {
 	for _, s := range p.stages {
@@ -54,10 +28,10 @@ func (p *Plan) KeySchemas() (topics []string) {
 func (p *Plan) KeySubjects(ctx context.Context) (byTopic map[string]recordkey.Subjects, _ error) {
 	for i := range p.Sources {
 		s := &p.Sources[i]
-		if s.keyFormat == nil || !s.isTable && !s.decodesKeys() || p.Records06() {
+		if s.KeyFormat == nil || !s.isTable && !s.DecodesKeys() || p.Records06() {
 			continue
 		}
-		subjects, err := s.keyFormat.KeySubjects(ctx, s.isTable)
+		subjects, err := s.KeyFormat.KeySubjects(ctx, s.isTable)
 		if err != nil {
 			return nil, fmt.Errorf("look for the key schemas of topic %q: %w", s.Topic, err)
 		}
@@ -70,10 +44,6 @@ func (p *Plan) KeySubjects(ctx context.Context) (byTopic map[string]recordkey.Su
 		byTopic[s.Topic] = subjects
 	}
 	return byTopic, nil
-}
-
-func (s *Source) decodesKeys() bool {
-	return slices.ContainsFunc(s.recordParts(), dataflow.MetaColumn.DecodesKeys)
 }
 
 // printable is a member of the results that may have the bytes of key(), see recordkey.Printable.
@@ -90,7 +60,7 @@ func (o *outputRows) keepKeysApart(p *Plan, members []operators.Member) []operat
 	if o.names.Records06 || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
 		return members
 	}
-	decodes := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.decodesKeys() })
+	decodes := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.DecodesKeys() })
 	for i, m := range members {
 		if decodes || o.rows.Type(codecs.MemberPath(m.Name)).Kinds == expr.KindText|expr.KindNull {
 			members[i].Expr = printable{m.Expr}

@@ -15,7 +15,7 @@ import (
 // inferredFloats returns those of Paths for whose columns SQL has inferred double precision.
 func (s *Source) inferredFloats() (paths []codecs.Path) {
 	for _, path := range s.Paths {
-		if s.convertsColumns() && s.sqlTable.InferredFloat(path) != nil {
+		if s.ConvertsColumns() && s.SQLTable.InferredFloat(path) != nil {
 			paths = append(paths, path)
 		}
 	}
@@ -31,14 +31,14 @@ func (p *Plan) InfersFloats() bool {
 // its topic. added is the most records that a partition has got since the last call. n needs Topics and Records.
 func (n Names) NoticeRounding(ctx context.Context, p *Plan, added int64) (warnings spec.Warnings) {
 	for _, s := range p.Sources {
-		paths, table := s.inferredFloats(), s.sqlTable
+		paths, table := s.inferredFloats(), s.SQLTable
 		if paths == nil {
 			continue
 		}
 		topic, _ := n.Topics.Topic(s.Topic)
 		records := n.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
-		s.sqlTable = nil // this copy of the source decodes the numbers as they are written
-		columns := s.decode(ctx, paths, records)
+		s.SQLTable = nil // this copy of the source decodes the numbers as they are written
+		columns := s.Decode(ctx, paths, records)
 		for i := 0; columns != nil && i < len(paths); i++ {
 			for row := range columns.Rows {
 				if sqltable.HasMoreDigitsThanFloat(columns.Cols[i].Value(row)) {

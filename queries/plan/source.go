@@ -2,46 +2,22 @@ package plan
 
 import (
 	"cmp"
+	"context"
 	"slices"
-	"time"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
 	"leat/codecs/recordkey"
 	"leat/dataflow"
-	"leat/log/bus"
+	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
 )
 
-// Source is a topic to read, with the settings for its event time.
+// Source is a source of a stage, with what the layout has decided about it.
 type Source struct {
-	Topic  string
-	Writer *spec.Writer // whose results the topic has; nil for other topics
-	// Paths are the fields that the decoder reads from a record: column i of a source batch has the field Paths[i].
-	Paths             []codecs.Path
-	Meta              []dataflow.MetaColumn // columns after those of Paths
-	Start             spec.Start
-	Format            codecs.Format     // nil = JSON without frames
-	FormatID          string            // sources of a topic with the same one decode its records alike
-	Debezium          bool              // the records have an envelope
-	Options           *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
-	UntilEnd          bool              // bounded run: it ends at the end that the partitions had when it began
-	EventTime         int               // column, or operators.AppendTime
-	Instants          codecs.Instants   // format of event times
-	MaxDelay          int64             // from an event to its append time; 0 = event times move the watermark
-	MaxOutOfOrderness int64
-	MaxAhead          int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
-	AllowedLateness   int64
-	IdleTimeout       int64 // 0 = partitions are never treated as idle
-	IdleAdvance       bool  // event time advances with the clock while all partitions are idle
-
-	Table bool // it is read as a table, without "ttl"
-	// Static means that its rows precede all event times, see relation.Reach.Static. It has UntilEnd.
-	Static bool
-	// replacedMessage is the Protobuf message that the stored version of the query reads, if this one infers another.
-	replacedMessage string
+	sourcebind.Source
 	// Cuts means that the table has a state of a database only at certain offsets: those of a bus.Cut, or those at which
 	// the rounds of its Writer end.
 	Cuts bool
@@ -49,79 +25,33 @@ type Source struct {
 	// hold back the watermark of the query.
 	Apart bool
 
-	details       bool                  // see codecs.FormatSpec.Details
-	generatedFrom []dataflow.MetaColumn // see sqltable.Definition.RecordParts
-
-	index        int // in Plan.Sources
-	topic        bus.Topic
-	packedPaths  []codecs.Path        // see DecodedPaths
-	prefilter    *prefilter           // nil if there is none
-	keyFormat    recordkey.Format     // nil = the record keys have no schemas
-	described    *spec.SourceTable    // nil unless a source owns the topic
-	sqlTable     *sqltable.Definition // nil unless "sql" reads it
-	columnZone   *time.Location       // of the times in the columns of sqlTable that name none; nil = UTC
-	byPrimaryKey bool                 // it is read as a table whose key is that of described
-	namesKey     bool                 // its "table" has a "key"
-	sinkDigits   int                  // the least precision with which a sink stores a decimal; 0 if none has a limit
-	readerDigits func() int           // the same for the sinks of the queries that read the results; may be nil
-	appended     bool                 // it is a stream whose event times are the append times of its topic
-	byTimestamp  bool                 // its event times are Kafka's timestamps by default
-	replaced     []string             // see spec.ReplacedByMaxDelay
-	message      string               // its member "message"
-	unpacksAny   bool                 // see codecs.FormatSpec
-	hasLines     bool                 // its Format is a linerecord.Format
-	isStage      bool                 // it reads stages instead of a topic
-	isTable      bool                 // of either kind: keys and headers of records say which rows they replace or delete
-	gained       map[int]string       // by column: the text of what its steps have added
-	computed     map[int]string       // by column: the expression of the event time or of a key of a join
+	packedPaths  []codecs.Path  // see DecodedPaths
+	prefilter    *prefilter     // nil if there is none
+	sinkDigits   int            // the least precision with which a sink stores a decimal; 0 if none has a limit
+	readerDigits func() int     // the same for the sinks of the queries that read the results; may be nil
+	appended     bool           // it is a stream whose event times are the append times of its topic
+	isStage      bool           // it reads stages instead of a topic
+	isTable      bool           // of either kind: keys and headers of records say which rows they replace or delete
+	gained       map[int]string // by column: the text of what its steps have added
+	computed     map[int]string // by column: the expression of the event time or of a key of a join
 }
 
 // ReadsHeaders reports whether the query uses headers of the records.
 func (s *Source) ReadsHeaders() bool {
-	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.recordParts(), dataflow.MetaColumn.ReadsHeaders)
+	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.RecordParts(), dataflow.MetaColumn.ReadsHeaders)
 }
 
 // ReadsKeys reports whether the query uses the keys of the records.
 func (s *Source) ReadsKeys() bool {
-	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.recordParts(), dataflow.MetaColumn.ReadsKeys)
+	return s.isTable || s.Writer != nil || slices.ContainsFunc(s.RecordParts(), dataflow.MetaColumn.ReadsKeys)
 }
-
-func (s *Source) recordParts() []dataflow.MetaColumn {
-	if s.generatedFrom == nil {
-		return s.Meta
-	}
-	return slices.Concat(s.Meta, s.generatedFrom)
-}
-
-// Mirrored reports whether the topic is the copy of a topic in Kafka.
-func (s *Source) Mirrored() bool { return s.topic.Mirrored }
-
-// DecodesRecords reports whether the rows depend on more than the values of the records. Only operators.Decode can then
-// decode them.
-func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
 
 // SourcesOf returns the topics that a query reads, without their formats and columns.
 func SourcesOf(q *Query) (list []Source) {
 	for _, s := range q.Topics() {
-		list = append(list, sourceOf(s))
+		list = append(list, Source{Source: sourcebind.Unbound(s)})
 	}
 	return list
-}
-
-func sourceOf(s *spec.Source) Source {
-	return Source{
-		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil,
-		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness, MaxDelay: s.MaxDelay,
-		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
-		Static: s.Static, described: s.Described, byPrimaryKey: hasPrimaryKey(s),
-		namesKey: s.Table != nil && s.Table.Key != nil, replaced: spec.ReplacedByMaxDelay(s.At),
-	}
-}
-
-// WatermarkDelay returns the distance from the highest event time to the watermark, in ms. With MaxDelay it is
-// the distance from the append time.
-func (s *Source) WatermarkDelay() int64 {
-	return int64(dataflow.Time(max(s.MaxOutOfOrderness, s.MaxDelay)).Plus(s.AllowedLateness))
 }
 
 // node returns the step that reads the source.
@@ -163,7 +93,7 @@ func (s *Source) node(id string) planNode {
 }
 
 func (s *Source) startText() string {
-	if s.topic.Mirrored && s.Start.Kind == spec.StartTimestamp {
+	if s.Info.Mirrored && s.Start.Kind == spec.StartTimestamp {
 		return "timestamp " + spec.InstantText(s.Start.Timestamp)
 	}
 	return s.Start.String()
@@ -246,4 +176,27 @@ func (s *Source) timeName() string {
 	}
 	text, _ := s.columnText(s.EventTime)
 	return text
+}
+
+// decodeRecords is like decode for the Paths of the source, and for a batch that has all parts of its records.
+func (s *Source) decodeRecords(ctx context.Context, b *dataflow.Batch) *codecs.Columns {
+	if s.DecodesKeys() {
+		var err error
+		if b.DecodedKeys, err = recordkey.NewReader(s.KeyFormat, false).Values(ctx, b.RecordKeys); err != nil {
+			return nil
+		}
+	}
+	if !s.DecodesRecords() {
+		return s.Decode(ctx, s.Paths, b.Values)
+	}
+	decoder, framed := s.Decoder()
+	whole, is := decoder.(operators.RecordDecoder)
+	if !is {
+		return s.Decode(ctx, s.Paths, b.Values)
+	}
+	if framed != nil && framed.Prepare(ctx, b.Values) != nil {
+		return nil
+	}
+	whole.DecodeRecords(b)
+	return &b.Columns
 }

@@ -10,6 +10,7 @@ import (
 	"leat/operators"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/spec"
 )
 
@@ -20,9 +21,9 @@ type source struct {
 	record relation.ColumnID // of these rows
 	number int               // in its stage
 
-	from      *Source // without columns; nil if it reads stages or constants
-	index     int     // in Plan.Sources
-	versioned bool    // it is the table on the right side of a stream's join
+	from      *sourcebind.Source // without columns; nil if it reads stages or constants
+	index     int                // in Plan.Sources
+	versioned bool               // it is the table on the right side of a stream's join
 
 	values *constants // nil unless it reads them
 
@@ -54,7 +55,7 @@ func newSource(rows *relation.Node, number int, earlier []*stage, failure *layou
 		return addedBase + len(s.added) - 1
 	})
 	if scan, is := s.read.Op.(relation.Scan); is {
-		s.from, s.fields, s.columns.decoded[s.record] = scan.From.(*Source), *scan.Fields, s.field
+		s.from, s.fields, s.columns.decoded[s.record] = scan.From.(*sourcebind.Source), *scan.Fields, s.field
 	} else if values, is := s.read.Op.(relation.Values); is {
 		s.readValues(values)
 	} else {
@@ -101,17 +102,13 @@ func (s *source) layOutKeyAndFilter(names *Names) {
 
 // describe returns the source with the positions of its columns.
 func (s *source) describe() Source {
-	d, l := Source{isStage: true, AllowedLateness: s.rows.Op.(relation.Source).LatenessMs}, s.layout
+	d, l := Source{isStage: s.from == nil}, s.layout
+	d.AllowedLateness = s.rows.Op.(relation.Source).LatenessMs
 	if s.from != nil {
-		d = *s.from
+		d.Source = *s.from
 	}
-	d.Paths, d.Meta = arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta)
+	d.SetColumns(arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta))
 	d.packedPaths = s.packedPaths()
-	if d.convertsColumns() { // which records are refused depends on the columns that are read
-		d.FormatID += " as " + d.sqlTable.Signature(d.Paths)
-	} else if d.exactPaths() != nil { // a spec gets other cells from the same records
-		d.FormatID += " with all digits"
-	}
 	d.EventTime, d.isTable, d.gained = l.at(s.eventTime), s.table != nil || s.versioned, map[int]string{}
 	for i := range d.Meta {
 		d.Meta[i].Field = l.at(d.Meta[i].Field)
@@ -207,15 +204,15 @@ func (s *source) buildTopic(b *building) error {
 	}
 	b.last = s.index // the input of the graph
 	decode := operators.NewDecode(decoders, from.Meta)
-	b.add("decode", from.formatText()+": "+strings.Join(from.pathTexts(), " "), decode)
+	b.add("decode", from.FormatText()+": "+strings.Join(from.pathTexts(), " "), decode)
 	if from.Writer != nil {
 		return s.buildResults(b)
 	}
 	if from.DecodesRecords() {
 		decode.UseRecords()
 	}
-	if from.decodesKeys() {
-		decode.DecodeKeys(from.keyFormat)
+	if from.DecodesKeys() {
+		decode.DecodeKeys(from.KeyFormat)
 	}
 	if from.isTable {
 		decode.KeepTombstones(debezium.IsTombstone)

@@ -41,10 +41,10 @@ func (p *Plan) readsSameTables(other *Plan) bool {
 
 // typedAlike reports whether the columns that the first source reads have the same types of SQL in the second.
 func typedAlike(a, b Source) bool {
-	if a.sqlTable == nil || b.sqlTable == nil {
-		return a.sqlTable == b.sqlTable
+	if a.SQLTable == nil || b.SQLTable == nil {
+		return a.SQLTable == b.SQLTable
 	}
-	return sqltable.TypedAlike(a.sqlTable, b.sqlTable, a.Paths)
+	return sqltable.TypedAlike(a.SQLTable, b.SQLTable, a.Paths)
 }
 
 // sameSteps reports whether the statements of two plans have the same steps, apart from sources and from the steps with
@@ -96,12 +96,12 @@ func (p *Plan) ComputesLike(old *Plan) bool {
 func decodesAlike(a, b Source) bool {
 	return a.Topic == b.Topic && a.Table == b.Table && a.FormatID == b.FormatID && a.EventTime == b.EventTime &&
 		slices.EqualFunc(a.Paths, b.Paths, codecs.Path.Equal) && typedAlike(a, b) &&
-		(a.sqlTable == nil || a.sqlTable.ReadsRecordsLike(b.sqlTable))
+		(a.SQLTable == nil || a.SQLTable.ReadsRecordsLike(b.SQLTable))
 }
 
 // HasPaceOf reports whether a plan that ComputesLike another also has its idle options.
 func (p *Plan) HasPaceOf(old *Plan) bool {
 	return slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
-		return a.sqlTable == nil || a.sqlTable.HasPaceOf(b.sqlTable)
+		return a.SQLTable == nil || a.SQLTable.HasPaceOf(b.SQLTable)
 	})
 }

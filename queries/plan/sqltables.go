@@ -3,7 +3,9 @@ package plan
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"slices"
 
 	"leat/codecs"
 	"leat/internal/fault"
@@ -43,12 +45,12 @@ func (n Names) DescribeTopic(
 	d.SetColumns(p.Row)
 	d.Extensible = p.Sources[0].Protobuf().HasExtensions
 	d.MessageNotice = viewNotice(&p.Sources[0], d, &r)
-	d.HasSchema = !d.Sampled && !p.Sources[0].hasLines
+	d.HasSchema = !d.Sampled && !p.Sources[0].HasLines
 	if !d.Sampled {
 		return nil
 	}
 	var rows [][]byte
-	decoded := cmp.Or(p.Sources[0].decode(ctx, []codecs.Path{{}}, records()), &codecs.Columns{})
+	decoded := cmp.Or(p.Sources[0].Decode(ctx, []codecs.Path{{}}, records()), &codecs.Columns{})
 	for i := range decoded.Rows {
 		rows = append(rows, codecs.AppendJSON(nil, decoded.Cols[0].Value(i)))
 	}
@@ -118,4 +120,19 @@ type assumedTopics struct{ Topics }
 func (a assumedTopics) Topic(name string) (bus.Topic, bool) {
 	topic, _ := a.Topics.Topic(name)
 	return cmp.Or(topic, bus.Topic{Name: name, Partitions: 1}), true
+}
+
+// viewNotice returns sqltable.Definition.MessageNotice. A plain view stores no choice, so its columns can change.
+func viewNotice(s *Source, d *sqltable.Definition, r *sqltable.Request) string {
+	inferred := s.Protobuf().Inferred
+	if inferred == "" {
+		return ""
+	}
+	u := r.Usage()
+	isNamed := func(c sqltable.Column) bool { return slices.Contains(u.Columns, c.Name) }
+	if !u.InView || u.RecordType != "" || slices.ContainsFunc(d.Columns, isNamed) {
+		return ""
+	}
+	return fmt.Sprintf(`a view reads topic %q as %s, because no recent record has the first message of the schema; a `+
+		`table with the option "message" selects one`, s.Topic, inferred)
 }

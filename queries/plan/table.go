@@ -38,11 +38,11 @@ func (s *source) layOutTable(as03 bool) {
 		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
 		s.columns.placed[c.ID], t.keys = column, append(t.keys, column)
 		key := e.Key()
-		if d := s.from.sqlTable; d != nil {
+		if d := s.from.SQLTable; d != nil {
 			key = cmp.Or(d.ComparedKey(c.Path, column), key)
 		}
 		// The database keeps the values of its primary key apart, and the keys of the records spell them.
-		if key != e && !s.from.byPrimaryKey {
+		if key != e && !s.from.ByPrimaryKey {
 			column = s.columns.add(codecs.MemberPath(c.Name), "key of "+e.String())
 			t.computed = append(t.computed, computed{column, key})
 		}
@@ -72,23 +72,23 @@ func (t *table) build(b *building) error {
 		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // other columns are added to the rows that it emits
 	}
 	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
-	if d := from.sqlTable; d != nil && d.CanonicalKeys { // the keys of the records spell the compared values
+	if d := from.SQLTable; d != nil && d.CanonicalKeys { // the keys of the records spell the compared values
 		c.KeyPaths = from.pathsAt(b.layout.all(t.keys))
 		c.OneReading = len(d.Key) == 1 && d.Column(d.Key[0]).Type.Is(sqltype.JSONB)
 	}
-	if from.sqlTable != nil {
-		c.KeyValue = from.sqlTable.KeyValues(c.KeyPaths)
+	if from.SQLTable != nil {
+		c.KeyValue = from.SQLTable.KeyValues(c.KeyPaths)
 	}
 	c.ByRecord = c.FromRecordKey && len(t.keys) == 1 && t.computed == nil &&
 		!from.Meta[c.Keys[0]-len(from.Paths)].DecodesKeys()
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {
 		c.Withdrawable = false
-		if !from.byPrimaryKey { // a key may look like that of its record by chance
+		if !from.ByPrimaryKey { // a key may look like that of its record by chance
 			c.KeyPaths = nil
 		}
 		for _, path := range c.KeyPaths {
-			c.KeyKinds = append(c.KeyKinds, rowformat.Column(from.described.Row, rowformat.ColumnName(path)).Kinds)
+			c.KeyKinds = append(c.KeyKinds, rowformat.Column(from.Described.Row, rowformat.ColumnName(path)).Kinds)
 		}
 	}
 	if from.Writer != nil {

@@ -14,8 +14,8 @@ import (
 // Expects returns what the query expects of the table whose rows a source has.
 func (s *Source) Expects() tablechange.Expected {
 	return tablechange.Expected{
-		Table: s.described, ByPrimaryKey: s.byPrimaryKey, Paths: s.Paths, SinkDigits: s.sinkDigits,
-		ReaderDigits: s.readerDigits, SQL: s.sqlTable, Stream: !s.Table,
+		Table: s.Described, ByPrimaryKey: s.ByPrimaryKey, Paths: s.Paths, SinkDigits: s.sinkDigits,
+		ReaderDigits: s.readerDigits, SQL: s.SQLTable, Stream: !s.Table,
 	}
 }
 
@@ -71,7 +71,7 @@ func (p *Plan) TopicsToWatch(betweenCuts bool) (topics []string) {
 	hasStrings := len(p.Strings()) > 0
 	for i := range p.Sources {
 		switch s := &p.Sources[i]; {
-		case s.described != nil && (hasStrings || !s.Cuts || !betweenCuts):
+		case s.Described != nil && (hasStrings || !s.Cuts || !betweenCuts):
 			topics = append(topics, s.Topic)
 		case s.Writer != nil && hasStrings:
 			topics = append(topics, s.Writer.Topics...)
@@ -157,7 +157,7 @@ func (p *Plan) AdoptedTables(present spec.PinnedTables) spec.PinnedTables {
 	for i := range tables {
 		var readings []tablechange.Expected
 		for k := range p.Sources {
-			if s := &p.Sources[k]; s.Topic == tables[i].Topic && s.described != nil {
+			if s := &p.Sources[k]; s.Topic == tables[i].Topic && s.Described != nil {
 				readings = append(readings, s.Expects())
 			}
 		}
@@ -173,14 +173,17 @@ func (p *Plan) AdoptedTables(present spec.PinnedTables) spec.PinnedTables {
 func (p *Plan) LostKey(earlier *Plan) string {
 	for i := range min(len(p.Sources), len(earlier.Sources)) {
 		was, s := &earlier.Sources[i], &p.Sources[i]
-		if !was.byPrimaryKey || !s.namesKey || s.described == nil {
+		if !was.ByPrimaryKey || !s.NamesKey || s.Described == nil {
 			continue
 		}
-		isNew := func(name string) bool { return !slices.Contains(was.described.Key, name) }
-		if len(s.described.Key) == 0 || slices.ContainsFunc(s.described.Key, isNew) {
+		isNew := func(name string) bool { return !slices.Contains(was.Described.Key, name) }
+		if len(s.Described.Key) == 0 || slices.ContainsFunc(s.Described.Key, isNew) {
 			return fmt.Sprintf(`several rows of table %s may now have the same "key" %s, and "table": true would use the `+
-				`key of the table`, s.described.Name, tablechange.KeyText(was.described))
+				`key of the table`, s.Described.Name, tablechange.KeyText(was.Described))
 		}
 	}
 	return ""
 }
+
+// SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
+func (p *Plan) SourceTables() spec.PinnedTables { return p.query.SourceTables }

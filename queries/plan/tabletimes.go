@@ -59,7 +59,7 @@ func (p *Plan) sideTimes(ctx context.Context, of *source, records func(string) [
 			s := &p.Sources[from.index]
 			read := slices.DeleteFunc(slices.Clone(records(s.Topic)), s.maySkip)
 			t.Add(&sample.TimedSource{
-				Topic: s.Topic, OfQuery: s.Writer != nil, OfSource: s.described != nil, Appended: s.EventTime < 0,
+				Topic: s.Topic, OfQuery: s.Writer != nil, OfSource: s.Described != nil, Appended: s.EventTime < 0,
 			}, read, s.eventTimes(ctx, from, read))
 			continue
 		}
@@ -76,7 +76,7 @@ func (p *Plan) sideTimes(ctx context.Context, of *source, records func(string) [
 
 // maySkip reports whether a record may be before the "start" of the source.
 func (s *Source) maySkip(r log.Record) bool {
-	if s.topic.Mirrored {
+	if s.Info.Mirrored {
 		r.TimeMs = r.TimestampMs()
 	}
 	return s.Start.Kind != spec.StartEarliest && (s.Start.Kind != spec.StartTimestamp || r.TimeMs < s.Start.Timestamp)

@@ -91,7 +91,7 @@ func (p *stage) selected(path []codecs.Step) *expr.Expr {
 
 // of returns the event times of records of a source. It leaves out records without one.
 func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as codecs.Instants) (times []dataflow.Time) {
-	columns := s.decode(ctx, o.fields, records)
+	columns := s.Decode(ctx, o.fields, records)
 	if columns == nil {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/sourcebind"
 )
 
 // TestTreeWithoutSpec: the phases after lowering need nothing but the tree. One that is made by hand gets the plan and
@@ -23,7 +24,7 @@ func TestTreeWithoutSpec(t *testing.T) {
 	}
 	orders := func() *relation.Node {
 		scan := relation.NewScan(&expr.Fields{WithMeta: true})
-		scan.From, scan.Shared, scan.Table = &Source{Topic: "orders", Table: true}, "orders", true
+		scan.From, scan.Shared, scan.Table = &sourcebind.Source{Topic: "orders", Table: true}, "orders", true
 		scan.Key = []relation.Column{bind(relation.New(scan), "id").Column}
 		return relation.New(relation.Source{}, relation.New(scan))
 	}

@@ -15,11 +15,11 @@ import (
 func (p *stage) records(source int) tables.Records {
 	from := &p.Sources[source]
 	r := tables.Records{
-		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.envelopeDecoder,
-		KeyFormat: from.keyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
+		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.EnvelopeDecoder,
+		KeyFormat: from.KeyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
 		Keys06: p.names.Records06,
 	}
-	if r.OfSource = from.described != nil; r.OfSource {
+	if r.OfSource = from.Described != nil; r.OfSource {
 		return r
 	}
 	if from.Debezium {
@@ -28,7 +28,7 @@ func (p *stage) records(source int) tables.Records {
 	// A query that reads the mark of deleted rows decides itself what becomes of them.
 	member := codecs.Step{Member: debezium.DeletedMember}
 	r.Rewritten = !slices.ContainsFunc(from.Paths, func(p codecs.Path) bool { return slices.Contains(p.Steps(), member) })
-	if d := from.sqlTable; d != nil { // the rows of a table must not depend on the columns that a statement reads
+	if d := from.SQLTable; d != nil { // the rows of a table must not depend on the columns that a statement reads
 		c := d.ColumnAt(codecs.NewPath(member))
 		r.Rewritten = c == nil || c.Inferred || d.HasSchema
 		r.ExactKeys = d.HasExactKeys()
@@ -61,7 +61,7 @@ func (s *Source) areAppendTimes(columns []int) bool {
 
 // hasKafkaTimes reports whether the source reads a mirror, and has the timestamps of its records as event times.
 func (s *Source) hasKafkaTimes() bool {
-	return s.byTimestamp || s.sqlTable != nil && s.sqlTable.HasKafkaTimes()
+	return s.ByTimestamp || s.SQLTable != nil && s.SQLTable.HasKafkaTimes()
 }
 
 // buildVersions adds the operator that reads the records of the table in a stream's join.

@@ -7,14 +7,15 @@ import (
 	"sync"
 
 	"leat/queries/plan/advice"
+	"leat/queries/plan/sinkbind"
 	"leat/queries/spec"
 )
 
 // warnings returns the warnings about a new plan: valid behaviour that may be unexpected.
-func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnings {
+func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) spec.Warnings {
 	warnings, query := slices.Clone(p.Notices), p.Subject()
 	if !p.ExactKeys {
-		warnings = append(warnings, b.parsed.KeyWarnings()...)
+		warnings = append(warnings, parsed.KeyWarnings()...)
 	}
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
@@ -22,7 +23,8 @@ func (n Names) warnings(ctx context.Context, p *Plan, b *sinkBinder) spec.Warnin
 	remedy := sync.OnceValue(func() string { return n.WaitRemedy(ctx, p) })
 	for _, s := range p.stages {
 		if s.Final {
-			warnings = slices.Concat(warnings, b.warnings, b.precisionWarnings(p))
+			warnings = slices.Concat(warnings, b.sinks.Warnings,
+				sinkbind.PrecisionWarnings(b.Binding, p.Sinks, p.Row, p.boundSources()))
 		}
 		if s.spec != nil {
 			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec))
@@ -57,7 +59,7 @@ func (n Names) staticWarnings(in *stage, query advice.Subject) (warnings spec.Wa
 	for i := range in.Sources {
 		s := &in.Sources[i]
 		empty := s.Static && !n.Limited
-		for p := int32(0); empty && p < s.topic.Partitions; p++ {
+		for p := int32(0); empty && p < s.Info.Partitions; p++ {
 			part, err := n.Topics.Partition(s.Topic, p)
 			empty = err == nil && part.End() == part.First
 		}

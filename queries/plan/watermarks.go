@@ -105,7 +105,7 @@ func (s *Source) NeedsEachPartition() bool {
 
 // emptyPartitions returns the numbers of the partitions that hold back the watermark because they have no records.
 func (n Names) emptyPartitions(ctx context.Context, s *Source) (empty []string) {
-	for p := int32(0); p < s.topic.Partitions && s.NeedsEachPartition(); p++ {
+	for p := int32(0); p < s.Info.Partitions && s.NeedsEachPartition(); p++ {
 		if part, err := n.Topics.Partition(s.Topic, p); err == nil && int64(part.End()-part.First) == part.Hidden &&
 			(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p)) {
 			empty = append(empty, fmt.Sprint(p))

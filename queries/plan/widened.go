@@ -98,8 +98,8 @@ func readsSameRecords(old, s Source) bool {
 	if w := s.Writer; w != nil && (w.Partitioned != old.Writer.Partitioned || w.WindowMs != old.Writer.WindowMs) {
 		return false
 	}
-	return s.sqlTable == nil || !slices.ContainsFunc(s.Paths, func(path codecs.Path) bool {
-		before, after := old.sqlTable.ColumnAt(path), s.sqlTable.ColumnAt(path)
+	return s.SQLTable == nil || !slices.ContainsFunc(s.Paths, func(path codecs.Path) bool {
+		before, after := old.SQLTable.ColumnAt(path), s.SQLTable.ColumnAt(path)
 		if before == nil || after == nil {
 			return before != after
 		}
@@ -140,11 +140,11 @@ func (p *Plan) retractsAlike(old *Plan) bool {
 func (p *Plan) rescaledColumns(old *Plan) (types []sqltype.Type) {
 	for i := range p.Sources {
 		s := &p.Sources[i]
-		if s.sqlTable == nil {
+		if s.SQLTable == nil {
 			continue
 		}
 		for _, path := range s.Paths {
-			before, after := old.Sources[i].sqlTable.ColumnAt(path), s.sqlTable.ColumnAt(path)
+			before, after := old.Sources[i].SQLTable.ColumnAt(path), s.SQLTable.ColumnAt(path)
 			if before != nil && after.Type.Base == sqltype.Numeric && !before.Type.WritesAlike(after.Type) {
 				types = append(types, after.Type)
 			}

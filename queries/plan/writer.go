@@ -9,6 +9,7 @@ import (
 	"leat/operators"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/rowformat"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
 )
@@ -43,7 +44,7 @@ func (p *Plan) AsWriter() spec.Writer {
 		if s.Options != nil || s.Writer != nil && s.Writer.Evolves {
 			w.Evolves, zone = true, "UTC"
 		}
-		if s.described != nil || s.Writer != nil && s.Writer.OfTables {
+		if s.Described != nil || s.Writer != nil && s.Writer.OfTables {
 			w.Evolves, w.OfTables, zone = true, true, "UTC"
 		}
 		if s.Instants.Zone != nil {
@@ -90,7 +91,7 @@ func timeMember(rows *relation.Node) (member, unit string) {
 	}
 	name := ""
 	if scan, n := relation.Find[relation.Scan](read); n != nil {
-		from := scan.From.(*Source)
+		from := scan.From.(*sourcebind.Source)
 		_, isField := source.EventTime.Expr.Column()
 		if from.Writer != nil {
 			name, unit = cmp.Or(from.Writer.EventTime, from.Writer.CountedTime), from.Writer.TimeUnits[from.Writer.CountedTime]
@@ -162,6 +163,6 @@ func (p *Plan) ReadsAlike(old *Plan) bool {
 // old is as for ReadsAlike.
 func (p *Plan) ComparesAlike(old *Plan) bool {
 	return old.IsStateless() || slices.EqualFunc(old.Sources, p.Sources, func(a, b Source) bool {
-		return a.sqlTable == nil || b.sqlTable == nil || a.sqlTable.ComparesLike(b.sqlTable, a.Paths)
+		return a.SQLTable == nil || b.SQLTable == nil || a.SQLTable.ComparesLike(b.SQLTable, a.Paths)
 	})
 }

@@ -360,7 +360,7 @@ func (m manual) Now() time.Time { return time.UnixMilli(0) }
 
 func (m manual) After(time.Duration) <-chan time.Time { return m.timer }
 
-// newQueries implements plan.SinkCheck where no query exists.
+// newQueries implements sinkbind.TargetCheck where no query exists.
 type newQueries struct{ Driver }
 
 func (q newQueries) Check(_ string, to Target) error { return q.Driver.Check(&to, nil) }

@@ -10,6 +10,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/expr"
 	"leat/queries/plan"
+	"leat/queries/plan/sinkbind"
 )
 
 // condition is a compiled condition on the output rows of a query.
@@ -26,7 +27,7 @@ type condition struct {
 func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, err error) {
 	var types *codecs.Type
 	fields := expr.Fields{Settings: expr.Settings{Rules: q.Zones}}
-	row := &filterScope{OutputScope: plan.OutputScope{Fields: fields, Members: q.Rows.Members}}
+	row := &filterScope{OutputScope: sinkbind.OutputScope{Fields: fields, Members: q.Rows.Members}}
 	if topics := q.Topics(); len(topics) == 1 {
 		row.Zone = topics[0].Instants.Zone
 	}
@@ -62,7 +63,7 @@ func compileCondition(q *plan.Query, p *plan.Plan, text string) (c condition, er
 
 // filterScope also finds members that are named after a path, as a group by "user.city" is.
 type filterScope struct {
-	plan.OutputScope
+	sinkbind.OutputScope
 	types *codecs.Type // of rows from the tables of sources, whose texts must not be taken for times; otherwise nil
 }
 

@@ -1,4 +1,4 @@
-package plan
+package sinkbind
 
 import (
 	"cmp"
@@ -17,7 +17,7 @@ import (
 // group and the window alone must identify a row.
 
 // checkRetractions checks that rows can be withdrawn.
-func (b *sinkBinder) checkRetractions() {
+func (b *binder) checkRetractions() {
 	if b.spec.Rows.Changes != relation.Retract || b.spec.Flawed || b.Found() > 0 {
 		return
 	}
@@ -39,16 +39,16 @@ func (b *sinkBinder) checkRetractions() {
 	if b.spec.Sink == nil {
 		return
 	}
-	i := slices.IndexFunc(b.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
-	if b.sinks[i].Columns && b.sinks[i].Key == nil {
+	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool { return s.Log == output.Results })
+	if b.Sinks[i].Columns && b.Sinks[i].Key == nil {
 		b.Invalid(b.spec.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
 			`which is missing`)
 	}
 	if members == nil || b.spec.SQL != nil && b.Found() > 0 {
 		return
 	}
-	for k, part := range b.sinks[i].Key {
-		key := &b.sinks[i].Keys[k]
+	for k, part := range b.Sinks[i].Key {
+		key := &b.Sinks[i].Keys[k]
 		if b.spec.Rows.WholePairs() && slices.ContainsFunc(b.elementsOf(*key), b.isOutsideIdentity) {
 			b.Invalid(key.At, `rows of this query may be withdrawn, so a key may only use what tells them apart, and %q `+
 				`is something else`, key.Text)

@@ -1,4 +1,4 @@
-package plan
+package sinkbind
 
 import (
 	"fmt"
@@ -20,12 +20,12 @@ import (
 
 // uniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
 // all that tells rows apart.
-func (b *sinkBinder) uniqueKey() {
-	i := slices.IndexFunc(b.sinks, func(s sink.Sink) bool { return s.Log == output.Results })
-	if i < 0 || b.sinks[i].Key == nil {
+func (b *binder) uniqueKey() {
+	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool { return s.Log == output.Results })
+	if i < 0 || b.Sinks[i].Key == nil {
 		return
 	}
-	to, identity := &b.sinks[i], b.spec.Identity()
+	to, identity := &b.Sinks[i], b.spec.Identity()
 	first := &to.Keys[0]
 	if b.spec.Rows.Numbered() && b.spec.SQL == nil {
 		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
@@ -42,7 +42,7 @@ func (b *sinkBinder) uniqueKey() {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.names(key, part) }):
 		case b.acceptedBy04(keys, identity[part]):
 		case identity[part].Name == relation.UnionEntry:
-			b.warnings = append(b.warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
+			b.Warnings = append(b.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
 		case b.spec.SQL != nil:
 			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text,
@@ -57,7 +57,7 @@ func (b *sinkBinder) uniqueKey() {
 
 // neededParts returns the indexes of the fields of the identity that tell output rows apart. The others are null in all
 // of them, or only tell apart two rows whose keys are null.
-func (b *sinkBinder) neededParts() (parts []int) {
+func (b *binder) neededParts() (parts []int) {
 	nulls := b.spec.Rows.Nulls()
 	for part, c := range b.spec.Identity() {
 		if !c.IsPresent() && (b.spec.Rows.Grouped || !nulls.Has(c.ID)) {
@@ -68,7 +68,7 @@ func (b *sinkBinder) neededParts() (parts []int) {
 }
 
 // elementsOf returns the elements of a part of a sink's key that is an array, such as [id, line], or else that part.
-func (b *sinkBinder) elementsOf(key spec.Field) (fields []spec.Field) {
+func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 	if key.Expr == "" || slices.Contains(b.spec.Rows.Members, key.Text) {
 		return []spec.Field{key}
 	}
@@ -87,14 +87,14 @@ func (b *sinkBinder) elementsOf(key spec.Field) (fields []spec.Field) {
 }
 
 // isOutsideIdentity reports whether a field of whole joined rows is none of those that tell them apart.
-func (b *sinkBinder) isOutsideIdentity(field spec.Field) bool {
+func (b *binder) isOutsideIdentity(field spec.Field) bool {
 	return !slices.ContainsFunc(b.spec.Identity(), func(of relation.Column) bool {
 		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
 	})
 }
 
 // names reports whether a field of the output row is, or contains, a part of what tells rows over tables apart.
-func (b *sinkBinder) names(field spec.Field, part int) bool {
+func (b *binder) names(field spec.Field, part int) bool {
 	rows, identity := b.spec.Rows, b.spec.Identity()
 	if rows.Members == nil || rows.WholePairs() {
 		return field.Expr == "" && identity[part].Path.Equal(field.Path) && b.passesOn(identity[part])
@@ -121,18 +121,18 @@ func (b *sinkBinder) names(field spec.Field, part int) bool {
 }
 
 // passesOn reports whether whole rows have a column of the identity at its path. A step may have replaced it.
-func (b *sinkBinder) passesOn(c relation.Column) bool {
+func (b *binder) passesOn(c relation.Column) bool {
 	return c.IsField() && b.spec.Rows.Selected().Reaches(c)
 }
 
 // acceptedBy04 reports whether release 0.4 takes the key of a sink for a part of the identity of whole records, because
 // it has the same path. If so, the query gets a warning that a step has replaced the field.
-func (b *sinkBinder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
+func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	same := func(key spec.Field) bool { return key.Expr == "" && part.IsField() && key.Path.Equal(part.Path) }
 	if b.spec.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
 		return false
 	}
-	b.notices = append(b.notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in the `+
+	b.Notices = append(b.Notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in the `+
 		`sink, and replace or delete each other there: give the value another name in "as", and run %s`,
 		part.Name, howto.RebuildQuery.For(b.spec.Name)))
 	return true
@@ -140,7 +140,7 @@ func (b *sinkBinder) acceptedBy04(keys []spec.Field, part relation.Column) bool 
 
 // keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all
 // parts that it has to have.
-func (b *sinkBinder) keyAdvice(to *sink.Sink, needed []int, part int) string {
+func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	identity := b.spec.Identity()
 	switch {
 	case identity[part].Name == relation.Rank:
@@ -177,8 +177,8 @@ func (b *sinkBinder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 }
 
 // sqlKeyAdvice is like keyAdvice for a query with "sql".
-func (b *sinkBinder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
-	query, option := subjectOf(b.spec), `"key"`
+func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
+	query, option := advice.For(b.spec.Name, b.spec.Query, b.spec.SQLPins()), `"key"`
 	if query.IsSQL {
 		option = "sink.key"
 	}
@@ -198,7 +198,7 @@ func (b *sinkBinder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 }
 
 // readsFirstOfEach reports whether the rows are the first one for each value of "per" in a "top".
-func (b *sinkBinder) readsFirstOfEach() bool {
+func (b *binder) readsFirstOfEach() bool {
 	from := b.spec.Sources[0].From
 	if b.spec.Join != nil || b.spec.Window != nil || len(from) != 1 {
 		return false
@@ -210,7 +210,7 @@ var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
 // keyMembers returns fields of the output rows that have some parts of the identity, and the members that "select"
 // needs for them.
-func (b *sinkBinder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
+func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
 	identity, members := b.spec.Identity(), b.spec.Rows.Members
 	for _, part := range parts {
 		field := spec.Field{Text: identity[part].Name, Path: identity[part].Path}
@@ -252,7 +252,7 @@ func (b *sinkBinder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field
 }
 
 // wholeMembers returns the members of the rows of a query without "select", nil if they are not known.
-func (b *sinkBinder) wholeMembers() []string {
+func (b *binder) wholeMembers() []string {
 	if members := b.spec.Rows.Members; members != nil {
 		return members
 	}
@@ -280,7 +280,7 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 
 // testedSide returns the name of the side of a join that has a part of the identity, if the filter requires one of its
 // fields to be null. That does not prove that the side is missing, but is often meant so. Otherwise it returns "".
-func (b *sinkBinder) testedSide(part int) string {
+func (b *binder) testedSide(part int) string {
 	if b.spec.Join == nil || b.spec.Rows.Grouped || b.spec.FiltersLeft() {
 		return ""
 	}

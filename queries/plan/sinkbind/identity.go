@@ -1,4 +1,4 @@
-package plan
+package sinkbind
 
 import (
 	"slices"
@@ -10,7 +10,7 @@ import (
 )
 
 // rowIdentity returns how a reader of the output rows can tell them apart. The rows change.
-func (b *sinkBinder) rowIdentity() *sink.Identity {
+func (b *binder) rowIdentity() *sink.Identity {
 	id, members := &sink.Identity{}, b.spec.Rows.Members
 	whole := members == nil || b.spec.Rows.WholePairs()
 	find := func(is func(name string) bool) {
@@ -45,7 +45,7 @@ func (b *sinkBinder) rowIdentity() *sink.Identity {
 }
 
 // isWindowBound reports whether a member of the output row is a bound of the window that does not change.
-func (b *sinkBinder) isWindowBound(name string) bool {
+func (b *binder) isWindowBound(name string) bool {
 	groups, _ := relation.Find[relation.Aggregate](b.spec.Rows)
 	e, _ := b.spec.Rows.Value(codecs.MemberPath(name)) // each member has one
 	return e.Yields(groups.Start) || e.Yields(groups.End) && groups.Window.Fixed()

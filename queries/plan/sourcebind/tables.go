@@ -1,4 +1,4 @@
-package plan
+package sourcebind
 
 import (
 	"encoding/json"
@@ -17,9 +17,6 @@ import (
 // The topic of a source has the rows of a table, see spec.SourceTable. A query decodes them with the types that the
 // table had when its plan was made, see package tablechange. A value of another type stays as the record has it.
 
-// SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
-func (p *Plan) SourceTables() spec.PinnedTables { return p.query.SourceTables }
-
 // hasPrimaryKey reports whether a source reads the topic of a source as a table with the key of its records.
 func hasPrimaryKey(s *spec.Source) bool {
 	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(lower.DeclaredKey(s),
@@ -27,12 +24,12 @@ func hasPrimaryKey(s *spec.Source) bool {
 }
 
 // readTable describes a source that reads the topic of a source.
-func (c *catalog) readTable(s *topicSource) {
-	fields, table := &s.fields, s.described
+func (c *Binding) readTable(s *topicSource) {
+	fields, table := &s.fields, s.Described
 	var present *codecs.Type
 	if c.PresentTypes && c.Tables != nil {
 		if now, err := c.Tables.SourceTable(table.Topic); err != nil {
-			c.addFault(s.spec.At, err)
+			c.AddFault(s.spec.At, err)
 		} else if now != nil && s.spec.Table != nil { // a table only has rows that fit the plan
 			present = tablechange.WithDigitsOf(table, now)
 		} else if now != nil {
@@ -49,4 +46,14 @@ func (c *catalog) readTable(s *topicSource) {
 		fields.Zone = time.UTC
 	}
 	fields.Envelope = &expr.Changes{OfSource: true, OfTables: true, Milliseconds: true, Zone: fields.Zone}
+}
+
+// readQuery describes a source that reads the results of another query.
+func (c *Binding) readQuery(s *topicSource) {
+	w := s.Writer
+	s.Format = rowformat.Results(c.ctx, w, c.PresentRows, c.PresentTypes)
+	s.fields.Format = s.Format
+	if w.Evolves {
+		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}
+	}
 }

@@ -1,8 +1,7 @@
-package plan
+package sourcebind
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,7 +9,6 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/spec"
-	"leat/queries/sql/sqltable"
 )
 
 // typeName returns the full name of a format's Protobuf message or Avro record, "" if it has none. f may be nil.
@@ -25,12 +23,12 @@ func typeName(f codecs.Format) string {
 func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
 
 // requiredType returns the record_type() that the query requires wherever it reads the topic of s, or "".
-func (c *catalog) requiredType(s *topicSource) string {
+func (c *Binding) requiredType(s *topicSource) string {
 	switch {
-	case s.sqlTable != nil:
+	case s.SQLTable != nil:
 		return c.parsed.Statement.Tables.RequiredType(s.spec.SQLName)
-	case c.request != nil:
-		return c.request.Usage().RecordType
+	case c.Request != nil:
+		return c.Request.Usage().RecordType
 	}
 	var names []string
 	for _, stage := range c.parsed.AllStages() {
@@ -55,8 +53,8 @@ func typeRequiredBy(f *spec.Filter) string {
 }
 
 // replacedMessage returns Source.replacedMessage for a source whose format has been resolved from q.
-func (c *catalog) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
-	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.formatText(), codecs.FormatProtobuf) {
+func (c *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
+	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
 		return ""
 	}
 	pin, found := c.History.Pin(c.parsed.Name, s.Topic)
@@ -71,33 +69,18 @@ func (c *catalog) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	return typeName(before)
 }
 
-// viewNotice returns sqltable.Definition.MessageNotice. A plain view stores no choice, so its columns can change.
-func viewNotice(s *Source, d *sqltable.Definition, r *sqltable.Request) string {
-	inferred := s.Protobuf().Inferred
-	if inferred == "" {
-		return ""
-	}
-	u := r.Usage()
-	isNamed := func(c sqltable.Column) bool { return slices.Contains(u.Columns, c.Name) }
-	if !u.InView || u.RecordType != "" || slices.ContainsFunc(d.Columns, isNamed) {
-		return ""
-	}
-	return fmt.Sprintf(`a view reads topic %q as %s, because no recent record has the first message of the schema; a `+
-		`table with the option "message" selects one`, s.Topic, inferred)
-}
-
-// sinkHints returns the hints for a sink with rows of a type. A source that has its type only by default passes it on
+// SinkHints returns the hints for a sink with rows of a type. A source that has its type only by default passes it on
 // only to a copy in Protobuf: without a choice, an Avro union takes records of several types.
-func (b *sinkBinder) sinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
+func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
 	hints := b.hints(format.Topic)
 	if hints == nil {
 		return nil
 	}
 	hints.Named = func() (types []codecs.Path) {
-		for _, index := range slices.Sorted(maps.Keys(b.described)) {
-			s := b.described[index]
+		for _, index := range slices.Sorted(maps.Keys(b.sources)) {
+			s := b.sources[index]
 			name := b.requiredType(s)
-			if s.message != "" || name == "" && format.Name == codecs.FormatProtobuf &&
+			if s.Message != "" || name == "" && format.Name == codecs.FormatProtobuf &&
 				(s.Protobuf().Inferred != "" || isCopy(row, s.Format)) {
 				name = typeName(s.Format)
 			}

@@ -1,4 +1,4 @@
-package plan
+package sinkbind
 
 import (
 	"context"
@@ -21,17 +21,17 @@ type Brokers interface {
 
 // bindBroker checks a sink with a connection, and resolves its formats. It makes no request for a query with pins,
 // which has to run while the registry is down.
-func (b *sinkBinder) bindBroker(s *sink.Sink) {
+func (b *binder) bindBroker(s *sink.Sink) {
 	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.spec.Flawed {
 		return
 	}
-	if b.Sinks != nil {
+	if b.Targets != nil {
 		warnings, err := b.Brokers.Probe(b.ctx, b.spec.Name, s, b.inputTopics())
 		if err != nil {
 			b.Add(b.spec.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeInvalid, "%v", err)
 			return
 		}
-		b.warnings = append(b.warnings, warnings...)
+		b.Warnings = append(b.Warnings, warnings...)
 	}
 	formats := b.Brokers.Formats(b.spec.Name, &s.Target)
 	b.sinkFormat(s, formats)
@@ -41,7 +41,7 @@ func (b *sinkBinder) bindBroker(s *sink.Sink) {
 }
 
 // inputTopics returns the topics that the query reads, also through other queries.
-func (b *sinkBinder) inputTopics() (topics []string) {
+func (b *binder) inputTopics() (topics []string) {
 	for _, s := range b.spec.Topics() {
 		topics = append(topics, s.Topic)
 	}
@@ -52,14 +52,14 @@ func (b *sinkBinder) inputTopics() (topics []string) {
 }
 
 // keyFormat resolves the format of the keys of a sink.
-func (b *sinkBinder) keyFormat(s *sink.Sink, formats sink.Formats) {
+func (b *binder) keyFormat(s *sink.Sink, formats sink.Formats) {
 	at := b.spec.Sink.Member("key_format")
 	keyOf := func(row *codecs.Type) *codecs.Type { return keyType(s, row) }
-	f, err := b.formatFor(formats, s.KeyFormat, rowTypeOf(b.spec), keyOf)
+	f, err := b.formatFor(formats, s.KeyFormat, b.sources.ResultType(), keyOf)
 	if member, is := errors.AsType[*codecs.MemberError](err); is {
 		b.noPlace(at, s.KeyFormat.Name, member)
 	} else if err != nil {
-		b.addFault(at, err)
+		b.sources.AddFault(at, err)
 	} else {
 		b.addFormat(f)
 	}

@@ -1,8 +1,7 @@
-package plan
+package sinkbind
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"slices"
 	"strconv"
@@ -12,12 +11,13 @@ import (
 	"leat/internal/fault"
 	"leat/operators"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
 // sinkFormat resolves the format of a sink.
-func (b *sinkBinder) sinkFormat(s *sink.Sink, formats sink.Formats) {
+func (b *binder) sinkFormat(s *sink.Sink, formats sink.Formats) {
 	if s.Format.Name == "" {
 		return
 	}
@@ -29,7 +29,7 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink, formats sink.Formats) {
 	s.Format.SchemasOf = b.SchemasOf
 	row := codecs.UnknownType()
 	if b.Found() == 0 && !b.spec.Flawed {
-		row = rowTypeOf(b.spec)
+		row = b.sources.ResultType()
 	} else if s.Format.Schema == "" {
 		return // the schema may be derived from the rows, whose type is unknown because of a problem
 	}
@@ -41,16 +41,16 @@ func (b *sinkBinder) sinkFormat(s *sink.Sink, formats sink.Formats) {
 		b.noPlace(at, s.Format.Name, member)
 		return
 	case err != nil:
-		b.addFault(cmp.Or(messageNode(b.spec.Sink, err), at), err)
+		b.sources.AddFault(cmp.Or(sourcebind.MessageNode(b.spec.Sink, err), at), err)
 		return
 	}
 	b.addFormat(f)
 }
 
-func (b *sinkBinder) addFormat(f codecs.RowFormat) {
-	b.sinkFormats = append(b.sinkFormats, f)
+func (b *binder) addFormat(f codecs.RowFormat) {
+	b.RowFormats = append(b.RowFormats, f)
 	if notice := f.Notice(); notice != "" {
-		b.warnings = append(b.warnings, notice)
+		b.Warnings = append(b.Warnings, notice)
 	}
 }
 
@@ -58,17 +58,17 @@ func (b *sinkBinder) addFormat(f codecs.RowFormat) {
 // no format without them: they change with the table, and a schema that exists must not be refused for them. The
 // same holds for the types within the jsonb columns of a statement. written converts the type of a row to that of the
 // value or the key.
-func (b *sinkBinder) formatFor(
+func (b *binder) formatFor(
 	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, written func(*codecs.Type) *codecs.Type,
 ) (f codecs.RowFormat, err error) {
 	types := []*codecs.Type{row}
-	format.Hints = b.sinkHints(format, row)
+	format.Hints = b.sources.SinkHints(format, row)
 	if b.Found() == 0 && !b.spec.Flawed {
-		if unknown := b.rowTypeWithoutEnvelopes(); unknown != nil {
+		if unknown := b.sources.ResultTypeWithoutEnvelopes(); unknown != nil {
 			types = []*codecs.Type{unknown, row}
 		}
 		if b.spec.Statement != nil {
-			all, nested := b.passedRows(b.spec.Statement.Query)
+			all, nested := b.sources.PassedTypes(b.spec.Statement.Query)
 			types = append(types, nested)
 			format.Passed = written(all)
 			b.noteLack(formats, format)
@@ -94,7 +94,7 @@ func (b *sinkBinder) formatFor(
 			continue
 		}
 		if f, err := formats.Sink(b.ctx, format, dense); err == nil {
-			b.warnings = append(b.warnings, "Protobuf has no null in lists, so the sink skips rows with a null element in "+
+			b.Warnings = append(b.Warnings, "Protobuf has no null in lists, so the sink skips rows with a null element in "+
 				strings.Join(arrays, ", "))
 			return f, nil
 		}
@@ -119,7 +119,7 @@ func withoutNullElements(row *codecs.Type) (_ *codecs.Type, arrays []string) {
 }
 
 // noPlace reports a member of the output row that the schema of the sink has no field for.
-func (b *sinkBinder) noPlace(at *spec.Node, format string, err *codecs.MemberError) {
+func (b *binder) noPlace(at *spec.Node, format string, err *codecs.MemberError) {
 	if n := b.memberNode(err.Path); n != nil {
 		at = n
 	}
@@ -134,7 +134,7 @@ func (b *sinkBinder) noPlace(at *spec.Node, format string, err *codecs.MemberErr
 }
 
 // unknownTypeAdvice says how a member of the output row gets a type.
-func (b *sinkBinder) unknownTypeAdvice() string {
+func (b *binder) unknownTypeAdvice() string {
 	if b.spec.Statement != nil {
 		return `cast the value, as with x::text or (x->>'a')::bigint, register a schema for the topic of the sink, or ` +
 			`name the subject of the records that are read in the option "schema" of their table`
@@ -144,22 +144,8 @@ func (b *sinkBinder) unknownTypeAdvice() string {
 		`another subject, name that with "schema" in the source`
 }
 
-// rowTypeWithoutEnvelopes returns the type that the output rows have if nothing is known of the rows in envelopes; nil
-// if nothing is known of them anyway.
-func (b *sinkBinder) rowTypeWithoutEnvelopes() *codecs.Type {
-	if !b.hasRowTypes {
-		return nil
-	}
-	again := &catalog{Names: b.Names, Reporter: b.parsed.Reporter(), ctx: b.ctx, parsed: b.parsed, withoutRowTypes: true}
-	q := again.withTypes()
-	if again.Found() == 0 {
-		return q.Rows.RowType()
-	}
-	return nil
-}
-
 // withWithdrawals extends the type of the output rows to withdrawals, if the sink writes these as rows.
-func (b *sinkBinder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
+func (b *binder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	if b.spec.Rows.Changes != relation.Retract || s.Keys != nil || s.OmitsWithdrawals {
 		return row
 	}
@@ -174,7 +160,7 @@ func (b *sinkBinder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Typ
 }
 
 // memberNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.
-func (b *sinkBinder) memberNode(path string) *spec.Node {
+func (b *binder) memberNode(path string) *spec.Node {
 	is := func(name string) bool {
 		rest, ok := strings.CutPrefix(path, codecs.MemberPath(codecs.FieldName(name)).String())
 		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
@@ -200,30 +186,14 @@ func (b *sinkBinder) memberNode(path string) *spec.Node {
 	return nil
 }
 
-// Pins returns texts that select the formats of the sources, and after them those of the sink, again later, see Names.
-// It registers a schema that was derived for the sink.
-func (p *Plan) Pins(ctx context.Context) ([]string, error) {
-	var pins []string
-	for i := range p.Sources {
-		if f := p.Sources[i].Format; f != nil {
-			pins = append(pins, f.Pin())
-		}
+// noteLack calls NoteMissingField for the rows of a statement. Their jsonb fits any message when the query is created, so
+// the sink would otherwise skip each row that has an extension there.
+func (b *binder) noteLack(formats sink.Formats, format codecs.FormatSpec) {
+	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
+		return
 	}
-	for _, f := range p.sinkFormats {
-		pin, err := f.Register(ctx)
-		if err != nil {
-			return nil, noRegistration(err)
-		}
-		pins = append(pins, pin)
-	}
-	return pins, nil
-}
-
-// noRegistration explains why the schema of the sink cannot be registered.
-func noRegistration(err error) error {
-	f := fault.As(err)
-	if f == nil || f.Kind != fault.Unprocessable && f.Kind != fault.Invalid {
-		return err
-	}
-	return fault.New(fault.Unprocessable, spec.CodeInvalid, "%w", err).With("pointer", "/sink/format")
+	format.Schema = cmp.Or(format.Schema, format.Topic+"-value")
+	_, err := formats.Sink(b.ctx, format, format.Passed)
+	member, is := errors.AsType[*codecs.MemberError](err)
+	b.NoteMissingField(is && member.NoField)
 }

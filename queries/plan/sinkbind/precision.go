@@ -1,4 +1,4 @@
-package plan
+package sinkbind
 
 import (
 	"slices"
@@ -8,12 +8,17 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/sourcebind"
+	"leat/queries/sink"
 	"leat/queries/spec"
 )
 
-// precisionWarnings names the times that are cut to milliseconds on their way to a sink that could store more digits.
-func (b *sinkBinder) precisionWarnings(p *Plan) (warnings spec.Warnings) {
-	if records, columns := b.detailUse(); !records && !columns || !p.Row.Contains(mayBeFineTime) {
+// PrecisionWarnings names the times that are cut to milliseconds on their way to a sink that could store more digits.
+// row is the type of the output rows, and sources have their columns.
+func PrecisionWarnings(
+	b *sourcebind.Binding, sinks []sink.Sink, row *codecs.Type, sources []*sourcebind.Source,
+) (warnings spec.Warnings) {
+	if !b.Details.Records && !b.Details.Columns || !row.Contains(mayBeFineTime) {
 		return nil
 	}
 	add := func(names []string, why string) {
@@ -27,18 +32,18 @@ func (b *sinkBinder) precisionWarnings(p *Plan) (warnings spec.Warnings) {
 		warnings = append(warnings, "the times in "+strings.Join(slices.Compact(names), ", ")+" are cut to milliseconds "+why)
 	}
 	stage, last := `a stage in "with"`, "first(), last(), min_by() and max_by() keep all digits"
-	if b.spec.Statement != nil {
+	if b.Query.Statement != nil {
 		stage, last = "a subquery in WITH", "DISTINCT ON keeps all digits of the row that it selects"
 	}
-	for i := range p.Sources {
+	for _, s := range sources {
 		// The times of databases are text with all their digits.
-		if s := &p.Sources[i]; s.Writer != nil && (!s.Writer.Evolves || s.Writer.HasSQL) {
-			add(s.fineTimes(), "in the results of "+s.resultsText()+": to keep all digits, make that query "+stage)
+		if s.Writer != nil && (!s.Writer.Evolves || s.Writer.HasSQL) {
+			add(fineTimes(s), "in the results of query "+s.Writer.Name+": to keep all digits, make that query "+stage)
 		}
 	}
-	if p.keepsDetails() {
-		add(b.groupedFineTimes(), "in group keys, distinct rows, min() and max(); "+last)
-		add(coarseKeys(p), `in the key of the sink, so rows within one millisecond replace each other: unless the rows `+
+	if slices.ContainsFunc(sources, func(s *sourcebind.Source) bool { return s.Details }) {
+		add(groupedFineTimes(b), "in group keys, distinct rows, min() and max(); "+last)
+		add(coarseKeys(sinks, row), `in the key of the sink, so rows within one millisecond replace each other: unless the rows `+
 			`change, "keep_types" of the sink keeps all digits`)
 	}
 	return warnings
@@ -54,7 +59,7 @@ func mayBeFineTime(t *codecs.Type) bool {
 func hasFineTimes(t *codecs.Type) bool { return t.Contains((*codecs.Type).IsFineTime) }
 
 // fineTimes returns the fields with fine times that a source reads from the results of a query.
-func (s *Source) fineTimes() (names []string) {
+func fineTimes(s *sourcebind.Source) (names []string) {
 	for _, path := range s.Paths {
 		switch t, _ := s.Writer.Row.At(path); {
 		case !hasFineTimes(t):
@@ -77,16 +82,16 @@ func fineMembers(row *codecs.Type) (names []string) {
 }
 
 // groupedFineTimes returns the group keys and the arguments of min and max that have fine times.
-func (b *sinkBinder) groupedFineTimes() (names []string) {
-	if b.spec.Statement != nil {
-		return b.spec.Statement.Query.GroupedValues(b.schemaType, hasFineTimes)
+func groupedFineTimes(b *sourcebind.Binding) (names []string) {
+	if b.Query.Statement != nil {
+		return b.Query.Statement.Query.GroupedValues(b.SchemaType, hasFineTimes)
 	}
 	add := func(e *expr.Expr) {
 		if hasFineTimes(e.Type()) {
 			names = append(names, e.String())
 		}
 	}
-	for _, stage := range b.spec.Tree() {
+	for _, stage := range b.Query.Tree() {
 		for _, n := range stage.Chain() {
 			op, _ := n.Op.(relation.Aggregate)
 			for _, k := range op.Keys {
@@ -103,11 +108,11 @@ func (b *sinkBinder) groupedFineTimes() (names []string) {
 }
 
 // coarseKeys returns the fine times in the key of a table, unless they keep their details.
-func coarseKeys(p *Plan) []string {
-	if len(p.Sinks) == 0 || !p.Sinks[0].Columns || p.Sinks[0].HasDetailedKeys() {
+func coarseKeys(sinks []sink.Sink, row *codecs.Type) []string {
+	if len(sinks) == 0 || !sinks[0].Columns || sinks[0].HasDetailedKeys() {
 		return nil
 	}
-	return slices.DeleteFunc(fineMembers(p.Row), func(name string) bool {
-		return !slices.ContainsFunc(p.Sinks[0].Paths, codecs.MemberPath(name).Equal)
+	return slices.DeleteFunc(fineMembers(row), func(name string) bool {
+		return !slices.ContainsFunc(sinks[0].Paths, codecs.MemberPath(name).Equal)
 	})
 }

@@ -1,0 +1,132 @@
+package sinkbind
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"leat/codecs"
+	"leat/internal/suggest"
+	"leat/queries/expr"
+	"leat/queries/plan/relation"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/spec/lower"
+)
+
+// bindKeptKey resolves "key": "key()" in a sink to a topic. It returns false if the sink has another key.
+func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
+	if !s.WritesRecords() || s.Keys == nil {
+		return false
+	}
+	key := &s.Keys[0]
+	if text := strings.TrimSpace(key.Expr); text != lower.RecordKey && text != "record_key()" {
+		return false
+	}
+	if q.Flawed {
+		return true
+	}
+	scan, identifies := q.Rows.IdentifiedByRecordKey()
+	identifies = identifies && (q.Rows.Grouped || q.Rows.OverTables())
+	// "group_by": ["key()"] makes a member of that name, which release 0.6 wrote as text.
+	if slices.Contains(s.Members, key.Text) && (c.Records06 || !identifies || q.Outputs() != nil) {
+		return false
+	}
+	topics, err := q.Rows.RecordTopics()
+	const advice = "use members of the output row as the key"
+	switch {
+	case identifies:
+		s.KeptKey = sink.KeyInIdentity
+		if scan.Topic != "" {
+			s.KeyTopics = []string{scan.Topic}
+		}
+	case err != nil:
+		r.Invalid(key.At, "the sink cannot keep the key of the record, because %v: %s", err, advice)
+	case q.Rows.Changes != relation.AppendOnly:
+		r.Invalid(key.At, "the sink cannot keep the key of the record, because the rows change, and that key does not "+
+			"identify them: %s", advice)
+	default:
+		s.KeptKey, s.KeyTopics = sink.KeyInHeader, topics
+	}
+	return true
+}
+
+func checkKeptHeaders(q *lower.Query, s *sink.Sink, r *spec.Reader) {
+	if !s.KeepsHeaders || q.Flawed {
+		return
+	}
+	if _, err := q.Rows.RecordTopics(); err != nil {
+		r.Invalid(q.Sink.Member("keep_headers"), "the sink cannot keep the headers of the record, because %v", err)
+	}
+}
+
+// bindKey resolves the key of the rows.
+func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
+	row := &OutputScope{Fields: expr.Fields{Settings: c.Settings}, Members: s.Members}
+	topics := q.Topics()
+	if len(topics) == 1 {
+		row.Zone = topics[0].Instants.Zone
+	}
+	if slices.ContainsFunc(topics, func(s *spec.Source) bool { return s.Envelope != "" }) {
+		row.Zone = cmp.Or(row.Zone, time.UTC)
+		row.Envelope = &expr.Changes{Zone: row.Zone}
+	}
+	for i := range s.Keys {
+		key := &s.Keys[i]
+		var e *expr.Expr
+		var err error
+		switch {
+		case s.Columns && s.Members == nil:
+			e, err = expr.Field(row, key.Path)
+			if key.Expr != "" || !isMember(key.Path) {
+				err = fmt.Errorf(`the key of a table consists of members of the row, and %q is none: give it a name in `+
+					`"select"`, key.Text)
+			}
+		case s.Columns, slices.Contains(s.Members, key.Text): // even if the name is not an identifier
+			e, err = expr.Field(row, codecs.MemberPath(key.Text))
+		case key.Expr != "":
+			e, err = expr.Parse(key.Expr, row)
+		default:
+			e, err = expr.Field(row, key.Path)
+		}
+		if err != nil && strings.Contains(key.Expr, "key()") {
+			err = fmt.Errorf(`the output row has no %s: give it a name in "select", and use that as the key; only a topic `+
+				`can keep the whole key of a record, with "key": "key()"`, key.Text)
+		}
+		if err != nil {
+			r.Invalid(key.At, "%v", err)
+			continue // the query has a problem, so the sink is never used
+		}
+		part := sink.KeyPart{Expr: e.Value(), Text: e.String()}
+		for _, column := range e.Columns() {
+			if steps := row.Paths[column].Steps(); len(steps) > 0 {
+				part.Members = append(part.Members, steps[0].Member)
+			}
+		}
+		s.Key = append(s.Key, part)
+	}
+	s.Paths = row.Paths
+}
+
+// isMember reports whether a path names a member of the row itself.
+func isMember(path codecs.Path) bool {
+	steps := path.Steps()
+	return len(steps) == 1 && steps[0].Member != "" && steps[0] == codecs.Step{Member: steps[0].Member}
+}
+
+// OutputScope is the expr.Scope of the JSON of output rows, which sinks and views read.
+type OutputScope struct {
+	expr.Fields
+	Members []string // nil if they are not known
+}
+
+// Field implements expr.Scope.
+func (s *OutputScope) Field(path codecs.Path) (col int, t expr.Type, err error) {
+	if steps := path.Steps(); s.Members != nil && len(steps) > 0 && !slices.Contains(s.Members, steps[0].Member) {
+		return 0, t, fmt.Errorf("the output row has no member %q%s", steps[0].Member,
+			suggest.OneOf(steps[0].Member, s.Members))
+	}
+	return s.Fields.Field(path)
+}

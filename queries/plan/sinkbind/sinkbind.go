@@ -1,0 +1,204 @@
+// Package sinkbind binds the sinks of a query to its output rows. It resolves the key and the format of each sink, and
+// reports the sinks that could not store the rows correctly.
+package sinkbind
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/internal/suggest"
+	"leat/log/bus"
+	"leat/queries/expr"
+	"leat/queries/plan/relation"
+	"leat/queries/plan/sample"
+	"leat/queries/plan/sourcebind"
+	"leat/queries/results/output"
+	"leat/queries/sink"
+	"leat/queries/sink/topic"
+	"leat/queries/spec"
+	"leat/queries/spec/lower"
+)
+
+// Config is what Bind needs besides the query. The fields without a comment are documented in plan.Names and
+// plan.Semantics.
+type Config struct {
+	Kinds               sink.Kinds // reads the member "sink"
+	Topics              sample.Topics
+	Formats             sink.Formats
+	Brokers             Brokers
+	Targets             TargetCheck // nil: the targets are not checked
+	Pins, SchemasOf     []string
+	Settings            expr.Settings // for the expressions in keys
+	Existing, Records06 bool
+	// NoteMissingField is told whether the schema of the sink lacks a field for some part of the output rows. It is only
+	// called for SQL whose sources have Protobuf extensions, and may be nil.
+	NoteMissingField func(missing bool)
+}
+
+// Result has the bound sinks of a query.
+type Result struct {
+	Sinks      []sink.Sink
+	RowFormats []codecs.RowFormat // of the sink of the results, in the order of sink.Target.SetPins
+	Warnings   spec.Warnings      // for the author of a new query
+	Notices    spec.Warnings      // see plan.Plan.Notices
+}
+
+// binder checks the sinks of a query against its tree.
+type binder struct {
+	Config
+	Result
+	*spec.Reporter
+	ctx     context.Context
+	sources *sourcebind.Binding
+	spec    *lower.Query // with types
+}
+
+// Bind binds the sinks of a query whose sources have been bound. It adds its problems to those of sources.
+func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Result {
+	b := &binder{Config: config, Reporter: sources.Reporter, ctx: ctx, sources: sources, spec: sources.Query}
+	b.bindSinks()
+	b.checkRetractions()
+	return b.Result
+}
+
+// Parse returns the sinks of a query with their keys, but without their formats. It uses only Kinds, Settings and
+// Records06 of config.
+func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
+	r := &spec.Reader{Reporter: q.Reporter()}
+	return config.sinksOf(q, r), r.Problems()
+}
+
+// DetailUse says which codecs.Detail the results of a parsed query can use. typedCaller means that the caller of the
+// query stores them in typed columns.
+func DetailUse(kinds sink.Kinds, q *lower.Query, typedCaller bool) sourcebind.DetailUse {
+	if q.Flawed || q.Sink == nil {
+		return sourcebind.DetailUse{Columns: typedCaller && !q.Flawed}
+	}
+	to, _ := kinds.Read(&spec.Reader{Reporter: q.Reporter()}, q.Sink) // Bind reports its problems
+	return sourcebind.DetailUse{Records: to.Format.Name != "", Columns: typedCaller || to.Columns || to.Parquet}
+}
+
+func (c Config) sinksOf(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
+	taken := map[string]bool{}
+	for _, s := range q.Topics() {
+		taken[s.Topic] = true
+	}
+	add := func(of output.Log, at *spec.Node, to sink.Target) {
+		if to.Name == "" {
+			return // the problem has been reported
+		}
+		if to.Topic != "" && taken[to.Topic] {
+			r.Invalid(at.Member("topic"), "topic %q is read or written by this query already", to.Topic)
+		}
+		taken[to.Topic] = true
+		s := sink.Sink{Log: of, Target: to, Members: q.Rows.Members}
+		byKey := to.Connection != "" && to.Keys != nil
+		s.Follow = to.WritesRecords() && !byKey && (of != output.Results || followsPartitions(q))
+		rows := q.Rows
+		if of == output.Results {
+			s.Changes, s.Withdraws = rows.Changes != relation.AppendOnly, rows.Changes == relation.Retract
+			s.AllKeys, s.Unique = rows.HasView(), s.Changes && rows.OverTables()
+		}
+		if !bindKeptKey(q, c, &s, r) {
+			bindKey(q, c, &s, r)
+		}
+		checkKeptHeaders(q, &s, r)
+		checkKeyFields(&s, r)
+		checkNeeds(&s, r)
+		sinks = append(sinks, s)
+	}
+	if q.Sink != nil {
+		if to, ok := c.Kinds.Read(r, q.Sink); ok {
+			add(output.Results, q.Sink, to)
+		}
+	}
+	if q.Late != nil {
+		add(output.Late, q.Late.At, topic.Target(q.Late.Topic))
+	}
+	if q.OnError != nil {
+		add(output.Dead, q.OnError.At, topic.Target(q.OnError.Topic))
+	}
+	return sinks
+}
+
+// checkNeeds reports the members that a target needs and the output row lacks.
+func checkNeeds(s *sink.Sink, r *spec.Reader) {
+	for _, n := range s.Needs {
+		if name := n.Value.Str; s.Members != nil && !slices.Contains(s.Members, name) {
+			r.Invalid(n, "the output row has no member %q%s", name, suggest.OneOf(name, s.Members))
+		}
+	}
+}
+
+// followsPartitions reports whether each result row comes from one partition of the only source.
+func followsPartitions(q *lower.Query) bool {
+	return !q.Rows.HasView() && !q.Rows.OverTables() && !q.MayCombineRows()
+}
+
+// bindSinks resolves the sinks of the query. Missing topics are created later.
+func (b *binder) bindSinks() {
+	b.Sinks = b.sinksOf(b.spec, &spec.Reader{Reporter: b.Reporter})
+	for i := range b.Sinks {
+		s := &b.Sinks[i]
+		b.refuseOwned(s)
+		if s.Log != output.Results {
+			continue
+		}
+		s.SetPins(b.Pins[min(len(b.spec.Topics()), len(b.Pins)):])
+		if s.Connection != "" {
+			b.bindBroker(s)
+			continue
+		}
+		b.sinkFormat(s, b.Formats)
+		b.warnLongNames(s)
+		if s.Keyed() && s.Keys == nil && !b.spec.Flawed && b.Found() == 0 {
+			s.Identity = b.rowIdentity()
+		}
+		if b.Targets == nil {
+			continue
+		}
+		if err := b.Targets.Check(b.spec.Name, s.Target); err != nil {
+			b.AddName(b.spec.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeUnsupported, "%v", err)
+		}
+	}
+}
+
+// refuseOwned reports a sink to a topic that a source owns. A stored query is accepted, because the source may have
+// taken the name later. Only its sink fails then.
+func (b *binder) refuseOwned(s *sink.Sink) {
+	topic, _ := b.Topics.Topic(s.Topic)
+	if topic.Source() == "" || b.Existing {
+		return
+	}
+	rule := bus.NoWriters
+	if topic.Mirrored {
+		rule = bus.NoMirrorWriters
+	}
+	at := b.spec.Sink
+	switch s.Log {
+	case output.Late:
+		at = b.spec.Late.At
+	case output.Dead:
+		at = b.spec.OnError.At
+	}
+	b.sources.AddFault(at.Member("topic"), bus.OwnedError(s.Topic, rule))
+}
+
+// warnLongNames warns about members whose columns get other names.
+func (b *binder) warnLongNames(s *sink.Sink) {
+	for _, name := range s.Members {
+		if s.Columns && len(name) > s.MaxName {
+			b.Warnings = append(b.Warnings, fmt.Sprintf(`the name %q has more than %d bytes, so its column `+
+				`gets a shorter one; choose that yourself in "select"`, name, s.MaxName))
+		}
+	}
+}
+
+// TargetCheck decides where a query may write.
+type TargetCheck interface {
+	// Check returns an error if this node would not write the rows of a query to a target.
+	Check(query string, to sink.Target) error
+}

@@ -1,0 +1,67 @@
+package sourcebind
+
+import (
+	"cmp"
+	"time"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/queries/expr"
+	"leat/queries/plan/sample"
+	"leat/queries/spec"
+)
+
+// envelopeOptions returns how the values of a source are converted, nil if it has no envelope or if the query keeps the
+// meaning that it had in release 0.3.
+func (c *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
+	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
+	if s.Envelope == "" || knownTo03 && c.As03 {
+		return nil
+	}
+	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
+	// A query that reads _id["$oid"] converts such values itself.
+	c.parsed.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
+	return o
+}
+
+// envelope tells expressions what is known of the converted values of a source whose format has been resolved. last
+// says that the last stage reads it.
+func (c *Binding) envelope(s *topicSource, last bool) {
+	if s.Debezium {
+		s.FormatID += " in debezium"
+	}
+	if s.Options == nil {
+		return
+	}
+	fields := &s.fields
+	fields.Zone = cmp.Or(fields.Zone, time.UTC)
+	fields.Envelope = &expr.Changes{Direct: true, Zone: fields.Zone}
+	if s.Format != nil {
+		if record, err := s.Format.TypeAt(codecs.Path{}); err == nil {
+			s.Options.Pinned = s.Options.RowOf(record)
+		}
+	}
+	if pinned := s.Options.Pinned; pinned != nil {
+		fields.Row, fields.Envelope.Milliseconds = s.Options.Converted(pinned), debezium.HasAvroTimes(pinned)
+	}
+	if c.withoutRowTypes && last {
+		fields.Row = nil
+	} else if c.PresentTypes && s.Info.Name != "" {
+		fields.Row = cmp.Or(s.Sampled().RowType(c.ctx, sample.Reader{Topics: c.Topics, Records: c.Records}), fields.Row)
+	}
+	c.hasRowTypes = c.hasRowTypes || last && fields.Row != nil
+	s.FormatID += " " + s.Options.String()
+	if s.spec.EventTime != nil {
+		s.Instants = eventTimes(s.Instants)
+	}
+}
+
+// eventTimes returns the format of the event times of a source with an envelope. A date or timestamp without a time
+// zone is in UTC unless the source names another zone. A spec with a unit reads the number that was sent, which counts
+// from 1970 in UTC.
+func eventTimes(written codecs.Instants) codecs.Instants {
+	if written.Zone == nil || written.Unit != codecs.UnstatedUnit {
+		written.Zone = time.UTC
+	}
+	return written
+}

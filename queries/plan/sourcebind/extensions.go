@@ -1,0 +1,42 @@
+package sourcebind
+
+import (
+	"cmp"
+	"slices"
+
+	"leat/codecs"
+	"leat/queries/expr"
+	"leat/queries/sql"
+)
+
+// ProtobufFeatures reports what the schemas of the sources have.
+func (c *Binding) ProtobufFeatures() (hasAny, hasExtensions bool) {
+	for _, s := range c.sources {
+		hasAny = hasAny || s.Protobuf().HasAny
+		hasExtensions = hasExtensions || s.Protobuf().HasExtensions
+	}
+	return hasAny, hasExtensions
+}
+
+// StatementReadsAny reports whether a statement or a generated column may read inside an Any.
+func (b *Binding) StatementReadsAny() bool {
+	if b.Query.Statement == nil {
+		return false
+	}
+	reads := b.Query.Statement.JSONReads(func(table *sql.Table, column *sql.Column) *codecs.Type {
+		return cmp.Or(b.SchemaType(table, column), codecs.UnknownType())
+	})
+	for _, s := range b.sources {
+		if s.SQLTable != nil && s.Protobuf().HasAny {
+			reads = append(reads, s.SQLTable.JSONReads(s.Format)...)
+		}
+	}
+	return slices.ContainsFunc(reads, func(r sql.JSONRead) bool {
+		if r.Of != nil {
+			return expr.CheckAny(r.Of, codecs.NewPath(r.Steps...)) != nil
+		}
+		return slices.ContainsFunc(r.Steps, func(s codecs.Step) bool {
+			return !s.IsIndex && s.Member != "type_url" && s.Member != "value"
+		})
+	})
+}

@@ -1,0 +1,127 @@
+package sourcebind
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/codecs/formats"
+	"leat/codecs/recordkey"
+	"leat/internal/fault"
+	"leat/queries/spec"
+)
+
+// format resolves the format of a source.
+func (c *Binding) format(s *topicSource) {
+	s.Debezium, s.Options = s.spec.Envelope != "", c.envelopeOptions(s.spec)
+	if s.Info.Name == "" {
+		return // the problem has been reported
+	}
+	if s.spec.Lines != nil {
+		f := *s.spec.Lines
+		f.Typed = s.SQLTable == nil && !c.DescribesTable // the columns of a table have their own types
+		s.Format, s.fields.Format, s.FormatID, s.HasLines = &f, &f, fmt.Sprint(f.String(), f.Typed), true
+		return
+	}
+	if c.Formats == nil {
+		if format := s.spec.At.Member("format"); format != nil && s.spec.Format != codecs.FormatJSON {
+			c.Unsupported(format, `"format"`)
+		}
+		if schema := s.spec.At.Member("schema"); schema != nil {
+			c.Unsupported(schema, `"schema"`)
+		}
+		if message := s.spec.At.Member("message"); message != nil {
+			c.Unsupported(message, `"message"`)
+		}
+		return
+	}
+	q := codecs.FormatSpec{
+		Topic: s.Topic, Name: s.spec.Format, Schema: s.spec.Schema, SchemasOf: c.SchemasOf, Exact: s.Options != nil,
+	}
+	if s.Index < len(c.Pins) {
+		q.Pin = c.Pins[s.Index]
+	}
+	c.setMessage(&q, s)
+	f, err := c.sourceFormat(&q, s)
+	if err != nil {
+		c.noFormat(s.spec, err)
+		return
+	}
+	s.Format, s.FormatID = f, formatID(f, q)
+	s.Details = q.Details
+	s.replacedMessage = c.replacedMessage(s, q)
+	s.Message = q.Message
+	s.UnpacksAny = q.UnpackAny && s.Protobuf().HasAny
+	if !s.Debezium { // otherwise the schema is that of the envelope
+		s.fields.Format = f
+	}
+}
+
+// formatID tells the formats of a topic apart. What a pin selects does not depend on the rest of the spec.
+func formatID(f codecs.Format, q codecs.FormatSpec) string {
+	id := []string{codecs.FormatJSON}
+	if f != nil && f.String() != codecs.FormatJSON {
+		id = []string{f.String(), f.Pin()}
+		if formats.PinnedSubject(f.Pin()) == "" {
+			id = append(id, q.Name, q.Schema)
+		}
+	}
+	if q.Details {
+		id = append(id, "details")
+	}
+	if q.OmitExtensions {
+		id = append(id, "without extensions")
+	} else if q.UnpackAny {
+		id = append(id, "unpacked")
+	}
+	return fmt.Sprintf("%q %t %q", id, q.SchemasOf != nil, q.SchemasOf)
+}
+
+// noFormat reports why there is no format for a source.
+func (c *Binding) noFormat(s *spec.Source, err error) {
+	c.AddFault(cmp.Or(MessageNode(s.At, err), s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
+}
+
+// AddFault reports an error of Formats as a problem at a node.
+func (c *Binding) AddFault(at *spec.Node, err error) {
+	kind, code := fault.KindOf(err), spec.CodeInvalid
+	if f := fault.As(err); f != nil && kind != fault.Invalid {
+		code = f.Code
+	}
+	c.Add(at, kind, code, "%v", err)
+}
+
+// FormatText returns the name of the format of the source's records.
+func (s *Source) FormatText() string {
+	if s.Format == nil {
+		return codecs.FormatJSON
+	}
+	return s.Format.String()
+}
+
+// bindKeyFormat resolves the format of the record keys of a source.
+func (c *Binding) bindKeyFormat(s *topicSource) {
+	f := s.Format
+	if s.HasLines && c.Formats != nil && !c.Records06 {
+		var err error
+		q := codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: c.SchemasOf, Keys: true}
+		if f, err = c.Formats.Source(c.ctx, q); err != nil {
+			c.noFormat(s.spec, err)
+		}
+	}
+	s.KeyFormat, _ = f.(recordkey.Format)
+	if s.KeyFormat != nil && c.KeySchemas != nil {
+		s.KeyFormat = s.KeyFormat.WithKeySubjects(c.KeySubjects[s.Topic])
+	}
+	switch {
+	case s.KeyFormat == nil || c.Records06 || s.SQLTable != nil:
+	case c.KeySchemas == nil:
+		var err error
+		if s.fields.KeyType, err = s.KeyFormat.KeyType(); err != nil {
+			c.noFormat(s.spec, err)
+		}
+	case slices.Contains(c.KeySchemas, s.Topic):
+		s.fields.KeyType = codecs.UnknownType()
+	}
+}

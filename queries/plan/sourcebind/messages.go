@@ -1,0 +1,93 @@
+package sourcebind
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"leat/codecs"
+	"leat/internal/fault"
+	"leat/log"
+	"leat/queries/spec"
+)
+
+// History has the records and the stored queries that exist when a plan is made.
+type History interface {
+	// Newest returns the values of the last records of a topic, oldest first.
+	Newest(ctx context.Context, topic string) [][]byte
+	// Outer is sample.Reader.Outer.
+	Outer(topic string) []log.Record
+	// Pin returns the pin with which a stored query reads or writes a topic without naming a message.
+	Pin(query, topic string) (pin string, found bool)
+}
+
+// Protobuf describes the Protobuf schema of the source, if it has one.
+func (s *Source) Protobuf() codecs.ProtobufFacts {
+	if f, ok := s.Format.(codecs.ProtobufFormat); ok {
+		return f.Protobuf()
+	}
+	return codecs.ProtobufFacts{}
+}
+
+// setMessage sets the members of q that select the message of a source, and the expansion of its rows.
+func (c *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
+	q.Message = s.spec.Message
+	q.OmitExtensions = c.Records06 || c.PlainProtobuf || c.Request != nil && c.Request.OmitsExtensions
+	q.UnpackAny = c.UnpackAny
+	q.Hints = c.hints(s.Topic)
+	switch {
+	case q.Hints == nil:
+	case s.Debezium: // the query names the fields of rows, not those of the envelope
+		q.Hints = nil
+	case s.SQLTable != nil:
+		q.Hints.Named = s.SQLTable.StoredPaths
+		q.Hints.Checked = true
+	case c.Request != nil:
+		q.Hints.Named = c.Request.NamedPaths
+	}
+	if q.Hints != nil {
+		fields := q.Hints.Named
+		q.Hints.Named = func() []codecs.Path { return append(slices.Clip(fields()), typeHint(c.requiredType(s))) }
+	}
+}
+
+// hints returns the hints for a topic, nil if its message must not be inferred.
+func (c *Binding) hints(topic string) *codecs.MessageHints {
+	if c.History == nil || c.Pins != nil || c.Records06 {
+		return nil
+	}
+	query := c.parsed.Name
+	if c.Request != nil {
+		query = c.Request.Reader
+	}
+	return &codecs.MessageHints{
+		Previous: func() string {
+			pin, _ := c.History.Pin(query, topic)
+			return pin
+		},
+		Named:   func() []codecs.Path { return c.NamedFields()[topic] },
+		Records: func() [][]byte { return c.History.Newest(c.ctx, topic) },
+	}
+}
+
+// MessageNode returns the member "message" of a source or a sink if err is about it, otherwise nil.
+func MessageNode(of *spec.Node, err error) *spec.Node {
+	if fault.CodeOf(err) != codecs.CodeNoMessage {
+		return nil
+	}
+	return of.Member("message")
+}
+
+// MessageNotices warns if the inferred Protobuf message differs from that of the stored query, or if no record
+// confirms it.
+func (s *Source) MessageNotices() (notices []string) {
+	if s.replacedMessage != "" {
+		notices = append(notices, fmt.Sprintf(`topic %q is now read as %s instead of %s; the option "message" selects `+
+			`one`, s.Topic, typeName(s.Format), s.replacedMessage))
+	}
+	if facts := s.Protobuf(); facts.Unconfirmed {
+		notices = append(notices, fmt.Sprintf(`topic %q is read as %s, which has the fields that the query names; no `+
+			`recent record confirms that, and the option "message" states it`, s.Topic, facts.Inferred))
+	}
+	return notices
+}

@@ -1,0 +1,114 @@
+package sourcebind
+
+import (
+	"leat/codecs"
+	"leat/codecs/temporal"
+	"leat/queries/sql"
+	"leat/queries/sql/sqltype"
+)
+
+// PassedTypes returns two variants of the row type of a statement. In all, each column that is only passed on has the
+// type in the schema of its source. In nested, only the columns of jsonb have that, for which SQL knows no structure.
+func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
+	all, nested = sqlRow(q), sqlRow(q)
+	for i, t := range q.PassedTypes(b.SchemaType) {
+		if t == nil {
+			continue
+		}
+		if t.Kinds.Has(codecs.Missing) {
+			t = t.With(codecs.Kinds(codecs.Null)).Without(codecs.Kinds(codecs.Missing))
+		}
+		if q.Columns[i].Type.Base == sqltype.JSONB {
+			nested.Fields[i].Type = t.With(codecs.Kinds(codecs.Null))
+		} else {
+			t = withTextTimes(t)
+		}
+		all.Fields[i].Type = t
+	}
+	return all, nested
+}
+
+// AnnotatedResultType is like ResultType. The columns that a statement passes on have the annotations of their sources.
+func (b *Binding) AnnotatedResultType() *codecs.Type {
+	row := b.ResultType()
+	if b.Query.Statement == nil {
+		return row
+	}
+	for i, from := range b.Query.Statement.Query.PassedTypes(b.SchemaType) {
+		for to := row.Fields[i].Type; to != nil && from != nil; to, from = to.Items, from.Items {
+			if to.Logical != codecs.LogicalJSON && to.Enum == nil {
+				to.Annotation = from.Annotation
+			}
+		}
+	}
+	return row
+}
+
+// withTextTimes returns the type of a time, or of an array of times, as SQL writes it.
+func withTextTimes(t *codecs.Type) *codecs.Type {
+	text := *t
+	text.Branches = nil
+	switch {
+	case t.Items != nil && temporal.Is(t.Items.Logical):
+		text.Items = withTextTimes(t.Items)
+		return &text
+	case temporal.Is(t.Logical):
+		return text.With(codecs.Kinds(codecs.String)).Without(codecs.AnyInt)
+	}
+	return t
+}
+
+// SchemaType implements logical.SchemaTypes. A column that is declared with another type has converted values, and
+// gets nil.
+func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type {
+	d, path := b.Query.Statement.Tables.Definition(table), column.Path
+	if len(path.Steps()) == 0 {
+		path = codecs.MemberPath(column.Name)
+	}
+	if d == nil {
+		return nil
+	}
+	var t *codecs.Type // nil after an error
+	for _, s := range b.sources {
+		if s.SQLTable == d && s.Format != nil && !s.Debezium {
+			t, _ = s.Format.TypeAt(path)
+		}
+	}
+	if t == nil || !column.Type.Is(sqltype.JSONB) && sqltype.FromCodec(t).Plain() != column.Type.Plain() {
+		return nil
+	}
+	return t
+}
+
+// sqlRow returns the type of the results of a statement. Sinks and readers choose their types by it.
+func sqlRow(q *sql.Query) *codecs.Type {
+	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{}}
+	for _, c := range q.Columns {
+		t := c.Type.Column()
+		q.UserTypes[c.Member].Annotate(t)
+		row.Fields = append(row.Fields, codecs.TypeField{Name: c.Member, Type: t})
+	}
+	return row
+}
+
+// ResultType returns the type of the output rows.
+func (b *Binding) ResultType() *codecs.Type {
+	if b.Query.Statement != nil {
+		return sqlRow(b.Query.Statement.Query)
+	}
+	return b.Query.Rows.RowType()
+}
+
+// ResultTypeWithoutEnvelopes returns the type that the output rows would have if the row types in envelopes were
+// unknown. It returns nil if they are unknown anyway.
+func (b *Binding) ResultTypeWithoutEnvelopes() *codecs.Type {
+	if !b.hasRowTypes {
+		return nil
+	}
+	untyped := &Binding{Config: b.Config, ctx: b.ctx, parsed: b.parsed, withoutRowTypes: true}
+	untyped.lower()
+	if untyped.Found() == 0 {
+		return untyped.Query.Rows.RowType()
+	}
+	return nil
+}

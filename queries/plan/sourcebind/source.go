@@ -1,0 +1,99 @@
+package sourcebind
+
+import (
+	"slices"
+	"time"
+
+	"leat/codecs"
+	"leat/codecs/debezium"
+	"leat/codecs/recordkey"
+	"leat/dataflow"
+	"leat/log/bus"
+	"leat/queries/spec"
+	"leat/queries/sql/sqltable"
+)
+
+// Source is a topic that a query reads, with its format and the settings for its event time. Durations are in ms.
+type Source struct {
+	Topic     string
+	Index     int                  // in spec.Query.Topics
+	Info      bus.Topic            // zero if the topic has not been looked up, or does not exist
+	Writer    *spec.Writer         // the query whose results the topic has; nil for other topics
+	Described *spec.SourceTable    // the database table whose rows the topic has; nil for other topics
+	SQLTable  *sqltable.Definition // nil unless SQL reads the topic
+
+	Start    spec.Start
+	UntilEnd bool // reading stops at the end offsets that the partitions had when the query began
+	Table    bool // the topic is read as a table, without "ttl"
+	// Static means that the rows precede all event times, see relation.Reach.Static. It implies UntilEnd.
+	Static       bool
+	ByPrimaryKey bool // the topic is read as a table whose key is the primary key of Described
+	NamesKey     bool // "table" has an explicit "key"
+
+	Format     codecs.Format     // nil = JSON without frames
+	FormatID   string            // sources of one topic with the same FormatID decode its records in the same way
+	KeyFormat  recordkey.Format  // nil = the record keys have no schemas
+	Debezium   bool              // the records have an envelope
+	Options    *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
+	Message    string            // the option "message"
+	Details    bool              // see codecs.FormatSpec.Details
+	UnpacksAny bool              // the schema has a Protobuf Any, and the decoder unpacks it
+	HasLines   bool              // Format is a linerecord.Format
+
+	Instants           codecs.Instants // format of event times
+	ByTimestamp        bool            // the event times default to Kafka's timestamps
+	MaxDelay           int64           // from an event to its append time; 0 = event times move the watermark
+	MaxOutOfOrderness  int64
+	MaxAhead           int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
+	AllowedLateness    int64
+	IdleTimeout        int64    // 0 = partitions are never treated as idle
+	IdleAdvance        bool     // event time advances with the clock while all partitions are idle
+	ReplacedByMaxDelay []string // see spec.ReplacedByMaxDelay
+
+	// The columns of the decoded batches. Bind leaves them empty, and package plan sets them when it lays out the query.
+	Paths     []codecs.Path         // column i has the field Paths[i]
+	Meta      []dataflow.MetaColumn // the columns after those of Paths
+	EventTime int                   // the column with the event time, or operators.AppendTime
+
+	// replacedMessage is the Protobuf message that the stored version of the query reads, if this one infers another.
+	replacedMessage string
+	generatedFrom   []dataflow.MetaColumn // see sqltable.Definition.RecordParts
+	columnZone      *time.Location        // for times without a zone in the columns of SQLTable; nil = UTC
+}
+
+// Unbound returns the settings of a source without its format, which only Bind resolves.
+func Unbound(s *spec.Source) Source {
+	return Source{
+		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil,
+		Instants: s.Instants, MaxAhead: s.MaxAhead, MaxOutOfOrderness: s.MaxOutOfOrderness, MaxDelay: s.MaxDelay,
+		AllowedLateness: s.LatenessMs, IdleTimeout: s.IdleTimeout, IdleAdvance: s.IdleAdvance,
+		Static: s.Static, Described: s.Described, ByPrimaryKey: hasPrimaryKey(s),
+		NamesKey: s.Table != nil && s.Table.Key != nil, ReplacedByMaxDelay: spec.ReplacedByMaxDelay(s.At),
+	}
+}
+
+// RecordParts returns the record attributes that the query reads, directly or through generated columns.
+func (s *Source) RecordParts() []dataflow.MetaColumn {
+	if s.generatedFrom == nil {
+		return s.Meta
+	}
+	return slices.Concat(s.Meta, s.generatedFrom)
+}
+
+// Mirrored reports whether the topic is the copy of a topic in Kafka.
+func (s *Source) Mirrored() bool { return s.Info.Mirrored }
+
+// DecodesRecords reports whether the rows depend on more than the values of the records. Only operators.Decode can then
+// decode them.
+func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
+
+// WatermarkDelay returns the distance from the highest event time to the watermark, in ms. With MaxDelay it is
+// the distance from the append time.
+func (s *Source) WatermarkDelay() int64 {
+	return int64(dataflow.Time(max(s.MaxOutOfOrderness, s.MaxDelay)).Plus(s.AllowedLateness))
+}
+
+// DecodesKeys reports whether the query decodes the keys of the records.
+func (s *Source) DecodesKeys() bool {
+	return slices.ContainsFunc(s.RecordParts(), dataflow.MetaColumn.DecodesKeys)
+}

@@ -1,0 +1,167 @@
+// Package sourcebind binds the sources of a query to their topics. It resolves the format of each topic and the types
+// of its fields, lowers the query with those types, and creates the decoders for the records.
+package sourcebind
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"leat/codecs"
+	"leat/codecs/recordkey"
+	"leat/internal/fault"
+	"leat/queries/expr"
+	"leat/queries/plan/rowformat"
+	"leat/queries/plan/sample"
+	"leat/queries/results/output"
+	"leat/queries/spec"
+	"leat/queries/spec/lower"
+	"leat/queries/sql/sqltable"
+)
+
+// Formats resolves the formats of topics. Its errors are faults, of kind Invalid if the spec is wrong.
+type Formats interface {
+	Source(ctx context.Context, q codecs.FormatSpec) (codecs.Format, error)
+}
+
+// Config is what Bind needs besides the query.
+type Config struct {
+	// These fields are documented in plan.Names.
+	Topics                 sample.Topics
+	Formats                Formats
+	Records                output.Reader
+	History                History
+	Tables                 spec.SourceTables
+	PresentRows            rowformat.PresentRows
+	Pins, SchemasOf        []string
+	PresentTypes, Existing bool
+
+	// These fields are documented in plan.Semantics.
+	Settings                       expr.Settings
+	As03, Records06, PlainProtobuf bool
+	KeySchemas                     []string
+	KeySubjects                    map[string]recordkey.Subjects
+
+	// Details says which codecs.Detail the decoders have to keep.
+	Details DetailUse
+	// UnpackAny makes the decoders unpack each Protobuf Any.
+	UnpackAny bool
+	// NamedFields returns the fields that the spec names, by topic. It is only called to infer a Protobuf message.
+	NamedFields func() map[string][]codecs.Path
+	// DescribesTable means that the query is compiled only to find the columns of a table.
+	DescribesTable bool
+	// Request says who reads that table, and which of its columns. It may be nil.
+	Request *sqltable.Request
+}
+
+// DetailUse says what the results are written to, and so which codecs.Detail they can use.
+type DetailUse struct {
+	Records bool // Avro or Protobuf records, which use all details
+	Columns bool // typed columns, which use the details of times and floats
+}
+
+// Binding is a query whose sources have been bound. In its tree, each relation.Scan.From is a *Source.
+type Binding struct {
+	Config
+	*spec.Reporter                  // has the problems that were found
+	Query          *lower.Query     // with the types of its topics
+	Zones          codecs.ZoneRules // the rules of all time zones that the query names
+
+	ctx    context.Context
+	parsed *lower.Query
+
+	topics  []*spec.Source       // see spec.Query.Topics
+	sources map[int]*topicSource // by index in topics
+
+	// withoutRowTypes ignores the row types in the envelopes that the last stage reads. hasRowTypes reports that some
+	// of them are known. See ResultTypeWithoutEnvelopes.
+	withoutRowTypes, hasRowTypes bool
+}
+
+// Bind binds the sources of a parsed query. It also accepts a query that has problems, and finds further ones.
+func Bind(ctx context.Context, config Config, parsed *lower.Query) *Binding {
+	c := &Binding{Config: config, ctx: ctx, parsed: parsed}
+	c.lower()
+	return c
+}
+
+// lower sets Query, Zones and Reporter.
+func (c *Binding) lower() {
+	c.Reporter, c.Zones = c.parsed.Reporter(), maps.Clone(c.parsed.Zones)
+	c.topics, c.sources = c.parsed.Topics(), map[int]*topicSource{}
+	settings := c.Settings
+	settings.Rules = c.Zones
+	c.Query = c.parsed.WithTypes(lower.Options{Settings: settings, Catalog: c, Existing: c.Existing}, c.Reporter)
+}
+
+// topicSource is a source that is being described.
+type topicSource struct {
+	Source
+	spec   *spec.Source
+	fields expr.Fields
+}
+
+// Describe implements lower.Catalog.
+func (c *Binding) Describe(stage *spec.Query, source int, fields *expr.Fields) any {
+	from := &stage.Sources[source]
+	index := slices.IndexFunc(c.topics, func(t *spec.Source) bool {
+		return t == from || t.Shared != "" && t.Shared == from.Shared
+	})
+	if s := c.sources[index]; s != nil {
+		*fields = s.fields
+		return &s.Source
+	}
+	s := &topicSource{Source: Unbound(from), spec: from, fields: *fields}
+	if from.SQLName != "" {
+		s.SQLTable = c.parsed.Statement.Tables.Named(from.SQLName)
+	}
+	s.Index = index
+	switch {
+	case s.SQLTable != nil && s.SQLTable.IsServed():
+	case from.Writer != nil:
+		c.readQuery(s)
+	case from.Described != nil:
+		c.findTopic(s)
+		c.readTable(s)
+	default:
+		c.findTopic(s)
+		c.format(s)
+		c.bindKeyFormat(s)
+		c.envelope(s, stage == c.parsed.Query && from.Shared == "" && !s.ConvertsColumns())
+	}
+	if s.ConvertsColumns() {
+		s.typeColumns()
+	}
+	c.sources[index], *fields = s, s.fields
+	return &s.Source
+}
+
+// findTopic looks up the topic of a source.
+func (c *Binding) findTopic(s *topicSource) {
+	if s.Topic == "" {
+		return // already reported by Parse
+	}
+	topic, ok := c.Topics.Topic(s.Topic)
+	if !ok || topic.Internal {
+		hint := ""
+		if c.parsed.At.Member("with").Member(s.Topic) != nil {
+			hint = fmt.Sprintf(`: the stage of that name is read with {"query": %q}`, s.Topic)
+		}
+		c.Add(s.spec.TopicNode(), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", s.Topic, hint)
+		return
+	}
+	s.Info = topic
+	s.ByTimestamp = topic.Mirrored && s.spec.EventTime == nil && !s.Static && !s.spec.Timeless
+	if s.Start.Kind != spec.StartOffset {
+		return
+	}
+	for _, m := range s.spec.At.Member("start").Member("offset").Children {
+		partition, err := strconv.ParseInt(m.Name, 10, 32)
+		if err == nil && int32(partition) >= topic.Partitions {
+			c.AddName(m, fault.Invalid, spec.CodeInvalid, "topic %q has no partition %d: it has %d, from 0", topic.Name,
+				partition, topic.Partitions)
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package sourcebind
+
+import (
+	"cmp"
+	"strings"
+	"time"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/queries/expr"
+	"leat/queries/sql/sqltable"
+)
+
+// ConvertsColumns reports whether the decoder gives the values the types of SQL.
+func (s *Source) ConvertsColumns() bool { return s.SQLTable != nil && s.Described == nil }
+
+// exactPaths returns those of Paths at which SQL reads the numbers in jsonb with all their digits.
+func (s *Source) exactPaths() []codecs.Path {
+	if s.SQLTable == nil {
+		return nil
+	}
+	return s.SQLTable.ExactPaths(s.Paths)
+}
+
+// ReadsTable reports whether the source has the rows of a table of SQL, with values of the types of its columns.
+func (s *Source) ReadsTable(d *sqltable.Definition) bool {
+	return s.SQLTable == d && s.ConvertsColumns()
+}
+
+// TableName returns the name of the table by which SQL reads the source, or "" if a spec reads it.
+func (s *Source) TableName() string {
+	if s.SQLTable == nil {
+		return ""
+	}
+	return s.SQLTable.Name
+}
+
+// SetColumns sets Paths and Meta. It extends FormatID where the decoded cells depend on the columns that are read.
+func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
+	s.Paths, s.Meta = paths, meta
+	if s.ConvertsColumns() { // which records are refused depends on the columns that are read
+		s.FormatID += " as " + s.SQLTable.Signature(paths)
+	} else if s.exactPaths() != nil { // a spec gets other cells from the same records
+		s.FormatID += " with all digits"
+	}
+}
+
+// FormatIDOf returns the FormatID that the source would have if it read other paths.
+func (s *Source) FormatIDOf(paths []codecs.Path) string {
+	if !s.ConvertsColumns() {
+		return s.FormatID
+	}
+	return strings.TrimSuffix(s.FormatID, s.SQLTable.Signature(s.Paths)) + s.SQLTable.Signature(paths)
+}
+
+// typeColumns tells expressions the types that the decoder gives to the columns of a table of SQL.
+func (s *topicSource) typeColumns() {
+	d, fields := s.SQLTable, &s.fields
+	s.generatedFrom = d.RecordParts()
+	s.columnZone, fields.Zone = s.spec.Instants.Zone, cmp.Or(fields.Zone, time.UTC)
+	if c := d.TimeColumn(); c != nil && c.Type.IsTime() { // the decoder has applied the unit and the zone
+		s.Instants = codecs.Instants{Zone: time.UTC}
+	}
+	if s.Options != nil {
+		fields.Row = d.RowType()
+		return
+	}
+	fields.Format = columnFormat{fields.Format, d}
+	fields.Envelope = &expr.Changes{OfTables: true, Milliseconds: true, Zone: fields.Zone}
+}
+
+// columnFormat has the types of the columns of a table in place of those of its records. Expressions call only TypeAt.
+type columnFormat struct {
+	codecs.Format // nil for JSON
+	table         *sqltable.Definition
+}
+
+// TypeAt implements codecs.Format.
+func (f columnFormat) TypeAt(path codecs.Path) (t *codecs.Type, err error) {
+	t = codecs.UnknownType()
+	if f.Format != nil {
+		t, err = f.Format.TypeAt(path)
+	}
+	if c := f.table.ColumnAt(path); c != nil && (err == nil || c.Generated != "") {
+		return f.table.CellType(c).WithExtra(codecs.Kinds(codecs.Missing)), nil
+	}
+	return t, err
+}
