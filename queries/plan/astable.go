@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/operators/tablerows"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -70,8 +71,8 @@ func (p *Plan) joinsRowsOf(root *relation.Node) bool {
 	return false
 }
 
-func (*asTable) nodes(*stage) []planNode {
-	return []planNode{{ID: "table", Kind: "table", Text: "each row of the stream"}}
+func (*asTable) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "table", Kind: "table", Text: "each row of the stream"}}
 }
 
 func (*asTable) text(*stage) []string { return nil } // see source.text

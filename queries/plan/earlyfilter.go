@@ -6,6 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -54,8 +55,8 @@ func (f *earlyFilter) build(b *building) error {
 	return nil
 }
 
-func (f *earlyFilter) nodes(*stage) []planNode {
-	return []planNode{{ID: "pushed_filter", Kind: "filter", Text: f.condition.String()}}
+func (f *earlyFilter) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "pushed_filter", Kind: "filter", Text: f.condition.String()}}
 }
 
 func (f *earlyFilter) text(*stage) []string { return nil } // see source.text

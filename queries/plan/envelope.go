@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs/debezium"
+	"leat/queries/plan/explain"
 )
 
 // convertAlike reports whether two sources convert the same values. Otherwise the keys in a state would not match.
@@ -34,6 +35,6 @@ type changeFilter struct {
 	about string
 }
 
-func (f *changeFilter) nodes(*stage) []planNode {
-	return []planNode{{ID: "envelope", Kind: "filter", Text: f.about}}
+func (f *changeFilter) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "envelope", Kind: "filter", Text: f.about}}
 }

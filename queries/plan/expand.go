@@ -8,6 +8,7 @@ import (
 	"leat/operators"
 	"leat/operators/tablerows"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -64,8 +65,8 @@ func (e *expand) title() string {
 	return e.value.String()
 }
 
-func (e *expand) nodes(*stage) []planNode {
-	return []planNode{{ID: "unnest", Kind: "unnest", Text: e.title()}}
+func (e *expand) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "unnest", Kind: "unnest", Text: e.title()}}
 }
 
 func (e *expand) text(*stage) []string { return nil } // see source.text

@@ -2,12 +2,12 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
-	"unicode"
-	"unicode/utf8"
 
 	"leat/codecs"
+	"leat/queries/plan/explain"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -86,24 +86,11 @@ const stepResults = "results"
 // SinkStep is the step that copies a log of the query. The graph does not have it.
 func SinkStep(of output.Log) string { return "sink_" + string(of) }
 
-// planNode is one step of a plan in its JSON form.
-type planNode struct {
-	ID     string         `json:"id"`
-	Stage  string         `json:"stage,omitempty"` // absent for the steps of the query itself
-	Kind   string         `json:"kind"`
-	Text   string         `json:"text"`
-	Inputs []string       `json:"inputs"`
-	Detail map[string]any `json:"detail,omitempty"` // encoding/json sorts the members
-	*Figures
-
-	stages []string // the last nodes of the stages that it reads, which replace Inputs
-}
-
 // nodes returns the steps of the plan, each after its inputs.
-func (p *Plan) nodes() []planNode {
+func (p *Plan) nodes() []explain.Node {
 	nodes := p.stepNodes()
 	for _, s := range p.Sinks {
-		nodes = append(nodes, planNode{
+		nodes = append(nodes, explain.Node{
 			ID: SinkStep(s.Log), Kind: "sink", Text: s.Text(), Inputs: []string{stepResults}, Detail: s.Detail(),
 		})
 	}
@@ -113,56 +100,40 @@ func (p *Plan) nodes() []planNode {
 	return nodes
 }
 
-// JSON returns the plan as {"name", "nodes": [{"id", "kind", "text", "inputs", "detail"}]}, each node after its inputs.
-// The bytes are the same for equal plans.
-func (p *Plan) JSON() []byte {
-	text, _ := codecs.MarshalJSON(struct {
-		Name  string     `json:"name"`
-		Nodes []planNode `json:"nodes"`
-	}{p.Name, p.nodes()}) // strings, integers and maps of them can always be encoded
-	return text
-}
+// JSON returns the plan in the form of explain.JSON, each node after its inputs.
+func (p *Plan) JSON() []byte { return explain.JSON(p.Name, p.nodes()) }
 
 // Mermaid returns the plan as a flow chart in the Mermaid language.
-func (p *Plan) Mermaid() string {
-	var b strings.Builder
-	b.WriteString("flowchart LR\n")
+func (p *Plan) Mermaid() string { return explain.Mermaid(p.nodes()) }
+
+// Live returns the plan with the figures of its nodes, by their IDs. All output forms of the plan include them.
+func (p *Plan) Live(figures map[string]explain.Figures) *Plan {
+	live := *p
+	live.figures = figures
+	return &live
+}
+
+// figuresOf returns the figures of a node, nil for a plan without any.
+func (p *Plan) figuresOf(id string) *explain.Figures {
+	if p.figures == nil {
+		return nil
+	}
+	f, known := p.figures[id]
+	if !known { // the step has not processed anything yet
+		f.Busy = new(float64)
+	}
+	return &f
+}
+
+// figureLines returns the figures of the given nodes, one line for each that the plan has.
+func (p *Plan) figureLines(ids ...string) (lines []string) {
+	if p.figures == nil {
+		return nil
+	}
 	for _, n := range p.nodes() {
-		label := mermaidText(n.Kind + ": " + n.Text)
-		if n.Figures != nil {
-			label += "<br/>" + n.Figures.text()
-		}
-		fmt.Fprintf(&b, "  %s[\"%s\"]\n", mermaidID(n.ID), label)
-		for _, input := range n.Inputs {
-			fmt.Fprintf(&b, "  %s --> %s\n", mermaidID(input), mermaidID(n.ID))
+		if slices.Contains(ids, n.ID) {
+			lines = append(lines, n.ID+": "+n.Summary())
 		}
 	}
-	return b.String()
-}
-
-// mermaidID returns the ID of a node without the characters that Mermaid would read as syntax.
-func mermaidID(id string) string {
-	var b strings.Builder
-	for _, r := range id {
-		if r == '_' || r < utf8.RuneSelf && (unicode.IsLetter(r) || unicode.IsDigit(r)) {
-			b.WriteRune(r)
-		} else {
-			fmt.Fprintf(&b, "_%x_", r)
-		}
-	}
-	return b.String()
-}
-
-// mermaidText escapes text for a quoted label: characters that could end the label or be read as markup become
-// character codes.
-func mermaidText(text string) string {
-	var b strings.Builder
-	for _, r := range text {
-		if strings.ContainsRune("\"#<>&;\\`", r) || r < ' ' {
-			fmt.Fprintf(&b, "#%d;", r)
-			continue
-		}
-		b.WriteRune(r)
-	}
-	return b.String()
+	return lines
 }

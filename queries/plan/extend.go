@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/operators"
 	"leat/operators/stages"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -72,8 +73,8 @@ func (e *extension) title() string {
 	return strings.Join(parts, ", ")
 }
 
-func (e *extension) nodes(*stage) []planNode {
-	return []planNode{{ID: "extend", Kind: "project", Text: e.title()}}
+func (e *extension) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "extend", Kind: "project", Text: e.title()}}
 }
 
 func (e *extension) text(*stage) []string { return []string{"select " + e.title()} }

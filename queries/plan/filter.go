@@ -3,6 +3,7 @@ package plan
 import (
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -31,8 +32,8 @@ func (f *filter) build(b *building) error {
 	return nil
 }
 
-func (f *filter) nodes(*stage) []planNode {
-	return []planNode{{ID: "filter", Kind: "filter", Text: f.condition.String()}}
+func (f *filter) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "filter", Kind: "filter", Text: f.condition.String()}}
 }
 
 func (f *filter) text(*stage) []string { return []string{"filter " + f.condition.String()} }

@@ -14,6 +14,7 @@ import (
 	"leat/operators/sessions"
 	"leat/operators/windows"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -307,16 +308,16 @@ func (g *groupedRows) keyNames() []string {
 	return names
 }
 
-func (g *groupedRows) nodes(p *stage) []planNode {
-	nodes := []planNode{g.node(p.Sources[0].AllowedLateness)}
+func (g *groupedRows) nodes(p *stage) []explain.Node {
+	nodes := []explain.Node{g.node(p.Sources[0].AllowedLateness)}
 	if g.having != nil {
-		nodes = append(nodes, planNode{ID: "having", Kind: "filter", Text: g.having.String()})
+		nodes = append(nodes, explain.Node{ID: "having", Kind: "filter", Text: g.having.String()})
 	}
 	return nodes
 }
 
 // node describes the groups without "having".
-func (g *groupedRows) node(latenessMs int64) planNode {
+func (g *groupedRows) node(latenessMs int64) explain.Node {
 	aggregates := make([]map[string]string, len(g.aggregates))
 	for i := range aggregates {
 		aggregates[i] = map[string]string{"as": g.aggregates[i].Name, "text": aggregateText(&g.aggregates[i])}
@@ -349,7 +350,7 @@ func (g *groupedRows) node(latenessMs int64) planNode {
 		detail["keys"] = g.keyTexts()
 	}
 	computes := cmp.Or(strings.Join(g.aggregateTexts(), ", "), "each "+strings.Join(g.keyNames(), ", "))
-	return planNode{ID: "window", Kind: kind, Text: windowText(w) + ": " + computes, Detail: detail}
+	return explain.Node{ID: "window", Kind: kind, Text: windowText(w) + ": " + computes, Detail: detail}
 }
 
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.

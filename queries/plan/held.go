@@ -7,6 +7,7 @@ import (
 	"leat/operators/distinct"
 	"leat/operators/held"
 	"leat/operators/lag"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -53,8 +54,8 @@ func (d *distinctRows) build(b *building) error {
 	return nil
 }
 
-func (d *distinctRows) nodes(*stage) []planNode {
-	return []planNode{{ID: "distinct", Kind: "distinct", Text: d.title}}
+func (d *distinctRows) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "distinct", Kind: "distinct", Text: d.title}}
 }
 
 func (d *distinctRows) text(p *stage) []string {
@@ -87,8 +88,8 @@ func (l *laggedRows) build(b *building) error {
 	return nil
 }
 
-func (l *laggedRows) nodes(*stage) []planNode {
-	return []planNode{{ID: "lag", Kind: "lag", Text: l.title + ": " + strings.Join(l.members, ", ")}}
+func (l *laggedRows) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "lag", Kind: "lag", Text: l.title + ": " + strings.Join(l.members, ", ")}}
 }
 
 func (l *laggedRows) text(p *stage) []string {

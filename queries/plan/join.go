@@ -12,6 +12,7 @@ import (
 	"leat/operators/joins"
 	"leat/operators/tablejoin"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -289,7 +290,7 @@ func (j *joinStep) keyText(p *stage, side, key int) (text string, isExpr bool) {
 	return expr.PathText(j.all.columns[column].path), false
 }
 
-func (j *joinStep) nodes(p *stage) []planNode {
+func (j *joinStep) nodes(p *stage) []explain.Node {
 	left := p.sourceID(0)
 	if j.number > 0 {
 		left = j.all.steps[j.number-1].id()
@@ -320,7 +321,7 @@ func (j *joinStep) nodes(p *stage) []planNode {
 	default:
 		detail["before_ms"], detail["after_ms"] = j.BeforeMs, j.AfterMs
 	}
-	return []planNode{{ID: j.id(), Kind: "join", Text: j.title(p), Detail: detail,
+	return []explain.Node{{ID: j.id(), Kind: "join", Text: j.title(p), Detail: detail,
 		Inputs: []string{left, p.sourceID(j.number + 1)}}}
 }
 

@@ -7,6 +7,7 @@ import (
 	"leat/operators/lookupcache"
 	"leat/operators/tables"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -61,7 +62,7 @@ func (p *lookup) title() string {
 	return fmt.Sprintf("%s in kv %s as %s, %s", p.key.String(), p.KV, memberText(p.As.Name), p.kind())
 }
 
-func (p *lookup) nodes(*stage) []planNode {
+func (p *lookup) nodes(*stage) []explain.Node {
 	id := "lookup"
 	if p.number > 1 {
 		id += fmt.Sprint(p.number)
@@ -70,7 +71,7 @@ func (p *lookup) nodes(*stage) []planNode {
 	for i, path := range p.paths {
 		fields[i] = p.As.Path.Concat(path).String()
 	}
-	return []planNode{{ID: id, Kind: "lookup", Text: p.title(), Detail: map[string]any{
+	return []explain.Node{{ID: id, Kind: "lookup", Text: p.title(), Detail: map[string]any{
 		"kv": p.KV, "key": p.key.String(), "as": p.As.Name, "type": p.kind(), "fields": fields,
 	}}}
 }

@@ -10,6 +10,7 @@ import (
 	"leat/operators/over"
 	"leat/operators/stages"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -263,8 +264,8 @@ func (o *overRows) members() (lines []string) {
 	return lines
 }
 
-func (o *overRows) nodes(*stage) []planNode {
-	return []planNode{{ID: o.id, Kind: "over", Text: o.title() + ": " + strings.Join(o.members(), ", ")}}
+func (o *overRows) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: o.id, Kind: "over", Text: o.title() + ": " + strings.Join(o.members(), ", ")}}
 }
 
 func (o *overRows) text(*stage) []string {

@@ -12,6 +12,7 @@ import (
 	"leat/codecs"
 	"leat/internal/fault"
 	"leat/queries/plan/advice"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/sourcebind"
 	"leat/queries/sink"
@@ -49,11 +50,11 @@ type Plan struct {
 	ExactKeys bool
 	lower.Traits
 
-	once    bool               // see Once
-	stages  []*stage           // each after those that it reads
-	stored  []StatefulNode     // see Names.StatefulNodes
-	follows []string           // the sources whose cuts it follows, also through other queries
-	figures map[string]Figures // by the ids of the nodes, see Live; nil = none
+	once    bool                       // see Once
+	stages  []*stage                   // each after those that it reads
+	stored  []StatefulNode             // see Names.StatefulNodes
+	follows []string                   // the sources whose cuts it follows, also through other queries
+	figures map[string]explain.Figures // by the ids of the nodes, see Live; nil = none
 
 	keepsSums     bool                                           // see KeepsIntegerSums
 	labelsSeen    LabelsSeen                                     // see ConsiderLabels

@@ -10,6 +10,7 @@ import (
 	"leat/internal/howto"
 	"leat/operators"
 	"leat/operators/tables"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/rowformat"
 	"leat/queries/results/output"
 	"leat/queries/spec"
@@ -130,8 +131,8 @@ func (s *Source) missingResults(topics Topics, records output.Reader, needed boo
 func (s *Source) resultsText() string { return "query " + s.Writer.Name }
 
 // resultsNode returns the step of such a source.
-func (s *Source) resultsNode(id string) planNode {
-	return planNode{ID: id, Kind: "source", Text: s.resultsText(), Inputs: []string{},
+func (s *Source) resultsNode(id string) explain.Node {
+	return explain.Node{ID: id, Kind: "source", Text: s.resultsText(), Inputs: []string{},
 		Detail: map[string]any{"query": s.Writer.Name, "fields": s.resultFields()}}
 }
 

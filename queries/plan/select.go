@@ -8,6 +8,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -128,12 +129,12 @@ func (o *outputRows) build(b *building) error {
 	return nil
 }
 
-func (o *outputRows) nodes(p *stage) []planNode {
-	return append(p.selectNodes(), planNode{ID: stepResults, Kind: "results", Text: "emit " + p.emitText()})
+func (o *outputRows) nodes(p *stage) []explain.Node {
+	return append(p.selectNodes(), explain.Node{ID: stepResults, Kind: "results", Text: "emit " + p.emitText()})
 }
 
 // selectNodes returns the node of "select", if the stage has one.
-func (p *stage) selectNodes() []planNode {
+func (p *stage) selectNodes() []explain.Node {
 	if p.selects == nil {
 		return nil
 	}
@@ -141,7 +142,7 @@ func (p *stage) selectNodes() []planNode {
 	for i, s := range p.selects {
 		outputs[i] = map[string]string{"as": s.Name, "text": s.Expr.String()}
 	}
-	return []planNode{{ID: "select", Kind: "project", Text: strings.Join(p.selectLines(), ", "),
+	return []explain.Node{{ID: "select", Kind: "project", Text: strings.Join(p.selectLines(), ", "),
 		Detail: map[string]any{"members": outputs}}}
 }
 

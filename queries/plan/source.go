@@ -11,6 +11,7 @@ import (
 	"leat/dataflow"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/sourcebind"
 	"leat/queries/spec"
 )
@@ -55,11 +56,11 @@ func SourcesOf(q *Query) (list []Source) {
 }
 
 // node returns the step that reads the source.
-func (s *Source) node(id string) planNode {
+func (s *Source) node(id string) explain.Node {
 	if s.Writer != nil {
 		return s.resultsNode(id)
 	}
-	n := planNode{
+	n := explain.Node{
 		ID: id, Kind: "source", Text: "topic " + s.Topic, Inputs: []string{},
 		Detail: map[string]any{
 			"topic": s.Topic, "start": s.startText(), "bounded": s.UntilEnd,

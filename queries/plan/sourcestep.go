@@ -9,6 +9,7 @@ import (
 	"leat/codecs/debezium"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/sourcebind"
 	"leat/queries/spec"
@@ -292,7 +293,7 @@ func (s *source) text(p *stage) []string {
 	return lines
 }
 
-func (s *source) nodes(p *stage) []planNode {
+func (s *source) nodes(p *stage) []explain.Node {
 	node := p.Sources[s.number].node(p.sourceID(s.number))
 	if s.from == nil {
 		node = s.inputNode(p)
@@ -302,5 +303,5 @@ func (s *source) nodes(p *stage) []planNode {
 			node.Detail[n.ID] = n.Text
 		}
 	}
-	return []planNode{node}
+	return []explain.Node{node}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/codecs"
+	"leat/queries/plan/explain"
 	"leat/queries/sql/sqltable"
 )
 
@@ -50,13 +51,13 @@ func typedAlike(a, b Source) bool {
 // sameSteps reports whether the statements of two plans have the same steps, apart from sources and from the steps with
 // some IDs.
 func (p *Plan) sameSteps(other *Plan, except ...string) bool {
-	nodes := func(p *Plan) (list []planNode) {
+	nodes := func(p *Plan) (list []explain.Node) {
 		for _, s := range p.stages {
 			for i := 0; i < len(s.steps) && (s.Final || s.spec == nil); i++ {
 				list = append(list, s.nodesOf(s.steps[i])...)
 			}
 		}
-		return slices.DeleteFunc(list, func(n planNode) bool { return n.Kind == "source" || slices.Contains(except, n.ID) })
+		return slices.DeleteFunc(list, func(n explain.Node) bool { return n.Kind == "source" || slices.Contains(except, n.ID) })
 	}
 	return reflect.DeepEqual(nodes(p), nodes(other))
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"leat/operators"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -69,7 +70,7 @@ func (s *stage) id(step string) string {
 }
 
 // nodesOf returns the nodes of a step with the IDs that they have in the plan.
-func (s *stage) nodesOf(of step) []planNode {
+func (s *stage) nodesOf(of step) []explain.Node {
 	nodes := of.nodes(s)
 	for i := range nodes {
 		n := &nodes[i]
@@ -80,8 +81,10 @@ func (s *stage) nodesOf(of step) []planNode {
 		if !s.Final {
 			n.Stage = s.Name
 		}
-		if n.stages != nil {
-			n.Inputs = n.stages
+	}
+	if from, is := of.(*source); is { // the IDs of other stages have their own prefixes
+		for _, entry := range from.entries {
+			nodes[0].Inputs = append(nodes[0].Inputs, entry.id(stepRows))
 		}
 	}
 	return nodes

@@ -7,6 +7,7 @@ import (
 	"leat/codecs"
 	"leat/operators/stages"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -144,14 +145,11 @@ func (s *source) stageNames() string {
 }
 
 // inputNode describes a source of a stage that reads other stages.
-func (s *source) inputNode(p *stage) planNode {
-	n := planNode{ID: p.sourceID(s.number), Kind: "input", Text: s.stageNames(), Inputs: []string{},
+func (s *source) inputNode(p *stage) explain.Node {
+	n := explain.Node{ID: p.sourceID(s.number), Kind: "input", Text: s.stageNames(), Inputs: []string{},
 		Detail: map[string]any{"fields": p.Sources[s.number].pathTexts()}}
 	if len(s.entries) > 1 {
 		n.Kind = "union"
-	}
-	for _, entry := range s.entries {
-		n.stages = append(n.stages, entry.id(stepRows))
 	}
 	return n
 }

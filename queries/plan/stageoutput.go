@@ -10,6 +10,7 @@ import (
 	"leat/operators"
 	"leat/operators/stages"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -205,8 +206,8 @@ func (b *building) latest(name string, c stages.LatestConfig) (places []int) {
 	return places
 }
 
-func (o *stageOutput) nodes(s *stage) []planNode {
-	rows := planNode{ID: stepRows, Kind: "stage", Text: "stage " + o.Name + ": " + o.title(),
+func (o *stageOutput) nodes(s *stage) []explain.Node {
+	rows := explain.Node{ID: stepRows, Kind: "stage", Text: "stage " + o.Name + ": " + o.title(),
 		Detail: map[string]any{"stage": o.Name, "table": o.rows.IsTable()}}
 	return append(s.selectNodes(), rows)
 }

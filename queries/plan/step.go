@@ -1,21 +1,21 @@
 package plan
 
-import "slices"
+import "leat/queries/plan/explain"
 
 // step is a node of the tree, or several of them, with the numbers of its columns.
 type step interface {
 	// build adds the operators of the step to the graph. It gets the positions of its columns from building.layout.
 	build(b *building) error
 	// nodes describes the step in the JSON form of the plan. Without Inputs, a node reads from the one before it.
-	nodes(s *stage) []planNode
+	nodes(s *stage) []explain.Node
 	// text describes the step in the text form of the plan: a line, and further lines below it. It returns nil if the
 	// text of the next step includes this one.
 	text(s *stage) []string
 }
 
 // stepNodes returns the nodes of all steps, each after its inputs.
-func (p *Plan) stepNodes() (sorted []planNode) {
-	var all []planNode
+func (p *Plan) stepNodes() []explain.Node {
+	var all []explain.Node
 	for _, s := range p.stages {
 		for _, step := range s.steps {
 			for _, n := range s.nodesOf(step) {
@@ -26,19 +26,5 @@ func (p *Plan) stepNodes() (sorted []planNode) {
 			}
 		}
 	}
-	added := map[string]bool{}
-	var add func(id string)
-	add = func(id string) {
-		if added[id] {
-			return
-		}
-		added[id] = true
-		n := all[slices.IndexFunc(all, func(n planNode) bool { return n.ID == id })]
-		for _, input := range n.Inputs {
-			add(input)
-		}
-		sorted = append(sorted, n)
-	}
-	add(stepResults)
-	return sorted
+	return explain.Sorted(all, stepResults)
 }

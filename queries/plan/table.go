@@ -10,6 +10,7 @@ import (
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/rowformat"
 	"leat/queries/spec"
@@ -116,8 +117,8 @@ func (t *table) readsOnlyRecordKey(from *source) bool {
 	})
 }
 
-func (t *table) nodes(*stage) []planNode {
-	return []planNode{{ID: "table", Kind: "table", Text: t.title()}}
+func (t *table) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "table", Kind: "table", Text: t.title()}}
 }
 
 func (t *table) text(*stage) []string { return nil } // see source.text

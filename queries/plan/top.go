@@ -10,6 +10,7 @@ import (
 	"leat/operators/stages"
 	"leat/operators/top"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 )
@@ -159,8 +160,8 @@ func (r *rankedRows) buildWindows(b *building, ranking top.Config) *top.Windows 
 	return top.NewWindows(c)
 }
 
-func (r *rankedRows) nodes(*stage) []planNode {
-	return []planNode{{ID: "top", Kind: "top", Text: r.title()}}
+func (r *rankedRows) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "top", Kind: "top", Text: r.title()}}
 }
 
 func (r *rankedRows) text(p *stage) []string {

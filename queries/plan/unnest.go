@@ -8,6 +8,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/operators"
 	"leat/queries/expr"
+	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 )
 
@@ -103,8 +104,8 @@ func (u *unnest) title() string {
 	return text
 }
 
-func (u *unnest) nodes(*stage) []planNode {
-	return []planNode{{ID: "unnest" + u.suffix, Kind: "unnest", Text: u.title()}}
+func (u *unnest) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "unnest" + u.suffix, Kind: "unnest", Text: u.title()}}
 }
 
 func (u *unnest) text(*stage) []string { return nil } // see source.text

@@ -9,6 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
+	"leat/queries/plan/explain"
 	"leat/queries/results"
 	"leat/queries/results/output"
 )
@@ -52,21 +53,21 @@ func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error)
 }
 
 // stepStats returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
-func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]plan.Figures, error) {
+func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]explain.Figures, error) {
 	saved, _, err := sr.LatestCheckpoint(q)
 	if err != nil {
 		return nil, err
 	}
-	list := map[string]plan.Figures{}
+	list := map[string]explain.Figures{}
 	now := sr.node.Clock.Now()
 	for name, s := range saved.Steps {
-		list[name] = plan.Figures{
+		list[name] = explain.Figures{
 			RowsIn: s.RowsIn, RowsOut: s.RowsOut, Busy: new(saved.BusyAt(now, name)), StateBytes: s.StateBytes,
 			Watermark: s.Watermark,
 		}
 	}
 	for _, to := range q.Sinks {
-		list[plan.SinkStep(to.Log)] = plan.Figures{}
+		list[plan.SinkStep(to.Log)] = explain.Figures{}
 	}
 	for _, s := range sinks {
 		in := saved.Rows.Out
@@ -81,7 +82,7 @@ func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]
 			return nil, err
 		}
 		earlier := parts.Last().Base // rows of earlier versions, which the steps do not count
-		list[plan.SinkStep(s.Log)] = plan.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
+		list[plan.SinkStep(s.Log)] = explain.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
 	}
 	return list, nil
 }
