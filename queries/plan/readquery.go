@@ -1,13 +1,11 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
 	"leat/codecs"
 	"leat/dataflow"
-	"leat/internal/howto"
 	"leat/operators"
 	"leat/operators/tables"
 	"leat/queries/plan/explain"
@@ -82,7 +80,7 @@ func stampReader(w *spec.Writer, needed bool) operators.Stamps {
 	}
 	reason := ""
 	if needed {
-		reason = "the row has no event time: " + unstamped(w.Name)
+		reason = "the row has no event time: " + rowformat.WhyUnstamped(w.Name)
 	}
 	return func(b *dataflow.Batch, row int) (operators.Stamp, string) {
 		if s, ok := output.StampOf(b.RecordKeys[row], b.Headers[row]); ok && s.Time != dataflow.MinTime {
@@ -90,41 +88,6 @@ func stampReader(w *spec.Writer, needed bool) operators.Stamps {
 		}
 		return operators.OrderedStamp(dataflow.MinTime), reason
 	}
-}
-
-func unstamped(query string) string {
-	return fmt.Sprintf(`releases up to 0.3 did not store event times with results; %s computes them again`,
-		howto.RestartQuery.For(query))
-}
-
-// missingResults returns the warnings of MissingBeginnings for a source that reads another query. needed says that a
-// step uses its event times.
-func (s *Source) missingResults(topics Topics, records output.Reader, needed bool) (warnings spec.Warnings) {
-	w := s.Writer
-	at, err := topics.Partition(s.Topic, 0)
-	if err != nil {
-		return nil
-	}
-	if at.First > 0 && (!w.Table || w.Windowed) {
-		kept := "the results that are left"
-		if w.Table {
-			kept += ", and the last window of each group before them"
-		}
-		warnings = append(warnings, fmt.Sprintf(`the first results of query %q have been trimmed, so this query begins `+
-			`with %s; "results" in the spec of %[1]q says how long they are kept`, w.Name, kept))
-	}
-	if !needed || w.Table || w.WindowMs > 0 {
-		return warnings
-	}
-	frames, _ := records.Read(s.Topic, 0, at.First, 1, nil) // after an error there is no record to warn of
-	cursor := frames.Records(at.First)
-	if r, ok := cursor.Next(); ok {
-		if _, stamped := output.StampOf(r.Key, r.Headers); !stamped {
-			warnings = append(warnings, fmt.Sprintf("the older results of query %q become dead letters: %s", w.Name,
-				unstamped(w.Name)))
-		}
-	}
-	return warnings
 }
 
 // resultsText describes a source that reads another query.

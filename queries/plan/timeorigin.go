@@ -6,6 +6,7 @@ import (
 
 	"leat/codecs"
 	"leat/dataflow"
+	"leat/log"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
 )
@@ -110,4 +111,71 @@ func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as code
 		}
 	}
 	return times
+}
+
+// eventTimes returns the event times of records. It leaves out those that are invalid or seem to have another unit. Of
+// an unnested array it reads only the first element, and only if the time is a plain field.
+func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Record) (times []dataflow.Time) {
+	b := &dataflow.Batch{Rows: len(records)}
+	for _, r := range records {
+		b.Values, b.RecordKeys = append(b.Values, r.Value), append(b.RecordKeys, r.Key)
+		b.Headers = append(b.Headers, r.AllHeaders())
+		b.Offsets, b.Times = append(b.Offsets, r.Offset), append(b.Times, dataflow.Time(r.TimeMs))
+	}
+	if s.Writer != nil {
+		for row := range records {
+			if stamp, _ := stampReader(s.Writer, false)(b, row); stamp.Time != dataflow.MinTime {
+				times = append(times, stamp.Time)
+			}
+		}
+		return times
+	}
+	if s.EventTime < 0 {
+		return b.Times
+	}
+	if path, ok := from.inFirstElement(from.eventTime); ok {
+		return slices.DeleteFunc(timeOrigin{fields: []codecs.Path{path}}.of(ctx, s, b.Values, s.Instants), hasOtherUnit)
+	}
+	value, reads := dataflow.Expr(dataflow.Column(s.EventTime)), []int{s.EventTime}
+	if c := from.computedAt(from.eventTime); c != nil {
+		e := from.layout.expr(c.expr)
+		value, reads = e.Value(), e.Columns()
+	}
+	columns := s.decodeRecords(ctx, b)
+	if columns == nil || slices.ContainsFunc(reads, func(c int) bool { return c >= len(s.Paths)+len(s.Meta) }) {
+		return nil
+	}
+	b.Columns = *columns
+	b.AppendMeta(s.Meta)
+	for row := range records {
+		b.BeginRow()
+		v, failure := value.Eval(b, row)
+		ms, err := s.Instants.Of(v)
+		if failure == nil && err == nil && ms <= dataflow.MaxEventTime && ms >= -dataflow.MaxEventTime &&
+			!hasOtherUnit(dataflow.Time(ms)) {
+			times = append(times, dataflow.Time(ms))
+		}
+	}
+	return times
+}
+
+// hasOtherUnit reports whether a time seems to count something else than milliseconds.
+func hasOtherUnit(t dataflow.Time) bool {
+	unit := codecs.ApparentUnit(codecs.IntValue(int64(t)))
+	return t != 0 && unit != codecs.UnstatedUnit && unit != codecs.Milliseconds
+}
+
+// inFirstElement returns the path in a record of the value that a column has in the first unnested row. ok is false if
+// the column is no field of an element.
+func (s *source) inFirstElement(column int) (path codecs.Path, ok bool) {
+	for _, u := range s.unnests() {
+		if i := slices.Index(u.columns, column); i >= 0 {
+			array, nested := s.inFirstElement(u.array)
+			if !nested {
+				array = u.Path
+			}
+			return array.Concat(codecs.NewPath(codecs.Step{IsIndex: true})).Concat(u.paths[i]), true
+		}
+	}
+	return path, false
 }

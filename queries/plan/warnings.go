@@ -4,98 +4,165 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 
+	"leat/dataflow"
+	"leat/internal/howto"
+	"leat/log"
+	"leat/operators"
 	"leat/queries/plan/advice"
+	"leat/queries/plan/lint"
+	"leat/queries/plan/relation"
+	"leat/queries/plan/rowformat"
+	"leat/queries/plan/sample"
 	"leat/queries/plan/sinkbind"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 
+// WriterCheck knows the queries that write topics.
+type WriterCheck interface{ lint.Writers }
+
 // warnings returns the warnings about a new plan: valid behaviour that may be unexpected.
 func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) spec.Warnings {
-	warnings, query := slices.Clone(p.Notices), p.Subject()
+	warnings := slices.Clone(p.Notices)
 	if !p.ExactKeys {
 		warnings = append(warnings, parsed.KeyWarnings()...)
 	}
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}
-	remedy := sync.OnceValue(func() string { return n.WaitRemedy(ctx, p) })
-	for _, s := range p.stages {
-		if s.Final {
-			warnings = slices.Concat(warnings, b.sinks.Warnings,
-				sinkbind.PrecisionWarnings(b.Binding, p.Sinks, p.Row, p.boundSources()))
-		}
-		if s.spec != nil {
-			warnings = slices.Concat(warnings, s.spec.Unequal, sourceWarnings(s.spec))
-		}
-		if s.Final {
-			warnings = append(warnings, idleWarnings(p, query)...)
-		}
-		warnings = append(warnings, n.staticWarnings(s, query)...)
-		warnings = append(warnings, n.watermarkWarnings(ctx, s, query, remedy)...)
-	}
-	warnings = append(warnings, silenceWarnings(p.query)...)
+	l, precision := n.linter(p), sinkbind.PrecisionWarnings(b.Binding, p.Sinks, p.Row, p.boundSources())
+	warnings = append(warnings, l.PlanWarnings(ctx, slices.Concat(b.sinks.Warnings, precision))...)
 	if !n.PresentTypes {
-		warnings = append(warnings, n.NoticeMistakes(ctx, p)...)
-	}
-	if n.Records != nil && !n.PresentTypes {
-		warnings = slices.Concat(warnings, p.MissingBeginnings(n.Topics, n.Records), n.delayWarnings(ctx, p))
+		warnings = append(warnings, l.RecordWarnings(ctx)...)
 	}
 	return warnings
 }
 
-// sourceWarnings warns about sources of a stage whose rows may not come.
-func sourceWarnings(q *Query) (warnings spec.Warnings) {
-	if w := q.Writer(); w != nil && w.Silent {
-		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
-			`give it "emit": "changes"`, w.Name))
+// MarkerWarning returns a warning if the rows have a column with the name of the member that marks withdrawals, and
+// otherwise "". Only whole rows can have one, because that name is refused for the members that a spec defines.
+func (p *Plan) MarkerWarning() string {
+	if p.last().rows.Changes != relation.Retract || rowformat.Column(p.Row, operators.WithdrawnMember) == nil {
+		return ""
 	}
-	return warnings
+	return fmt.Sprintf(`the rows have a column %q, and a member of that name also marks deleted rows, so a reader of the `+
+		`results may take a row for deleted; rename the column with %s, and run %s`,
+		operators.WithdrawnMember, advice.Select(rowformat.ColumnNames(p.Row), nil), howto.RebuildQuery.For(p.Name))
 }
 
-// staticWarnings warns about static sides of joins whose files have not been loaded yet.
-func (n Names) staticWarnings(in *stage, query advice.Subject) (warnings spec.Warnings) {
-	for i := range in.Sources {
-		s := &in.Sources[i]
-		empty := s.Static && !n.Limited
-		for p := int32(0); empty && p < s.Info.Partitions; p++ {
-			part, err := n.Topics.Partition(s.Topic, p)
-			empty = err == nil && part.End() == part.First
+// linter describes a plan to package lint.
+func (n Names) linter(p *Plan) *lint.Linter {
+	l := &lint.Linter{
+		Topics: n.Topics, Records: n.Records, Writers: n.Writers, Limited: n.Limited,
+		Query: p.query, Row: p.Row, Sinks: p.Sinks, CouldPairOnArrival: p.HasOnlyInnerJoins() && !p.PairsOnArrival,
+	}
+	for _, s := range p.stages {
+		described := &lint.Stage{
+			Spec: s.spec, Final: s.Final, Start: s.Sources[0].Start, SpanMs: s.span(), JoinSpanMs: s.joinSpan(),
+			AwaitedEvent: s.awaitedEvent(),
 		}
-		if empty {
-			warnings = append(warnings, fmt.Sprintf(`topic %q is empty, and with "until" the join ignores later records: `+
-				`load them first, or read them afterwards with %s`, s.Topic, query.Rebuild()))
+		for _, from := range s.sources {
+			source := p.lintSource(s, from)
+			for _, entry := range from.entries {
+				source.From = append(source.From, l.Stages[slices.Index(p.stages, entry)])
+			}
+			described.Sources = append(described.Sources, source)
+			if from.from != nil {
+				l.Sources = append(l.Sources, source)
+			}
 		}
+		l.Stages = append(l.Stages, described)
 	}
-	return warnings
+	return l
 }
 
-// idleWarnings warns if only some topics of a query have "idle_advance". Those that follow the log time need none.
-func idleWarnings(p *Plan, query advice.Subject) spec.Warnings {
-	advances := func(s Source) bool { return s.IdleAdvance }
-	stands := func(s Source) bool { return !s.IdleAdvance && !s.Static && !s.FollowsLogTime() }
-	if !slices.ContainsFunc(p.Sources, advances) || !slices.ContainsFunc(p.Sources, stands) {
-		return nil
+// lintSource describes a source of stage in, except for the stages that it reads.
+func (p *Plan) lintSource(in *stage, from *source) *lint.Source {
+	d := &lint.Source{Awaited: from.awaited, Versioned: from.versioned, TTLMs: in.tableTTL(from.number)}
+	if from.number > 0 {
+		kind := in.join.steps[from.number-1].Type
+		d.DropsUnmatched = kind == relation.Inner || kind == relation.Semi
 	}
-	all := "all sides of the join"
-	if query.IsSQL {
-		all = "all tables that the view reads"
-	} else if p.query.HasStages() {
-		all = "all topics of the query"
+	if from.from == nil {
+		return d
 	}
-	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}
+	s := &p.Sources[from.index]
+	d.Source, d.Apart, d.IsTable = &s.Source, s.Apart, s.isTable
+	d.FollowsLogTime, d.NeedsEachPartition = s.FollowsLogTime(), s.NeedsEachPartition()
+	d.EventTimes = func(ctx context.Context, records []log.Record) []dataflow.Time {
+		return s.eventTimes(ctx, from, records)
+	}
+	return d
 }
 
-// silenceWarnings warns about running groups that are written late, or never.
-func silenceWarnings(q *Query) spec.Warnings {
-	const changesToSee = `"emit": "changes" writes the current rows`
+// awaitedEvent returns lint.Stage.AwaitedEvent.
+func (s *stage) awaitedEvent() string {
 	switch {
-	case !q.Running() || q.Rows.IsTable() || q.Topics()[0].UntilEnd:
-		return nil
-	case q.Window.TTLMs > 0:
-		return spec.Warnings{fmt.Sprintf("a group is written only when it has had no record for %s; %s",
-			spec.FormatDuration(q.Window.TTLMs), changesToSee)}
+	case s.Window != nil && s.Window.Running:
+		return "group ends"
+	case s.Window == nil && s.rankedWindow() == nil && s.storesRows:
+		return "row is written"
+	case s.hasPairs:
+		return "row leaves the state of the join"
+	case s.Window == nil && slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Static }):
+		return "row is joined"
 	}
-	return spec.Warnings{`without "ttl" no group ends, so no row is written; ` + changesToSee}
+	return "window closes"
+}
+
+// NoticeMistakes warns where a new query does not seem to match the records of its topics.
+func (n Names) NoticeMistakes(ctx context.Context, p *Plan) spec.Warnings {
+	return n.linter(p).NoticeMistakes(ctx)
+}
+
+// NoticeChanges returns the warnings about a running query that come and go as its topics grow.
+func (n Names) NoticeChanges(ctx context.Context, p *Plan) spec.Warnings {
+	return n.linter(p).NoticeChanges(ctx)
+}
+
+// NoticeNames warns about names, values and times that the query expects and the given records lack.
+func (p *Plan) NoticeNames(ctx context.Context, given func(topic string) []log.Record) spec.Warnings {
+	return Names{}.linter(p).NoticeNames(ctx, given)
+}
+
+// ExpectsKinds reports whether NoticeValues can return warnings.
+func (p *Plan) ExpectsKinds() bool { return Names{}.linter(p).ExpectsKinds() }
+
+// NoticeValues warns about the kinds of values in the newest records. Unless settled is true, later records may change
+// the warnings. n needs Topics and Records.
+func (n Names) NoticeValues(ctx context.Context, p *Plan) (warnings spec.Warnings, settled bool) {
+	return n.linter(p).NoticeValues(ctx)
+}
+
+// InfersFloats reports whether NoticeRounding can return warnings.
+func (p *Plan) InfersFloats() bool { return Names{}.linter(p).InfersFloats() }
+
+// NoticeRounding warns about columns that were inferred as floats and round some numbers. added is the largest number
+// of records that any partition has received since the last call. n needs Topics and Records.
+func (n Names) NoticeRounding(ctx context.Context, p *Plan, added int64) spec.Warnings {
+	return n.linter(p).NoticeRounding(ctx, added)
+}
+
+// TableGaps finds the stream joins whose table has no valid rows at the event times of the stream. n needs Topics and
+// Records.
+func (n Names) TableGaps(ctx context.Context, p *Plan) []sample.TableGap {
+	return n.linter(p).TableGaps(ctx)
+}
+
+// WaitRemedy advises how to release the rows that wait for idle partitions. n needs Topics, and should have Records.
+func (n Names) WaitRemedy(ctx context.Context, p *Plan) string { return n.linter(p).WaitRemedy(ctx) }
+
+// WriterWarnings warns a reader of the query writer about empty partitions that hold back the watermark of writer.
+func (n Names) WriterWarnings(ctx context.Context, writer *Plan) spec.Warnings {
+	return n.linter(writer).WriterWarnings(ctx)
+}
+
+// MissingBeginnings warns about each table that would lack rows if the query began now.
+func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) spec.Warnings {
+	return Names{Topics: topics, Records: records}.linter(p).MissingBeginnings()
+}
+
+// MissingVersions warns about each table in as_of whose history may be incomplete.
+func (p *Plan) MissingVersions(topics Topics) spec.Warnings {
+	return Names{Topics: topics}.linter(p).MissingVersions()
 }

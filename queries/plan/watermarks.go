@@ -1,24 +1,11 @@
 package plan
 
 import (
-	"context"
-	"fmt"
 	"slices"
-	"strings"
 
 	"leat/dataflow"
-	"leat/queries/plan/advice"
 	"leat/queries/plan/relation"
-	"leat/queries/spec"
 )
-
-// WriterCheck knows the queries that write topics.
-type WriterCheck interface {
-	// Passes reports whether a reader need not wait for an empty partition, because it follows the query that writes it.
-	Passes(ctx context.Context, topic string, partition int32) bool
-	// WriterOf returns the name of the query whose results are all that a topic has; "" if there is none.
-	WriterOf(ctx context.Context, topic string) string
-}
 
 // waits reports whether rows wait in a step until the watermark has passed them.
 func (s *stage) waits() bool { return s.join != nil && !s.rows.OverTables() || s.waitsBesideJoins() }
@@ -72,57 +59,9 @@ func (s *stage) joinSpan() int64 {
 	return int64(span)
 }
 
-// watermarkWarnings warns about sources of a stage whose watermark would not move, or would move too far.
-// remedy returns the result of WaitRemedy.
-func (n Names) watermarkWarnings(
-	ctx context.Context, in *stage, query advice.Subject, remedy func() string,
-) (warnings spec.Warnings) {
-	for i := range in.Sources {
-		s := &in.Sources[i]
-		if s.isStage || !in.sources[i].awaited || s.FollowsLogTime() {
-			continue
-		}
-		if empty := n.emptyPartitions(ctx, s); empty != nil {
-			warnings = append(warnings, in.emptyWarning(s.Topic, empty)+"; "+remedy())
-		} else if in.sources[i].versioned && s.NeedsEachPartition() {
-			warnings = append(warnings, fmt.Sprintf("a left row waits until topic %q has a later record; %s", s.Topic, remedy()))
-		}
-		if s.MaxAhead > s.WatermarkDelay() && s.EventTime >= 0 {
-			ahead := spec.FormatDuration(s.MaxAhead)
-			delay := advice.Set("max_out_of_orderness", ahead)
-			warnings = append(warnings, fmt.Sprintf("%s does not protect against a clock that is less than %s ahead: such a "+
-				"record of topic %q moves the watermark, and records with the right time can then be late; %s prevents that",
-				query.OptionName("max_ahead"), ahead, s.Topic, query.OnTable(s.Topic, delay, query.Spell(delay))))
-		}
-	}
-	return warnings
-}
-
 // NeedsEachPartition reports whether the watermark of a topic moves only when all of its partitions get records.
 func (s *Source) NeedsEachPartition() bool {
 	return s.Writer == nil && !s.UntilEnd && s.IdleTimeout == 0 && !s.FollowsLogTime()
-}
-
-// emptyPartitions returns the numbers of the partitions that hold back the watermark because they have no records.
-func (n Names) emptyPartitions(ctx context.Context, s *Source) (empty []string) {
-	for p := int32(0); p < s.Info.Partitions && s.NeedsEachPartition(); p++ {
-		if part, err := n.Topics.Partition(s.Topic, p); err == nil && int64(part.End()-part.First) == part.Hidden &&
-			(n.Writers == nil || !n.Writers.Passes(ctx, s.Topic, p)) {
-			empty = append(empty, fmt.Sprint(p))
-		}
-	}
-	return empty
-}
-
-// WriterWarnings warns the reader of a query about the empty partitions that hold back the watermark of that query.
-func (n Names) WriterWarnings(ctx context.Context, writer *Plan) (warnings spec.Warnings) {
-	for i := range writer.Sources {
-		if s := &writer.Sources[i]; n.emptyPartitions(ctx, s) != nil {
-			warnings = append(warnings, fmt.Sprintf("rows wait until each partition of topic %q has a record, because they "+
-				"come from query %q; in that query, %s", s.Topic, writer.Name, n.WaitRemedy(ctx, writer)))
-		}
-	}
-	return warnings
 }
 
 // HasOnlyInnerJoins reports whether all steps that could wait for the watermark are inner joins of streams.
@@ -133,22 +72,10 @@ func (p *Plan) HasOnlyInnerJoins() bool {
 	}) && slices.ContainsFunc(p.stages, (*stage).waits)
 }
 
-// emptyWarning describes the effect that some empty partitions of a topic have on a stage.
-func (s *stage) emptyWarning(topic string, partitions []string) string {
-	noun, some := "partition", "it has one"
-	if len(partitions) > 1 {
-		noun, some = "partitions", "each has one"
+// tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
+func (p *stage) tableTTL(source int) (ms int64) {
+	if p.rows.OverTables() || !p.sources[source].versioned {
+		return 0
 	}
-	waits := "window closes"
-	if s.Window != nil && s.Window.Running {
-		waits = "group ends"
-	} else if s.Window == nil && s.rankedWindow() == nil && s.storesRows {
-		waits = "row is written"
-	} else if s.hasPairs {
-		waits = "row leaves the state of the join"
-	} else if s.Window == nil && slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Static }) {
-		waits = "row is joined"
-	}
-	return fmt.Sprintf("topic %q has no records in %s %s, so no %s until %s", topic, noun,
-		strings.Join(partitions, ", "), waits, some)
+	return p.join.steps[source-1].BeforeMs
 }

@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/jsoncodec"
 	"leat/internal/fault"
+	"leat/internal/howto"
 	"leat/internal/suggest"
 	"leat/queries/expr"
 	"leat/queries/spec"
@@ -161,3 +162,9 @@ func (d *resultDecoder) Prepare(ctx context.Context, _ [][]byte) error {
 
 // Misfits implements codecs.FramedDecoder.
 func (d *resultDecoder) Misfits() []string { return nil }
+
+// WhyUnstamped explains why some results of a query have no event time, and how to get one.
+func WhyUnstamped(query string) string {
+	return fmt.Sprintf(`releases up to 0.3 did not store event times with results; %s computes them again`,
+		howto.RestartQuery.For(query))
+}

@@ -1,4 +1,4 @@
-package plan
+package lint
 
 import (
 	"context"
@@ -23,26 +23,27 @@ func (s *Source) inferredFloats() (paths []codecs.Path) {
 }
 
 // InfersFloats reports whether NoticeRounding can have warnings.
-func (p *Plan) InfersFloats() bool {
-	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.inferredFloats() != nil })
+func (l *Linter) InfersFloats() bool {
+	return slices.ContainsFunc(l.Sources, func(s *Source) bool { return s.inferredFloats() != nil })
 }
 
 // NoticeRounding returns a warning for each column of inferred floats that has longer numbers in the last records of
 // its topic. added is the most records that a partition has got since the last call. n needs Topics and Records.
-func (n Names) NoticeRounding(ctx context.Context, p *Plan, added int64) (warnings spec.Warnings) {
-	for _, s := range p.Sources {
+func (l *Linter) NoticeRounding(ctx context.Context, added int64) (warnings spec.Warnings) {
+	for _, s := range l.Sources {
 		paths, table := s.inferredFloats(), s.SQLTable
 		if paths == nil {
 			continue
 		}
-		topic, _ := n.Topics.Topic(s.Topic)
-		records := n.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
-		s.SQLTable = nil // this copy of the source decodes the numbers as they are written
-		columns := s.Decode(ctx, paths, records)
+		topic, _ := l.Topics.Topic(s.Topic)
+		records := l.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
+		raw := *s.Source // decodes the numbers as they are written
+		raw.SQLTable = nil
+		columns := raw.Decode(ctx, paths, records)
 		for i := 0; columns != nil && i < len(paths); i++ {
 			for row := range columns.Rows {
 				if sqltable.HasMoreDigitsThanFloat(columns.Cols[i].Value(row)) {
-					warnings = append(warnings, roundingWarning(p.Subject(), table, table.InferredFloat(paths[i])))
+					warnings = append(warnings, roundingWarning(l.subject(), table, table.InferredFloat(paths[i])))
 					break
 				}
 			}

@@ -1,4 +1,4 @@
-package plan
+package lint
 
 import (
 	"context"
@@ -18,14 +18,13 @@ import (
 const shortDelayMs, longDelayMs = 5000, 60_000
 
 // delays returns the delays of some records of a source in ms, in ascending order.
-func (n Names) delays(ctx context.Context, p *Plan, from *source) (delays []int64) {
-	if n.Records == nil {
+func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
+	if l.Records == nil {
 		return nil
 	}
-	s := &p.Sources[from.index]
-	records := slices.DeleteFunc(n.reader().Outer(s.Topic), s.maySkip)
+	records := slices.DeleteFunc(l.reader().Outer(s.Topic), s.maySkip)
 	for i := 0; i < len(records); i += 1 + len(records)/sample.MaxRecords {
-		for _, t := range s.eventTimes(ctx, from, records[i:i+1]) {
+		for _, t := range s.EventTimes(ctx, records[i:i+1]) {
 			delays = append(delays, records[i].TimeMs-int64(t))
 		}
 	}
@@ -34,36 +33,28 @@ func (n Names) delays(ctx context.Context, p *Plan, from *source) (delays []int6
 }
 
 // awaitedTopics returns the sources that read a topic for whose watermark rows may wait, here or in a reader.
-func (p *Plan) awaitedTopics() (list []*source) {
-	for _, s := range p.stages {
-		for _, from := range s.sources {
-			if from.from != nil && from.from.Writer == nil && !p.Sources[from.index].Apart {
-				list = append(list, from)
-			}
-		}
-	}
-	return list
+func (l *Linter) awaitedTopics() []*Source {
+	return slices.DeleteFunc(slices.Clone(l.Sources), func(s *Source) bool { return s.Writer != nil || s.Apart })
 }
 
 // WaitRemedy says how to get the rows that wait for partitions without new records. It covers all sources, so that one
 // change is enough. n needs Topics, and Records to tell whether the records are live.
-func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
+func (l *Linter) WaitRemedy(ctx context.Context) string {
 	var sources []*Source
 	longest, sampled := int64(0), false
-	for _, from := range p.awaitedTopics() {
-		s := &p.Sources[from.index]
-		if s.FollowsLogTime() || s.UntilEnd {
+	for _, s := range l.awaitedTopics() {
+		if s.FollowsLogTime || s.UntilEnd {
 			continue
 		}
-		if writer := n.writerOf(ctx, s); writer != "" {
-			return readDirectly(p.Subject(), s.Topic, writer)
+		if writer := l.writerOf(ctx, s); writer != "" {
+			return readDirectly(l.subject(), s.Topic, writer)
 		}
 		sources = append(sources, s)
-		if delays := n.delays(ctx, p, from); delays != nil {
+		if delays := l.delays(ctx, s); delays != nil {
 			longest, sampled = max(longest, -delays[0], delays[len(delays)-1]), true
 		}
 	}
-	query := p.Subject()
+	query := l.subject()
 	switch {
 	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }): // it cannot have "max_delay"
 		return setIdleAdvance(query, sources)
@@ -73,9 +64,9 @@ func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
 		return setMaxDelay(query, sources, shortDelayMs)
 	case longest <= longDelayMs:
 		return setMaxDelay(query, sources, longDelayMs)
-	case slices.ContainsFunc(sources, func(s *Source) bool { return s.isTable }): // old versions may meet live rows
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.IsTable }): // old versions may meet live rows
 		return query.RunOnce() + "; a continuous query needs " + query.Spell(advice.IdleOptions()...) + " on both sides"
-	case p.HasOnlyInnerJoins() && !p.PairsOnArrival && (query.IsSQL || !p.HasStages()):
+	case l.CouldPairOnArrival && (query.IsSQL || len(l.Stages) == 1):
 		return fmt.Sprintf("to write each pair at once, give the query %s with %s; or %s",
 			query.Spell(advice.Set("emit", "changes")), query.Rebuild(), query.RunOnce())
 	}
@@ -83,11 +74,11 @@ func (n Names) WaitRemedy(ctx context.Context, p *Plan) string {
 		setIdleTimeout(query, sources)
 }
 
-func (n Names) writerOf(ctx context.Context, s *Source) string {
-	if n.Writers == nil {
+func (l *Linter) writerOf(ctx context.Context, s *Source) string {
+	if l.Writers == nil {
 		return ""
 	}
-	return n.Writers.WriterOf(ctx, s.Topic)
+	return l.Writers.WriterOf(ctx, s.Topic)
 }
 
 // readDirectly is the remedy for the topic of another query. "max_delay" would make rows late whenever that is behind.
@@ -157,14 +148,13 @@ func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 }
 
 // delayWarnings warns about sources with "max_delay" whose present records have mostly longer delays.
-func (n Names) delayWarnings(ctx context.Context, p *Plan) (warnings spec.Warnings) {
-	query := p.Subject()
-	for _, from := range p.awaitedTopics() {
-		s := &p.Sources[from.index]
-		if s.MaxDelay == 0 || !from.awaited {
+func (l *Linter) delayWarnings(ctx context.Context) (warnings spec.Warnings) {
+	query := l.subject()
+	for _, s := range l.awaitedTopics() {
+		if s.MaxDelay == 0 || !s.Awaited {
 			continue
 		}
-		delays := n.delays(ctx, p, from)
+		delays := l.delays(ctx, s)
 		if delays == nil || delays[(len(delays)-1)/2] <= s.WatermarkDelay() {
 			continue
 		}

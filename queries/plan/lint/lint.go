@@ -1,0 +1,164 @@
+// Package lint warns about valid queries that will probably not do what their authors expect: a watermark that cannot
+// advance, a table that lacks rows, or records that do not match the spec. Package sample inspects the records for it.
+package lint
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"leat/codecs"
+	"leat/dataflow"
+	"leat/log"
+	"leat/queries/plan/advice"
+	"leat/queries/plan/sample"
+	"leat/queries/plan/sourcebind"
+	"leat/queries/results/output"
+	"leat/queries/sink"
+	"leat/queries/spec"
+	"leat/queries/spec/lower"
+)
+
+// Writers knows which queries write to which topics.
+type Writers interface {
+	// Passes reports whether a reader can ignore an empty partition, because it follows the query that writes it.
+	Passes(ctx context.Context, topic string, partition int32) bool
+	// WriterOf returns the name of the query whose results are all that a topic contains, or "" if there is none.
+	WriterOf(ctx context.Context, topic string) string
+}
+
+// Linter checks one plan against the present contents of its topics.
+type Linter struct {
+	Topics  sample.Topics
+	Records output.Reader // nil skips the checks that sample records
+	Writers Writers       // nil means that no query writes to a topic
+	Limited bool          // see spec.Environment.Limited
+
+	Query   *lower.Query // with types
+	Row     *codecs.Type // of the output rows
+	Sinks   []sink.Sink
+	Stages  []*Stage  // each after the stages that it reads
+	Sources []*Source // the sources of all stages that read topics, by sourcebind.Source.Index
+	// CouldPairOnArrival means that only inner joins wait for the watermark, and that none of them emits pairs early.
+	CouldPairOnArrival bool
+}
+
+// Stage describes a stage of the plan.
+type Stage struct {
+	Spec    *lower.Query // nil for a stage that a rewrite has added
+	Final   bool
+	Sources []*Source
+	Start   spec.Start // of the first source, as the spec has it
+	// SpanMs is how far event time has to advance after a row until the stage releases it. JoinSpanMs is the part of
+	// that which its joins cause.
+	SpanMs, JoinSpanMs int64
+	// AwaitedEvent is what happens when the watermark advances, such as "window closes".
+	AwaitedEvent string
+}
+
+// Source describes a source of a stage.
+type Source struct {
+	*sourcebind.Source          // nil unless it reads a topic
+	From               []*Stage // the stages that it reads
+
+	Awaited            bool // a step of this stage or a later one waits for its watermark
+	Apart              bool // see plan.Source.Apart
+	FollowsLogTime     bool // its watermark follows from append times alone
+	NeedsEachPartition bool // its watermark advances only if all partitions get records
+	IsTable            bool // it is read as a table, with or without "ttl"
+	Versioned          bool // it is the table on the right side of a stream's join
+	// TTLMs is how long the rows of a versioned table are valid. It is 0 for other sources.
+	TTLMs int64
+	// DropsUnmatched means that it is the right side of an inner join or a semi join.
+	DropsUnmatched bool
+	// EventTimes returns the event times of records, without the invalid ones.
+	EventTimes func(ctx context.Context, records []log.Record) []dataflow.Time
+}
+
+// PlanWarnings returns the warnings about a new plan that follow from its spec and from the offsets of its topics.
+// sinkWarnings are inserted before those about the last stage.
+func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (warnings spec.Warnings) {
+	query := l.subject()
+	remedy := sync.OnceValue(func() string { return l.WaitRemedy(ctx) })
+	for _, s := range l.Stages {
+		if s.Final {
+			warnings = append(warnings, sinkWarnings...)
+		}
+		if s.Spec != nil {
+			warnings = slices.Concat(warnings, s.Spec.Unequal, sourceWarnings(s.Spec))
+		}
+		if s.Final {
+			warnings = append(warnings, l.idleWarnings(query)...)
+		}
+		warnings = append(warnings, l.staticWarnings(s, query)...)
+		warnings = append(warnings, l.watermarkWarnings(ctx, s, query, remedy)...)
+	}
+	return append(warnings, silenceWarnings(l.Query)...)
+}
+
+// RecordWarnings returns the warnings about a new plan that follow from the records of its topics.
+func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
+	if l.Records == nil {
+		return l.NoticeMistakes(ctx)
+	}
+	return slices.Concat(l.NoticeMistakes(ctx), l.MissingBeginnings(), l.delayWarnings(ctx))
+}
+
+func (l *Linter) subject() advice.Subject {
+	return advice.For(l.Query.Name, l.Query.Query, l.Query.SQLPins())
+}
+
+// sourceWarnings warns about sources of a stage whose rows may not come.
+func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
+	if w := q.Writer(); w != nil && w.Silent {
+		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
+			`give it "emit": "changes"`, w.Name))
+	}
+	return warnings
+}
+
+// staticWarnings warns about static sides of joins whose files have not been loaded yet.
+func (l *Linter) staticWarnings(in *Stage, query advice.Subject) (warnings spec.Warnings) {
+	for _, s := range in.Sources {
+		empty := s.Source != nil && s.Static && !l.Limited
+		for p := int32(0); empty && p < s.Info.Partitions; p++ {
+			part, err := l.Topics.Partition(s.Topic, p)
+			empty = err == nil && part.End() == part.First
+		}
+		if empty {
+			warnings = append(warnings, fmt.Sprintf(`topic %q is empty, and with "until" the join ignores later records: `+
+				`load them first, or read them afterwards with %s`, s.Topic, query.Rebuild()))
+		}
+	}
+	return warnings
+}
+
+// idleWarnings warns if only some topics of a query have "idle_advance". Those that follow the log time need none.
+func (l *Linter) idleWarnings(query advice.Subject) spec.Warnings {
+	advances := func(s *Source) bool { return s.IdleAdvance }
+	stands := func(s *Source) bool { return !s.IdleAdvance && !s.Static && !s.FollowsLogTime }
+	if !slices.ContainsFunc(l.Sources, advances) || !slices.ContainsFunc(l.Sources, stands) {
+		return nil
+	}
+	all := "all sides of the join"
+	if query.IsSQL {
+		all = "all tables that the view reads"
+	} else if l.Query.HasStages() {
+		all = "all topics of the query"
+	}
+	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}
+}
+
+// silenceWarnings warns about running groups that are written late, or never.
+func silenceWarnings(q *lower.Query) spec.Warnings {
+	const changesToSee = `"emit": "changes" writes the current rows`
+	switch {
+	case !q.Running() || q.Rows.IsTable() || q.Topics()[0].UntilEnd:
+		return nil
+	case q.Window.TTLMs > 0:
+		return spec.Warnings{fmt.Sprintf("a group is written only when it has had no record for %s; %s",
+			spec.FormatDuration(q.Window.TTLMs), changesToSee)}
+	}
+	return spec.Warnings{`without "ttl" no group ends, so no row is written; ` + changesToSee}
+}

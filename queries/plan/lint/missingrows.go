@@ -1,0 +1,108 @@
+package lint
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/internal/howto"
+	"leat/queries/plan/rowformat"
+	"leat/queries/plan/sample"
+	"leat/queries/results/output"
+	"leat/queries/spec"
+)
+
+// MissingBeginnings returns a warning for each table that lacks rows if it is read from its start now. Compaction loses
+// no rows, and leaves the first offset of a partition as it is.
+func (l *Linter) MissingBeginnings() (warnings spec.Warnings) {
+	const missing = "so the table lacks the rows that have not changed since"
+	for _, s := range l.Sources {
+		ttl := s.TTLMs
+		if s.Writer != nil {
+			warnings = append(warnings, l.missingResults(s)...)
+			continue
+		}
+		if !s.Table && ttl == 0 {
+			continue
+		}
+		topic, _ := l.Topics.Topic(s.Topic)
+		deleted, skipped := false, false
+		for number := range topic.Partitions {
+			at, err := l.Topics.Partition(s.Topic, number)
+			if err != nil {
+				continue
+			}
+			kept := sample.Kept{Reader: l.Records, Topic: s.Topic, At: at, Mirrored: topic.Mirrored}
+			deleted = deleted || at.First > 0 && (s.Table || !kept.Span(ttl))
+			skipped = skipped || kept.BeginBefore(s.Start)
+		}
+		left := l.stageOf(s).Start
+		switch {
+		case s.Start.Kind == spec.StartTimestamp && left.Kind == spec.StartTimestamp &&
+			left.Timestamp-s.Start.Timestamp >= ttl: // the earlier rows have expired
+		case skipped:
+			warnings = append(warnings, fmt.Sprintf(`"start" skips records of topic %q, %s; leave it out for a table`,
+				s.Topic, missing))
+		case deleted:
+			warnings = append(warnings, fmt.Sprintf(`the first records of topic %q have been deleted, %s; produce all `+
+				`rows again, and make the topic a compacted one, so that it keeps them: %s`,
+				s.Topic, missing, howto.CompactTopic.For(s.Topic)))
+		}
+	}
+	return append(warnings, l.MissingVersions()...)
+}
+
+// MissingVersions returns a warning for each table of as_of whose history may be incomplete.
+func (l *Linter) MissingVersions() (warnings spec.Warnings) {
+	for _, s := range l.Sources {
+		if s.SQLTable != nil && s.TTLMs > 0 && l.isCompacted(s.Topic) {
+			warnings = append(warnings, fmt.Sprintf(`compaction may have removed earlier versions of the rows in topic %q, `+
+				`which as_of then does not find`, s.Topic))
+		}
+	}
+	return warnings
+}
+
+// isCompacted reports whether compaction has worked on any partition of a topic.
+func (l *Linter) isCompacted(name string) bool {
+	topic, _ := l.Topics.Topic(name)
+	for number := range topic.Partitions {
+		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 { // whoever reads it reports an error
+			return true
+		}
+	}
+	return false
+}
+
+// missingResults returns the warnings of MissingBeginnings for a source that reads another query.
+func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
+	w := s.Writer
+	at, err := l.Topics.Partition(s.Topic, 0)
+	if err != nil {
+		return nil
+	}
+	if at.First > 0 && (!w.Table || w.Windowed) {
+		kept := "the results that are left"
+		if w.Table {
+			kept += ", and the last window of each group before them"
+		}
+		warnings = append(warnings, fmt.Sprintf(`the first results of query %q have been trimmed, so this query begins `+
+			`with %s; "results" in the spec of %[1]q says how long they are kept`, w.Name, kept))
+	}
+	if !s.Awaited || w.Table || w.WindowMs > 0 {
+		return warnings
+	}
+	frames, _ := l.Records.Read(s.Topic, 0, at.First, 1, nil) // after an error there is no record to warn of
+	cursor := frames.Records(at.First)
+	if r, ok := cursor.Next(); ok {
+		if _, stamped := output.StampOf(r.Key, r.Headers); !stamped {
+			warnings = append(warnings, fmt.Sprintf("the older results of query %q become dead letters: %s", w.Name,
+				rowformat.WhyUnstamped(w.Name)))
+		}
+	}
+	return warnings
+}
+
+// stageOf returns the stage that a source belongs to.
+func (l *Linter) stageOf(source *Source) *Stage {
+	return l.Stages[slices.IndexFunc(l.Stages, func(s *Stage) bool { return slices.Contains(s.Sources, source) })]
+}
