@@ -9,6 +9,7 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
+	"leat/queries/plan/statecompat"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
@@ -58,7 +59,7 @@ type Version struct {
 	Shard uint64 `json:"shard"` // of its logs and checkpoint
 	// StatefulNodes lists its operators with state, see Plan.StatefulNodes. An edit does not change it. It is only written
 	// together with ExactKeys.
-	StatefulNodes []plan.StatefulNode `json:"stateful_nodes,omitempty"`
+	StatefulNodes []statecompat.StatefulNode `json:"stateful_nodes,omitempty"`
 	// StateNumbers is passed on as engine.Config.StateNumbers. It is set by the first edit of a version without
 	// StatefulNodes.
 	StateNumbers []int `json:"state_numbers,omitempty"`

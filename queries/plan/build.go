@@ -11,6 +11,7 @@ import (
 	"leat/operators/joins"
 	"leat/operators/tables"
 	"leat/queries/plan/relation"
+	"leat/queries/plan/statecompat"
 )
 
 // building is a graph to which steps add their operators.
@@ -58,7 +59,7 @@ type Pipeline struct {
 	// Origins says where the steps of the graph belong, by their names.
 	Origins map[string]Origin
 
-	stateful []StatefulNode
+	stateful []statecompat.StatefulNode
 }
 
 // Origin describes the stage of a step, for its dead letters and late rows.

@@ -1,18 +1,11 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
 
 	"leat/codecs/debezium"
 	"leat/queries/plan/explain"
 )
-
-// convertAlike reports whether two sources convert the same values. Otherwise the keys in a state would not match.
-func convertAlike(a, b Source) bool {
-	none := &debezium.Options{}
-	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny
-}
 
 // filterChanges makes a stream with an envelope drop the records that are not changes of rows, such as heartbeats. It
 // is called when all fields that the query reads are known. Deletions are rows if the query can tell them from the

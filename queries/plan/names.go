@@ -8,6 +8,7 @@ import (
 	"leat/queries/plan/sample"
 	"leat/queries/plan/sinkbind"
 	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/statecompat"
 	"leat/queries/results/output"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -45,7 +46,7 @@ type Names struct {
 	Columns []string
 	// StatefulNodes is the result of Plan.StatefulNodes from the creation of the query. The operators get these numbers,
 	// and Plan.Build fails if they would store other rows. With nil, they are numbered by their places in the graph.
-	StatefulNodes []StatefulNode
+	StatefulNodes []statecompat.StatefulNode
 	// SchemasOf limits the schemas of all formats: see codecs.FormatSpec.
 	SchemasOf []string
 	// SinkKinds reads the member "sink". It is required for compiling a spec that may have one.

@@ -197,12 +197,11 @@ func (l layout) bound(b relation.FrameBound, value *expr.Expr) over.Bound {
 	return over.Bound{Unbounded: b.Kind != relation.CurrentRow}
 }
 
-func exprTexts(list []*expr.Expr) string {
-	texts := make([]string, len(list))
-	for i, e := range list {
-		texts[i] = e.String()
+func exprTexts(list []*expr.Expr) (texts []string) {
+	for _, e := range list {
+		texts = append(texts, e.String())
 	}
-	return strings.Join(texts, ", ")
+	return texts
 }
 
 // title describes the partitions and their order.
@@ -219,7 +218,7 @@ func (o *overRows) title() string {
 	}
 	text := "all rows"
 	if o.partition != nil {
-		text = "the rows per " + exprTexts(o.partition)
+		text = "the rows per " + strings.Join(exprTexts(o.partition), ", ")
 	}
 	if order != nil || !o.input.IsTable() {
 		text += " by " + cmp.Or(strings.Join(order, ", "), "event time")
@@ -231,7 +230,7 @@ func (c *overCall) callText() string {
 	if c.Function == "" {
 		return aggregateText(&c.Aggregate)
 	}
-	return c.Function + "(" + exprTexts(c.args) + ")"
+	return c.Function + "(" + strings.Join(exprTexts(c.args), ", ") + ")"
 }
 
 // frameText returns the frame in the words of SQL.

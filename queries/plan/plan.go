@@ -15,6 +15,7 @@ import (
 	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
 	"leat/queries/plan/sourcebind"
+	"leat/queries/plan/statecompat"
 	"leat/queries/sink"
 	"leat/queries/spec"
 	"leat/queries/spec/lower"
@@ -52,7 +53,7 @@ type Plan struct {
 
 	once    bool                       // see Once
 	stages  []*stage                   // each after those that it reads
-	stored  []StatefulNode             // see Names.StatefulNodes
+	stored  []statecompat.StatefulNode // see Names.StatefulNodes
 	follows []string                   // the sources whose cuts it follows, also through other queries
 	figures map[string]explain.Figures // by the ids of the nodes, see Live; nil = none
 
@@ -156,10 +157,10 @@ func noRegistration(err error) error {
 	return fault.New(fault.Unprocessable, spec.CodeInvalid, "%w", err).With("pointer", "/sink/format")
 }
 
-// boundSources returns the part of each of Sources that other packages know.
-func (p *Plan) boundSources() (list []*sourcebind.Source) {
-	for i := range p.Sources {
-		list = append(list, &p.Sources[i].Source)
+// boundSources returns the part of each source that the packages below this one know.
+func boundSources(sources []Source) (list []*sourcebind.Source) {
+	for i := range sources {
+		list = append(list, &sources[i].Source)
 	}
 	return list
 }

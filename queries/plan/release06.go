@@ -14,10 +14,3 @@ func (p *Plan) HasJoinsAfter06() bool {
 func (p *Plan) Records06() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.names.Records06 })
 }
-
-// addsPairsTo06 reports whether an edit asks for pairs on arrival, which a stage with Semantics.Joins06 would ignore.
-func addsPairsTo06(old, next *stage) bool {
-	isEarly := func(j *joinStep) bool { return j.Early }
-	return next.names.Joins06 && !next.rows.IsTable() && slices.ContainsFunc(next.joins(), isEarly) &&
-		!slices.ContainsFunc(old.joins(), isEarly)
-}

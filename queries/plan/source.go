@@ -129,14 +129,12 @@ func (s *Source) timeText() string {
 }
 
 func (s *Source) pathTexts() []string {
+	if !s.isStage {
+		return s.FieldNames()
+	}
 	texts := make([]string, 0, len(s.Paths))
 	for _, path := range s.Paths {
-		if s.isStage {
-			texts = append(texts, cmp.Or(expr.PathText(path), "(row)"))
-		} else if len(path.Steps()) > 0 && !debezium.IsOwn(path) { // an empty path is the whole record
-			within, _ := debezium.Column(path)
-			texts = append(texts, within.String())
-		}
+		texts = append(texts, cmp.Or(expr.PathText(path), "(row)"))
 	}
 	return texts
 }

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
+	"leat/codecs"
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/internal/howto"
-	"leat/queries/plan/relation"
+	"leat/queries/expr"
+	"leat/queries/plan/statecompat"
 	"leat/queries/spec"
 )
 
@@ -16,35 +19,9 @@ import (
 // by its ID, wherever the operator is in the graph. So a release may add, remove and move operators without state. If
 // it changes the rows that an operator stores, the list shows what the state has.
 
-// StatefulNode describes an operator with state. The catalogue stores it. The consolidation of results is not listed,
-// because it has a fixed number, see consolidatorNumber.
-type StatefulNode struct {
-	// ID is that of its step. The further operators of a step have "#2", "#3" and so on after it.
-	ID     string `json:"id"`
-	Number int    `json:"number"` // in the logs of the state
-	// Columns are the names of the columns of the rows that it gets, as far as its state depends on them.
-	Columns []string `json:"columns,omitempty"`
-	// Filters are the conditions that have been pushed below a join. Its state lacks the rows that fail them.
-	Filters []string `json:"filters,omitempty"`
-	// Join is the type of a join in SQL, where the planner chooses it. Release 0.5 did not store it.
-	Join relation.JoinType `json:"join,omitempty"`
-	// OnArrival is set for a join that pairs its rows on arrival, and so stores them differently.
-	OnArrival bool `json:"on_arrival,omitempty"`
-}
-
-// fits reports whether an operator can continue with the state of another one.
-func (n StatefulNode) fits(other StatefulNode) bool {
-	return n.sameStep(other) && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
-}
-
-// sameStep is like fits, and ignores the columns and the filters.
-func (n StatefulNode) sameStep(other StatefulNode) bool {
-	return n.ID == other.ID && n.OnArrival == other.OnArrival && (n.Join == other.Join || n.Join == "" || other.Join == "")
-}
-
 // statefulNode describes the operators with state that a step may have, except for their numbers.
-func (s *stage) statefulNode(of step) StatefulNode {
-	n := StatefulNode{ID: s.nodesOf(of)[0].ID}
+func (s *stage) statefulNode(of step) statecompat.StatefulNode {
+	n := statecompat.StatefulNode{ID: s.nodesOf(of)[0].ID}
 	switch of := of.(type) {
 	case *source:
 		n.Columns = arranged(of.layout, 0, of.decodedColumns())
@@ -89,13 +66,13 @@ func (b *building) noteState(of step) {
 }
 
 // numberState gives the operators with state their numbers: those in the stored list, if the query has one.
-func (p *Plan) numberState(g *dataflow.Graph, nodes []StatefulNode) error {
+func (p *Plan) numberState(g *dataflow.Graph, nodes []statecompat.StatefulNode) error {
 	numbers, stored := g.StateNumbers(), p.stored
 	if stored != nil && len(stored) != len(nodes) {
 		return fmt.Errorf("the state is that of %d operators, and the plan has %d", len(stored), len(nodes))
 	}
 	for i := range nodes {
-		fits := func(other StatefulNode) bool { return p.fitsState(nodes[i], other) }
+		fits := func(other statecompat.StatefulNode) bool { return nodes[i].Accepts(other, p.StaticTypes) }
 		if at := slices.IndexFunc(stored, fits); at >= 0 {
 			numbers[i] = stored[at].Number
 		} else if stored != nil {
@@ -118,14 +95,14 @@ func (p *Plan) Misfit(cause error) error {
 }
 
 // statefulNodes returns the operators with state, in the order of the graph.
-func (p *Plan) statefulNodes() ([]StatefulNode, error) {
+func (p *Plan) statefulNodes() ([]statecompat.StatefulNode, error) {
 	built, err := p.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil)
 	return built.stateful, err
 }
 
 // StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with Keys04,
 // because such a version numbers its operators by their places.
-func (p *Plan) StatefulNodes() []StatefulNode {
+func (p *Plan) StatefulNodes() []statecompat.StatefulNode {
 	if !p.ExactKeys {
 		return nil
 	}
@@ -140,13 +117,6 @@ func (p *Plan) StateNumbers() (numbers []int, _ error) {
 		numbers = append(numbers, n.Number)
 	}
 	return numbers, err
-}
-
-// storesAlike reports whether the operators of a plan can continue with the state of those of an old one.
-func (p *Plan) storesAlike(old *Plan) bool {
-	before, errBefore := old.statefulNodes()
-	after, errAfter := p.statefulNodes()
-	return errBefore == nil && errAfter == nil && slices.EqualFunc(after, before, StatefulNode.fits)
 }
 
 // maxStateful is the maximum number of operators with state. Each has a number of one byte in the logs of the state.
@@ -170,4 +140,40 @@ func (p *Plan) checkSize() spec.Problems {
 	r.Invalid(cmp.Or(q.At.Member("with"), q.At), "the query has %d tables, joins and other steps with state, more than "+
 		"%d: %s", len(nodes), maxStateful, remedy)
 	return r.Problems()
+}
+
+// keepIntegerSums is called when the plan has its stored list. The sum of bigint has another state than that of
+// integer, so a sum whose column has become a bigint keeps the function that it began with. That is exact, and fails if
+// the total does not fit in 64 bits.
+func (p *Plan) keepIntegerSums() {
+	p.eachAggregate(func(s *stage, of step, column string, a *expr.Aggregate) {
+		if a.Fn != "numeric_sum" || a.Arg.Type().Kinds.Has(codecs.Decimal) {
+			return
+		}
+		n := s.statefulNode(of)
+		at := slices.IndexFunc(p.stored, func(stored statecompat.StatefulNode) bool { return n.Accepts(stored, p.StaticTypes) })
+		i := slices.Index(n.Columns, column)
+		if at >= 0 && i >= 0 && strings.Contains(column, a.Fn) && !strings.Contains(p.stored[at].Columns[i], a.Fn) {
+			a.Fn, p.keepsSums = "sum", true
+		}
+	})
+}
+
+// KeepsIntegerSums reports whether a sum of bigint has the state of one of integer. Release 0.5 cannot run such a plan.
+func (p *Plan) KeepsIntegerSums() bool { return p.keepsSums }
+
+// eachAggregate calls visit for the aggregates of all groups and window functions, with the names of their columns.
+func (p *Plan) eachAggregate(visit func(s *stage, of step, column string, a *expr.Aggregate)) {
+	for _, s := range p.stages {
+		if g := s.groups; g != nil {
+			for i := range g.aggregates {
+				visit(s, g, g.aggregates[i].Name, &g.aggregates[i])
+			}
+		}
+		for _, o := range s.overs {
+			for i := range o.calls {
+				visit(s, o, "over "+o.calls[i].Name, &o.calls[i].Aggregate)
+			}
+		}
+	}
 }

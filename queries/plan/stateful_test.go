@@ -7,9 +7,10 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/queries/plan/statecompat"
 )
 
-func compileStateful(t *testing.T, members string, stored []StatefulNode) *Plan {
+func compileStateful(t *testing.T, members string, stored []statecompat.StatefulNode) *Plan {
 	t.Helper()
 	text := tablesOfKeys.Replace(`{"name":"q",` + members + `}`)
 	p, _, problems := Names{Topics: specTopics{}, StatefulNodes: stored}.Compile(t.Context(), []byte(text))
@@ -55,16 +56,18 @@ func TestStatefulNodes(t *testing.T) {
 func TestStateIsFoundByID(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		change func(stored []StatefulNode) []StatefulNode
+		change func(stored []statecompat.StatefulNode) []statecompat.StatefulNode
 		want   []int // nil: the state does not fit
 	}{
-		"as stored":     {func(s []StatefulNode) []StatefulNode { return s }, []int{10, 11, 12}},
-		"other order":   {func(s []StatefulNode) []StatefulNode { slices.Reverse(s); return s }, []int{10, 11, 12}},
-		"one less":      {func(s []StatefulNode) []StatefulNode { return s[1:] }, nil},
-		"one more":      {func(s []StatefulNode) []StatefulNode { return append(s, StatefulNode{ID: "top"}) }, nil},
-		"other ID":      {func(s []StatefulNode) []StatefulNode { s[0].ID = "source"; return s }, nil},
-		"other columns": {func(s []StatefulNode) []StatefulNode { slices.Reverse(s[2].Columns); return s }, nil},
-		"no filter":     {func(s []StatefulNode) []StatefulNode { s[2].Filters = nil; return s }, nil},
+		"as stored":   {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { return s }, []int{10, 11, 12}},
+		"other order": {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { slices.Reverse(s); return s }, []int{10, 11, 12}},
+		"one less":    {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { return s[1:] }, nil},
+		"one more": {func(s []statecompat.StatefulNode) []statecompat.StatefulNode {
+			return append(s, statecompat.StatefulNode{ID: "top"})
+		}, nil},
+		"other ID":      {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { s[0].ID = "source"; return s }, nil},
+		"other columns": {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { slices.Reverse(s[2].Columns); return s }, nil},
+		"no filter":     {func(s []statecompat.StatefulNode) []statecompat.StatefulNode { s[2].Filters = nil; return s }, nil},
 	} {
 		stored := compileStateful(t, joinOfTables, nil).StatefulNodes()
 		for i := range stored {

@@ -31,7 +31,7 @@ func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) sp
 	if text := p.MarkerWarning(); text != "" {
 		warnings = append(warnings, text)
 	}
-	l, precision := n.linter(p), sinkbind.PrecisionWarnings(b.Binding, p.Sinks, p.Row, p.boundSources())
+	l, precision := n.linter(p), sinkbind.PrecisionWarnings(b.Binding, p.Sinks, p.Row, boundSources(p.Sources))
 	warnings = append(warnings, l.PlanWarnings(ctx, slices.Concat(b.sinks.Warnings, precision))...)
 	if !n.PresentTypes {
 		warnings = append(warnings, l.RecordWarnings(ctx)...)

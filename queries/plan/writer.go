@@ -145,24 +145,3 @@ func (s *stage) stampResults(project *operators.Project, l layout) {
 	}
 	project.Stamp(operators.Stamping{End: l.at(s.windowEnd), Unordered: s.isUnordered()})
 }
-
-// ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its
-// plan from before, with the same spec.
-func (p *Plan) ReadsAlike(old *Plan) bool {
-	if numbers, err := old.StateNumbers(); err == nil && len(numbers) == 0 && !p.Changes {
-		return true
-	}
-	return p.storesAlike(old) && slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
-		return a.Table == b.Table && slices.Equal(a.pathTexts(), b.pathTexts()) && slices.Equal(a.Meta, b.Meta) &&
-			typedAlike(a, b) &&
-			(a.Writer == nil || a.Writer.Partitioned == b.Writer.Partitioned && a.Writer.WindowMs == b.Writer.WindowMs)
-	})
-}
-
-// ComparesAlike reports whether the state of a query still fits the enums and the citext of the queries that it reads.
-// old is as for ReadsAlike.
-func (p *Plan) ComparesAlike(old *Plan) bool {
-	return old.IsStateless() || slices.EqualFunc(old.Sources, p.Sources, func(a, b Source) bool {
-		return a.SQLTable == nil || b.SQLTable == nil || a.SQLTable.ComparesLike(b.SQLTable, a.Paths)
-	})
-}

@@ -97,3 +97,15 @@ func (s *Source) WatermarkDelay() int64 {
 func (s *Source) DecodesKeys() bool {
 	return slices.ContainsFunc(s.RecordParts(), dataflow.MetaColumn.DecodesKeys)
 }
+
+// FieldNames returns Paths as text, without the whole record and the fields of an envelope. The result is not nil.
+func (s *Source) FieldNames() []string {
+	names := make([]string, 0, len(s.Paths))
+	for _, path := range s.Paths {
+		if len(path.Steps()) > 0 && !debezium.IsOwn(path) {
+			within, _ := debezium.Column(path)
+			names = append(names, within.String())
+		}
+	}
+	return names
+}

@@ -1,4 +1,4 @@
-package plan
+package statecompat
 
 import (
 	"reflect"
@@ -6,13 +6,14 @@ import (
 
 	"leat/codecs"
 	"leat/queries/plan/explain"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/sql/sqltable"
 )
 
-// SameStatement reports whether two plans compute the same from the same tables, as far as that depends on "sql". The
+// sameStatement reports whether two plans compute the same from the same tables, as far as that depends on "sql". The
 // texts of the statements may differ.
-func (p *Plan) SameStatement(other *Plan) bool {
-	a, b := p.query.Statement, other.query.Statement
+func (p *Plan) sameStatement(other *Plan) bool {
+	a, b := p.Query.Statement, other.Query.Statement
 	if a == nil || b == nil {
 		return a == b
 	}
@@ -23,25 +24,25 @@ func (p *Plan) SameStatement(other *Plan) bool {
 // TablesDiffer reports whether another plan of the same spec would give other results because of what the tables of its
 // statement were: a view has been replaced, for example, or another type has been inferred.
 func (p *Plan) TablesDiffer(other *Plan) bool {
-	a, b := p.query.Statement, other.query.Statement
+	a, b := p.Query.Statement, other.Query.Statement
 	if a == nil || b == nil {
 		return false
 	}
-	retyped := func(s Source) bool { // other estimates may have led to another order of the sources
-		return !slices.ContainsFunc(other.Sources, func(o Source) bool { return o.Topic == s.Topic && typedAlike(s, o) })
+	retyped := func(s *sourcebind.Source) bool { // other estimates may have led to another order of the sources
+		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool { return o.Topic == s.Topic && typedAlike(s, o) })
 	}
-	return !slices.Equal(a.Columns, b.Columns) || !p.SQLPins().ReadAlike(other.SQLPins()) ||
+	return !slices.Equal(a.Columns, b.Columns) || !p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) ||
 		slices.ContainsFunc(p.Sources, retyped)
 }
 
 func (p *Plan) readsSameTables(other *Plan) bool {
-	return p.SQLPins().ReadAlike(other.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, func(a, b Source) bool {
+	return p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, func(a, b *sourcebind.Source) bool {
 		return a.Topic == b.Topic && a.Table == b.Table && typedAlike(a, b)
 	})
 }
 
 // typedAlike reports whether the columns that the first source reads have the same types of SQL in the second.
-func typedAlike(a, b Source) bool {
+func typedAlike(a, b *sourcebind.Source) bool {
 	if a.SQLTable == nil || b.SQLTable == nil {
 		return a.SQLTable == b.SQLTable
 	}
@@ -52,9 +53,9 @@ func typedAlike(a, b Source) bool {
 // some IDs.
 func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 	nodes := func(p *Plan) (list []explain.Node) {
-		for _, s := range p.stages {
-			for i := 0; i < len(s.steps) && (s.Final || s.spec == nil); i++ {
-				list = append(list, s.nodesOf(s.steps[i])...)
+		for _, s := range p.Stages {
+			if s.Final || s.Spec == nil {
+				list = append(list, s.Steps...)
 			}
 		}
 		return slices.DeleteFunc(list, func(n explain.Node) bool { return n.Kind == "source" || slices.Contains(except, n.ID) })
@@ -65,10 +66,10 @@ func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 // continuesStatement reports whether a query keeps its state when "sql" changes. As in a spec, the filter and the
 // output of a stream may change, and so may HAVING unless rows have to be withdrawn.
 func (p *Plan) continuesStatement(old *Plan) bool {
-	if p.query.Statement == nil || old.query.Statement == nil {
+	if p.Query.Statement == nil || old.Query.Statement == nil {
 		return false
 	}
-	if p.SameStatement(old) {
+	if p.sameStatement(old) {
 		return true
 	}
 	before, after := old.last(), p.last()
@@ -78,23 +79,23 @@ func (p *Plan) continuesStatement(old *Plan) bool {
 			except = append(except, member)
 		}
 	}
-	return p.query.IsOneStage() && old.query.IsOneStage() && before.ranked == nil && before.join == nil &&
-		before.rows.Changes == after.rows.Changes && keepsState("filter", before, after, false) &&
+	return p.Query.IsOneStage() && old.Query.IsOneStage() && before.Ranking == nil && !before.HasJoin &&
+		before.Rows.Changes == after.Rows.Changes && keepsState("filter", before, after, false) &&
 		old.readsSameTables(p) && p.sameSteps(old, except...)
 }
 
 // ComputesLike reports whether a query gives the same results with other declarations of its tables, and stores the
 // same state. old is the plan of the same spec with the earlier ones.
 func (p *Plan) ComputesLike(old *Plan) bool {
-	a, b := p.query.Statement, old.query.Statement
-	before, errBefore := old.statefulNodes()
-	after, errAfter := p.statefulNodes()
+	a, b := p.Query.Statement, old.Query.Statement
+	before, errBefore := old.StatefulNodes()
+	after, errAfter := p.StatefulNodes()
 	return errBefore == nil && errAfter == nil && reflect.DeepEqual(before, after) &&
 		slices.Equal(a.Columns, b.Columns) && a.SamePlan(b.Query) && p.sameSteps(old) &&
 		slices.EqualFunc(p.Sources, old.Sources, decodesAlike)
 }
 
-func decodesAlike(a, b Source) bool {
+func decodesAlike(a, b *sourcebind.Source) bool {
 	return a.Topic == b.Topic && a.Table == b.Table && a.FormatID == b.FormatID && a.EventTime == b.EventTime &&
 		slices.EqualFunc(a.Paths, b.Paths, codecs.Path.Equal) && typedAlike(a, b) &&
 		(a.SQLTable == nil || a.SQLTable.ReadsRecordsLike(b.SQLTable))
@@ -102,7 +103,7 @@ func decodesAlike(a, b Source) bool {
 
 // HasPaceOf reports whether a plan that ComputesLike another also has its idle options.
 func (p *Plan) HasPaceOf(old *Plan) bool {
-	return slices.EqualFunc(p.Sources, old.Sources, func(a, b Source) bool {
+	return slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || a.SQLTable.HasPaceOf(b.SQLTable)
 	})
 }

@@ -1,8 +1,11 @@
-package plan
+package statecompat
 
 import (
+	"cmp"
 	"slices"
 
+	"leat/codecs/debezium"
+	"leat/queries/plan/sourcebind"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -11,22 +14,22 @@ import (
 // if every stage can keep its state: the stages are the same, and each either has not changed or has changed only as a
 // query of one stage may. waiting says that the state may have rows which have not been emitted yet.
 func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
-	alike := slices.EqualFunc(old.stages, next.stages, func(a, b *stage) bool {
+	alike := slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
 		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, convertAlike) &&
 			(!waiting || computesAlike(a, b))
 	})
 	var changed []string
-	for _, after := range next.stages {
-		at := slices.IndexFunc(old.stages, func(s *stage) bool {
-			return s.Name == after.Name && s.Final == after.Final && s.spec != nil
+	for _, after := range next.Stages {
+		at := slices.IndexFunc(old.Stages, func(s *Stage) bool {
+			return s.Name == after.Name && s.Final == after.Final && s.Spec != nil
 		})
-		switch q := after.spec; {
+		switch q := after.Spec; {
 		case after.Implicit, q == nil: // it changes with the stage that it was made for
 		case at < 0:
 			pointers = append(pointers, q.At.Pointer())
 		default:
-			before := old.stages[at]
-			for _, member := range spec.ChangedButForPace(before.spec.At, q.At) {
+			before := old.Stages[at]
+			for _, member := range spec.ChangedButForPace(before.Spec.At, q.At) {
 				pointer := q.At.Pointer() + "/" + member
 				if member == "with" {
 					continue
@@ -41,7 +44,7 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 		}
 	}
 	// A stage that has not changed may store other columns, because it passes on only what later stages use.
-	if pointers != nil || (alike || !old.HasStages() && !next.HasStages()) && next.storesAlike(old) {
+	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.storesAlike(old) {
 		return pointers
 	}
 	if changed == nil { // a topic that stages have shared is now read in different ways, or the other way round
@@ -52,34 +55,34 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 
 // keepsState reports whether a stage keeps its state when a member of its spec changes. hasSchema says that the
 // schema of a sink may be derived from its rows.
-func keepsState(member string, old, next *stage, hasSchema bool) bool {
+func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	switch member {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return true
 	case "emit": // only the interval between changes may differ
-		return old.rows.IsTable() == next.rows.IsTable() && !addsPairsTo06(old, next)
+		return old.Rows.IsTable() == next.Rows.IsTable() && !addsPairsTo06(old, next)
 	case "having":
-		return !old.rows.IsTable() // with changes, the state also has the rows that may have to be withdrawn
+		return !old.Rows.IsTable() // with changes, the state also has the rows that may have to be withdrawn
 	}
-	if old.rows.OverTables() || next.rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
+	if old.Rows.OverTables() || next.Rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
 		return false
 	}
 	switch member {
 	case "filter":
 		return sameColumns(old, next)
 	case "select":
-		return sameColumns(old, next) && old.rankedWindow() == nil && !hasSchema
+		return sameColumns(old, next) && (old.Ranking == nil || !old.Ranking.PerWindow) && !hasSchema
 	case "top":
 		// The first rows of a stream are stored with their ranks, and are never ranked again.
-		return old.ranked != nil && next.ranked != nil && old.rankedWindow() == nil &&
-			old.ranked.extent().IsPlain() && next.ranked.extent().IsPlain() &&
-			(!old.rows.RanksStream() || ranksAlike(old.ranked, next.ranked))
+		return old.Ranking != nil && next.Ranking != nil && !old.Ranking.PerWindow &&
+			old.Ranking.Plain && next.Ranking.Plain &&
+			(!old.Rows.RanksStream() || ranksAlike(old.Ranking, next.Ranking))
 	}
 	return false
 }
 
 // sameColumns reports whether the rows in the state have the columns that the next plan needs.
-func sameColumns(old, next *stage) bool { return slices.Equal(old.stored(), next.stored()) }
+func sameColumns(old, next *Stage) bool { return slices.Equal(old.Stored, next.Stored) }
 
 // hasSchema reports whether the schema of a sink may be derived from the output rows.
 func (p *Plan) hasSchema() bool {
@@ -88,18 +91,18 @@ func (p *Plan) hasSchema() bool {
 
 // ranksAlike reports whether two steps compare rows in the same way, within the same rankings. A member counts as the
 // same if it keeps its name or its expression.
-func ranksAlike(old, next *rankedRows) bool {
+func ranksAlike(old, next *Ranking) bool {
 	if len(old.By) != len(next.By) || len(old.Per) != len(next.Per) {
 		return false
 	}
 	for i, c := range old.By {
 		if c.Descending != next.By[i].Descending || c.NullsFirst != next.By[i].NullsFirst ||
-			c.Name != next.By[i].Name && old.by[i].String() != next.by[i].String() {
+			c.Name != next.By[i].Name && old.ByExprs[i] != next.ByExprs[i] {
 			return false
 		}
 	}
 	for i, c := range old.Per {
-		if c.Name != next.Per[i].Name && old.per[i].String() != next.per[i].String() {
+		if c.Name != next.Per[i].Name && old.PerExprs[i] != next.PerExprs[i] {
 			return false
 		}
 	}
@@ -108,13 +111,22 @@ func ranksAlike(old, next *rankedRows) bool {
 
 // computesAlike reports whether the first rows of a stream that an old stage has stored have the fields from which the
 // next one computes its members. That matters only for rows that have not been emitted yet.
-func computesAlike(old, next *stage) bool {
-	if !next.rows.RanksStream() {
+func computesAlike(old, next *Stage) bool {
+	if !next.Rows.RanksStream() {
 		return true
 	}
-	before, after := old.ungroupedColumns(), next.ungroupedColumns()
+	before, after := old.Columns, next.Columns
 	differs := func(column int) bool { return column >= len(before) || before[column] != after[column] }
-	return !slices.ContainsFunc(next.output.computed, func(d derived) bool {
-		return d.value != nil && slices.ContainsFunc(next.layout.all(d.value.Columns()), differs)
-	})
+	return !slices.ContainsFunc(next.OutputInputs, differs)
+}
+
+// convertAlike reports whether two sources convert the same values. Otherwise the keys in a state would not match.
+func convertAlike(a, b *sourcebind.Source) bool {
+	none := &debezium.Options{}
+	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny
+}
+
+// addsPairsTo06 reports whether an edit asks for pairs on arrival, which a stage with Joins06 would ignore.
+func addsPairsTo06(old, next *Stage) bool {
+	return next.Joins06 && !next.Rows.IsTable() && next.AsksForEarlyPairs && !old.AsksForEarlyPairs
 }

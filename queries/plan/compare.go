@@ -1,0 +1,75 @@
+package plan
+
+import (
+	"slices"
+	"sync"
+
+	"leat/queries/expr"
+	"leat/queries/plan/statecompat"
+)
+
+// compat describes the plan to package statecompat.
+func (p *Plan) compat() *statecompat.Plan {
+	d := &statecompat.Plan{
+		Query: p.query, Row: p.Row, Sinks: p.Sinks, Changes: p.Changes, Sources: boundSources(p.Sources),
+		StatefulNodes: sync.OnceValues(p.statefulNodes),
+	}
+	for _, s := range p.stages {
+		d.Stages = append(d.Stages, s.compat())
+	}
+	p.eachAggregate(func(_ *stage, _ step, _ string, a *expr.Aggregate) { d.Aggregates = append(d.Aggregates, a) })
+	return d
+}
+
+func (s *stage) compat() *statecompat.Stage {
+	d := &statecompat.Stage{
+		Stage: s.Stage, Rows: s.rows, Spec: s.spec, Sources: boundSources(s.Sources), Columns: s.ungroupedColumns(),
+		Stored: s.stored(), HasJoin: s.join != nil, Joins06: s.names.Joins06,
+		AsksForEarlyPairs: slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Early }),
+	}
+	for _, step := range s.steps {
+		d.Steps = append(d.Steps, s.nodesOf(step)...)
+	}
+	if r := s.ranked; r != nil {
+		d.Ranking = &statecompat.Ranking{
+			TopN: r.TopN, ByExprs: exprTexts(r.by), PerExprs: exprTexts(r.per), Plain: r.extent().IsPlain(),
+			PerWindow: r.windows != nil,
+		}
+	}
+	if s.output == nil {
+		return d
+	}
+	for _, c := range s.output.computed {
+		if c.value != nil {
+			d.OutputInputs = append(d.OutputInputs, s.layout.all(c.value.Columns())...)
+		}
+	}
+	return d
+}
+
+// Incompatible returns JSON pointers to the edited parts of a spec that prevent the query from keeping its state. It
+// returns nil if the state can be kept. waiting means that the state may have rows that have not been emitted yet.
+func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
+	return statecompat.Incompatible(old.compat(), next.compat(), waiting)
+}
+
+// IsStateless reports whether each result follows from a single record.
+func (p *Plan) IsStateless() bool { return p.compat().IsStateless() }
+
+// TablesDiffer reports whether two plans of the same SQL give different results, because a table was redefined.
+func (p *Plan) TablesDiffer(other *Plan) bool { return p.compat().TablesDiffer(other.compat()) }
+
+// ComputesLike reports whether a query has the same results and state as before its tables were redeclared.
+func (p *Plan) ComputesLike(old *Plan) bool { return p.compat().ComputesLike(old.compat()) }
+
+// HasPaceOf reports whether two plans for which ComputesLike holds also have the same idle options.
+func (p *Plan) HasPaceOf(old *Plan) bool { return p.compat().HasPaceOf(old.compat()) }
+
+// ContinuesWidened reports whether a query can keep the state that it had before some columns got wider types.
+func (p *Plan) ContinuesWidened(old *Plan) bool { return p.compat().ContinuesWidened(old.compat()) }
+
+// ReadsAlike reports whether a query can keep the state that it had before the queries that it reads were edited.
+func (p *Plan) ReadsAlike(old *Plan) bool { return p.compat().ReadsAlike(old.compat()) }
+
+// ComparesAlike reports whether the enums and citext columns that a query reads still compare as its state expects.
+func (p *Plan) ComparesAlike(old *Plan) bool { return p.compat().ComparesAlike(old.compat()) }
