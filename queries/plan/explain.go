@@ -137,3 +137,19 @@ func (p *Plan) figureLines(ids ...string) (lines []string) {
 	}
 	return lines
 }
+
+// stepNodes returns the nodes of all steps, each after its inputs.
+func (p *Plan) stepNodes() []explain.Node {
+	var all []explain.Node
+	for _, s := range p.stages {
+		for _, step := range s.steps {
+			for _, n := range s.nodesOf(step) {
+				if n.Inputs == nil {
+					n.Inputs = []string{all[len(all)-1].ID}
+				}
+				all = append(all, n)
+			}
+		}
+	}
+	return explain.Sorted(all, stepResults)
+}

@@ -1,11 +1,136 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"leat/operators/aggregates"
+	"leat/queries/plan/advice"
 	"leat/queries/plan/relation"
+	"leat/queries/spec"
 )
+
+// A join that is relation.Join.Early pairs its rows on arrival if every step that gets its pairs takes them at once and
+// in any order. Otherwise nothing would come sooner, or results would depend on timing.
+//
+// The choice decides how the join stores its rows. So a change of these rules needs a field in Semantics.
+
+// chooseArrival sets joinStep.onArrival, stage.hasPairs and Plan.PairsOnArrival.
+func (p *Plan) chooseArrival() {
+	for _, s := range slices.Backward(p.stages) { // a join depends on those after it
+		for _, j := range slices.Backward(s.joins()) {
+			j.onArrival = j.asksForArrival(s) && p.whyJoinWaits(s, j) == ""
+			p.PairsOnArrival = p.PairsOnArrival || j.onArrival
+		}
+	}
+	for _, s := range p.stages {
+		if s.groups != nil || s.rows.IsTable() {
+			continue
+		}
+		s.hasPairs = slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.onArrival }) ||
+			slices.ContainsFunc(s.sources[0].entries, func(entry *stage) bool { return entry.hasPairs })
+	}
+}
+
+func (j *joinStep) asksForArrival(s *stage) bool {
+	return j.Early && !s.rows.OverTables() && !s.names.Joins06
+}
+
+// whyJoinWaits returns the reason why a join of s cannot pair its rows on arrival, or "" if it can.
+func (p *Plan) whyJoinWaits(s *stage, j *joinStep) string {
+	switch {
+	case j.Table:
+		return "a newer version of the right row may still arrive"
+	case j.Once:
+		return "an earlier right row may still arrive"
+	case j.Type == relation.Anti:
+		return "it writes only rows without a partner"
+	case j.Type == relation.Semi && j.filter != nil && !j.OnlyTimeBounds:
+		// Its dead letters and joins.Comparison need all right rows.
+		return "it is a semi join with a further condition"
+	}
+	return p.whyStepsWait(s, s.steps[slices.Index(s.steps, step(j))+1:], map[*stage]bool{})
+}
+
+const laterStepWaits = "a later step needs its rows in the order of event time"
+
+// whyStepsWait is whyJoinWaits for the steps of s through which the pairs go. seen has the stages whose readers have
+// been checked.
+func (p *Plan) whyStepsWait(s *stage, steps []step, seen map[*stage]bool) string {
+	for _, next := range steps {
+		switch next := next.(type) {
+		case *source, *filter, *earlyFilter, *lookup, *unnest:
+		case *outputRows, *asTable:
+			return ""
+		case *joinStep:
+			if !next.onArrival {
+				return "a later join waits for it"
+			}
+			return ""
+		case *groupedRows:
+			return next.whyWaits()
+		case *stageOutput:
+			return p.whyReadersWait(s, seen)
+		default:
+			return laterStepWaits
+		}
+	}
+	return ""
+}
+
+// whyReadersWait is whyStepsWait for all stages that read the stage of.
+func (p *Plan) whyReadersWait(of *stage, seen map[*stage]bool) string {
+	if seen[of] {
+		return ""
+	}
+	seen[of] = true
+	for _, s := range p.stages {
+		for _, from := range s.sources {
+			if !slices.Contains(from.entries, of) {
+				continue
+			}
+			if from.read.Merges() || relation.Is[relation.Latest](from.read) {
+				return laterStepWaits
+			}
+			steps := s.steps
+			if s.join != nil {
+				steps = []step{s.join.steps[max(0, from.number-1)]}
+			}
+			if reason := p.whyStepsWait(s, slices.Concat(from.steps, steps), seen); reason != "" {
+				return reason
+			}
+		}
+	}
+	return ""
+}
+
+// whyWaits is whyJoinWaits for the groups that get the pairs.
+func (g *groupedRows) whyWaits() string {
+	if !g.Early {
+		return "the groups after it write only final rows"
+	}
+	for i := range g.aggregates {
+		if a := &g.aggregates[i]; (aggregates.Spec{Fn: a.Fn}).DiffersForTables() {
+			return a.String() + " depends on the order of the rows"
+		}
+	}
+	return ""
+}
+
+// arrivalNotices warns of joins that wait although the query asks for their pairs at once. If the query has changes of
+// groups to write, a join that can never pair on arrival is no surprise.
+func (p *Plan) arrivalNotices() (notices spec.Warnings) {
+	for _, s := range p.stages {
+		for _, j := range s.joins() {
+			if j.onArrival || !j.asksForArrival(s) || p.Changes && (j.Table || j.Once || j.Type == relation.Anti) {
+				continue
+			}
+			notices = append(notices, fmt.Sprintf("step %q waits for the watermark in spite of %s, because %s",
+				s.id(j.id()), p.Subject().Spell(advice.Set("emit", "changes")), p.whyJoinWaits(s, j)))
+		}
+	}
+	return notices
+}
 
 // needsNoOrder reports whether the results of a stage depend only on the window that each joined row is in, see
 // joins.Config.Unordered. The dead letters of a window may then be in another order, but are the same ones.

@@ -7,16 +7,17 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/temporal"
 	"leat/dataflow"
 	"leat/operators"
 	"leat/operators/aggregates"
 	"leat/operators/running"
 	"leat/operators/sessions"
+	"leat/operators/stages"
 	"leat/operators/windows"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
-	"leat/queries/spec"
 )
 
 // groupKey is one member of "group_by".
@@ -81,14 +82,6 @@ func (s *stage) groupedNames() []string {
 	return s.groups.names
 }
 
-// lengths returns the size of tumbling and hopping windows, and the time between their starts.
-func lengths(w *relation.Window) (size, every int64) {
-	if w.HoppingMs > 0 {
-		return w.HoppingMs, w.EveryMs
-	}
-	return w.TumblingMs, w.TumblingMs
-}
-
 func (g *groupedRows) build(b *building) error {
 	w := g.Window
 	var calendar *dataflow.Calendar
@@ -147,24 +140,6 @@ func (g *groupedRows) build(b *building) error {
 type valueSpiller interface {
 	SpilledValues() *aggregates.SpilledValues
 }
-
-// assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.
-func (b *building) assignWindows(w *relation.Window) *dataflow.Calendar {
-	size, every := lengths(w)
-	calendar := calendarOperator(w.Calendar, every)
-	switch {
-	case calendar != nil:
-		b.add("window", windowText(w), windows.NewHopping(calendar, size, every))
-	case every == size:
-		b.add("window", fmt.Sprintf("tumbling %d ms", size), windows.NewTumbling(size))
-	default:
-		b.add("window", fmt.Sprintf("hopping %d ms every %d ms", size, every), windows.NewHopping(nil, size, every))
-	}
-	return calendar
-}
-
-// isSession reports whether the rows of a group form sessions, as those of running groups do.
-func isSession(w *relation.Window) bool { return w.SessionMs > 0 || w.Running }
 
 // operator returns the operator that aggregates the rows and keeps the state of the windows.
 func (g *groupedRows) operator(
@@ -253,25 +228,6 @@ func (p *stage) runningText() string {
 		return "running groups, without end"
 	}
 	return windowText(p.Window) + ", ended " + p.closeText()
-}
-
-// windowText returns the type and the size of the windows.
-func windowText(w *relation.Window) string {
-	switch {
-	case w.Endless():
-		return "running groups"
-	case w.Running:
-		return "running groups, each until it has no row for " + spec.FormatDuration(w.TTLMs)
-	case w.SessionMs > 0:
-		return "session " + spec.FormatDuration(w.SessionMs)
-	case w.Calendar != nil:
-		return calendarText(w.Calendar)
-	}
-	size, every := lengths(w)
-	if every == size {
-		return "tumbling " + spec.FormatDuration(size)
-	}
-	return "hopping " + spec.FormatDuration(size) + " every " + spec.FormatDuration(every)
 }
 
 // aggregateText returns an aggregate with its filter in SQL syntax.
@@ -364,4 +320,43 @@ func (b *building) gathersEarly() bool {
 		return false
 	}
 	return b.stage.rows.OverTables() && !b.plan.HasStages() && !b.plan.Timed() && !b.plan.once
+}
+
+// Equal intervals form one group, whose row has one of them as its key. Over tables that is the least text among the
+// rows that exist, so the key can change. Over streams, a row keeps the key with which it was first emitted.
+
+// writtenKeys returns the aggregates that choose these keys.
+func (g *groupedRows) writtenKeys(l layout) (specs []aggregates.Spec) {
+	for i, k := range g.keys {
+		if k.written != nil {
+			s := (&expr.Aggregate{Fn: "min", Arg: l.expr(k.written)}).Spec()
+			s.OfKey = i + 1
+			specs = append(specs, s)
+		}
+	}
+	return specs
+}
+
+// buildNotations adds the operator that remembers the emitted keys. It is also there if only final rows are emitted,
+// because an edit may change that.
+func (g *groupedRows) buildNotations(b *building) {
+	c := stages.NotationsConfig{
+		Compared: temporal.Type{Logical: codecs.LogicalInterval}.Key, Follows: b.stage.rows.OverTables(),
+	}
+	for i, k := range g.keys {
+		c.Keys = append(c.Keys, i)
+		if k.written != nil {
+			c.Varying = append(c.Varying, i)
+		}
+	}
+	if c.Varying == nil {
+		return
+	}
+	if !g.Window.Running {
+		c.Keys = append(c.Keys, len(g.keys)+len(g.aggregates)) // the start of the window
+	}
+	b.add("aggregate", "the notations of intervals", stages.NewNotations(c))
+	if g.Window.Endless() {
+		b.Endless = append(b.Endless, b.last)
+	}
 }

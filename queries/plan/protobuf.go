@@ -39,11 +39,6 @@ func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 		"the sink has no place for them"), nil
 }
 
-// PlainProtobuf reports whether the plan was made with Semantics.PlainProtobuf.
-func (p *Plan) PlainProtobuf() bool {
-	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.names.PlainProtobuf })
-}
-
 // bindProtobuf is like bind, but unpacks each Any if the query reads inside one. Other queries do not get that, because
 // it changes the whole value.
 func (n Names) bindProtobuf(ctx context.Context, q *Query) bound {

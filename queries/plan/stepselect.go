@@ -5,8 +5,10 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/codecs/recordkey"
 	"leat/dataflow"
 	"leat/operators"
+	"leat/operators/consolidation"
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
@@ -215,4 +217,48 @@ func (p *stage) emitText() string {
 		return "the record"
 	}
 	return "each row"
+}
+
+// printable is a member of the results that may have the bytes of key(), see recordkey.Printable.
+type printable struct{ dataflow.Expr }
+
+func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
+	v, err := p.Expr.Eval(b, row)
+	return recordkey.Printable(v), err
+}
+
+// keepKeysApart makes the members of the results printable if their type is that of key() or decoded_key().
+func (o *outputRows) keepKeysApart(p *Plan, members []operators.Member) []operators.Member {
+	readsKeys := func(s Source) bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
+	if o.names.Records06 || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
+		return members
+	}
+	decodes := slices.ContainsFunc(p.Sources, func(s Source) bool { return s.DecodesKeys() })
+	for i, m := range members {
+		if decodes || o.rows.Type(codecs.MemberPath(m.Name)).Kinds == expr.KindText|expr.KindNull {
+			members[i].Expr = printable{m.Expr}
+		}
+	}
+	return members
+}
+
+// consolidatorNumber is the number of the consolidation operator in the logs of the state. It is above those of all
+// other operators, and does not depend on them, because queries of release 0.3 have been stored without that operator.
+const consolidatorNumber = 253
+
+// buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.
+func (o *outputRows) buildConsolidator(b *building) {
+	if !o.rows.OverTables() || o.rows.Consolidated {
+		return
+	}
+	names := b.stage.Sources[0].pathTexts()
+	if o.join != nil {
+		names = o.ungroupedColumns()
+	} else if from := o.sources[0]; from.queuedColumns() != nil {
+		names = from.shape(b, -1, nil).Names
+	}
+	c := consolidation.Config{Identity: b.layout.all(o.key), Names: names, OnlyAdds: b.Graph.OnlyAdds}
+	b.add("net", "one change for each row", consolidation.New(c))
+	b.Graph.FixNumber(b.last, consolidatorNumber)
+	b.Endless = append(b.Endless, b.last)
 }

@@ -1,0 +1,186 @@
+package plan
+
+import (
+	"slices"
+
+	"leat/codecs/debezium"
+	"leat/dataflow"
+	"leat/operators"
+	"leat/operators/tablejoin"
+	"leat/operators/tables"
+	"leat/operators/timed"
+	"leat/queries/expr"
+	"leat/queries/plan/explain"
+	"leat/queries/plan/relation"
+)
+
+// ofStage is the source of a filter that belongs to none.
+const ofStage = -1
+
+// filterSteps returns the step of a node that is a filter of the stage or of a source. It returns none for other nodes,
+// for an early filter, and for one that keeps all rows.
+func filterSteps(n *relation.Node, rows *columns, source int) []step {
+	switch op := n.Op.(type) {
+	case relation.Filter:
+		if op.Condition.Tree != nil && !op.Early {
+			return []step{&filter{rows.expr(op.Condition)}}
+		}
+	case relation.TemporalFilter:
+		return []step{&timedFilter{filter: filter{rows.expr(op.Condition)}, source: source, stream: !n.Inputs[0].IsTable()}}
+	}
+	return nil
+}
+
+// filter is the step of a relation.Filter.
+type filter struct{ condition *expr.Expr }
+
+func (f *filter) build(b *building) error {
+	b.add("filter", f.condition.String(), operators.NewFilter(b.layout.expr(f.condition).Filter()))
+	return nil
+}
+
+func (f *filter) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "filter", Kind: "filter", Text: f.condition.String()}}
+}
+
+func (f *filter) text(*stage) []string { return []string{"filter " + f.condition.String()} }
+
+// earlyFilter is the step of a source that tests conjuncts of the filter after the joins, see relation.PushFilters.
+type earlyFilter struct {
+	source    int
+	condition *expr.Expr // over the rows of the source
+}
+
+// layOutEarlyFilter adds the early filter of a source, if it has one.
+func (s *source) layOutEarlyFilter() {
+	if f, _ := s.rows.Inputs[0].Op.(relation.Filter); f.Early {
+		s.early = &earlyFilter{source: s.number, condition: s.columns.expr(f.Condition)}
+		s.steps = append(s.steps, s.early)
+	}
+}
+
+// PushesFilters reports whether a join of the query gets only the rows that may pass the filter after it.
+func (p *Plan) PushesFilters() bool {
+	return slices.ContainsFunc(p.stages, func(s *stage) bool {
+		return slices.ContainsFunc(s.sources, func(from *source) bool { return from.early != nil })
+	})
+}
+
+// pushedBelow returns the conditions of the early filters in the sources that a join reads.
+func (s *stage) pushedBelow(j *joinStep) (texts []string) {
+	for _, from := range s.sources[:j.number+2] {
+		if from.early != nil {
+			texts = append(texts, from.early.condition.String())
+		}
+	}
+	return texts
+}
+
+func (f *earlyFilter) build(b *building) error {
+	condition := b.layout.expr(f.condition).NotFalse()
+	var keys []dataflow.Expr
+	for _, column := range b.stage.join.keysOf(f.source) {
+		var key dataflow.Expr = dataflow.Column(b.layout.at(column))
+		if c := b.stage.sources[f.source].computedAt(column); c != nil {
+			key = b.layout.value(c.expr)
+		}
+		keys = append(keys, key)
+	}
+	b.add("filter", f.condition.String(), tablejoin.NewEarlyFilter(condition, keys))
+	return nil
+}
+
+func (f *earlyFilter) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "pushed_filter", Kind: "filter", Text: f.condition.String()}}
+}
+
+func (f *earlyFilter) text(*stage) []string { return nil } // see source.text
+
+// Timed reports whether the query uses now().
+func (p *Plan) Timed() bool {
+	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.rows.Facts().Timed })
+}
+
+// timedFilter is the step of a filter with now().
+type timedFilter struct {
+	filter
+	source int  // whose filter it is, or ofStage
+	stream bool // its input is a stream, whose rows it numbers
+}
+
+func (f *timedFilter) build(b *building) error {
+	c, p := timed.Config{Period: b.layout.expr(f.condition).Period()}, b.stage
+	if f.source == ofStage && p.join != nil {
+		c.Names = p.ungroupedColumns()
+		for column, of := range p.join.columns {
+			sets := func(l *lookup) bool { return slices.Contains(l.columns, column) }
+			if of.side != added || slices.ContainsFunc(p.lookups, sets) {
+				c.Kept = append(c.Kept, b.layout.at(column)) // later steps fill the others
+			}
+		}
+		slices.Sort(c.Kept)
+	} else {
+		f.keepSource(p, &c)
+		if t := f.tableBefore(b); t != nil && b.plan.ExactKeys { // release 0.4 would misread references to its rows
+			c.Table = t
+		}
+	}
+	b.add("filter", f.condition.String(), timed.New(c))
+	b.Endless = append(b.Endless, b.last)
+	return nil
+}
+
+// tableBefore returns the table of the filter's source, or nil if there is none or if a step between them does more
+// than to filter its rows.
+func (f *timedFilter) tableBefore(b *building) *tables.Table {
+	number := max(0, f.source)
+	for _, s := range slices.Concat(b.stage.sources[number].steps, b.stage.steps) {
+		if s == step(f) {
+			return b.tables[number]
+		}
+		switch s.(type) {
+		case *filter, *source:
+		default:
+			return nil
+		}
+	}
+	return nil
+}
+
+// keepSource sets the columns for the rows of a source.
+func (f *timedFilter) keepSource(p *stage, c *timed.Config) {
+	source := max(0, f.source)
+	from := p.sources[source]
+	c.Names = p.Sources[source].columnTexts(len(from.fields.Paths) + len(from.fields.Meta) + len(from.added))
+	for column := range c.Names {
+		c.Kept = append(c.Kept, column)
+	}
+	if c.Stream = f.stream; c.Stream {
+		c.Number = from.layout.at(from.key[0])
+	}
+}
+
+// filterChanges makes a stream with an envelope drop the records that are not changes of rows, such as heartbeats. It
+// is called when all fields that the query reads are known. Deletions are rows if the query can tell them from the
+// other changes.
+func (s *source) filterChanges() {
+	if s.from == nil || s.from.Options == nil || !s.from.Options.Stream {
+		return
+	}
+	f, operations := &changeFilter{about: "inserted and updated rows"}, `["c", "r", "u"]`
+	if slices.ContainsFunc(s.fields.Paths, debezium.Op.Equal) {
+		f.about, operations = "all changes", `["c", "r", "u", "d", "t"]`
+	}
+	f.condition = s.parse("operation() in " + operations)
+	s.steps = slices.Insert(s.steps, 0, step(f))
+}
+
+// changeFilter is the step that keeps some kinds of changes.
+type changeFilter struct {
+	filter
+	about string
+}
+
+func (f *changeFilter) nodes(*stage) []explain.Node {
+	return []explain.Node{{ID: "envelope", Kind: "filter", Text: f.about}}
+}

@@ -1,0 +1,104 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"leat/dataflow"
+	"leat/operators/windows"
+	"leat/queries/plan/relation"
+	"leat/queries/spec"
+)
+
+const hourMs = 60 * 60 * 1000
+
+// calendarOperator returns the calendar for windows that start every everyMs, nil if c is nil. Windows that start at
+// least once an hour all have the same length.
+func calendarOperator(c *relation.Calendar, everyMs int64) *dataflow.Calendar {
+	if c == nil {
+		return nil
+	}
+	config := dataflow.CalendarConfig{Zone: cmp.Or(c.Zone, time.UTC), OffsetMs: c.OffsetMs, Months: c.Months}
+	if everyMs <= hourMs {
+		config.StepMs = everyMs
+	}
+	if c.Weeks {
+		config.OffsetMs += 4 * 24 * hourMs // 5 January 1970 was a Monday
+	}
+	return dataflow.NewCalendar(config)
+}
+
+// calendarText describes windows that are aligned with a calendar.
+func calendarText(c *relation.Calendar) string {
+	text := "tumbling " + c.Size
+	if c.Every != "" {
+		text = "hopping " + c.Size + " every " + c.Every
+	}
+	if c.Zone != nil {
+		text += " in " + c.Zone.String()
+	}
+	if c.OffsetMs > 0 {
+		text += ", " + spec.FormatDuration(c.OffsetMs) + " later"
+	}
+	return text
+}
+
+// calendarDetail adds the description of such windows to the JSON of a plan.
+func calendarDetail(c *relation.Calendar, detail map[string]any) {
+	detail["size"] = c.Size
+	if c.Every != "" {
+		detail["every"] = c.Every
+	}
+	if c.Zone != nil {
+		detail["time_zone"] = c.Zone.String()
+	}
+	if c.OffsetMs > 0 {
+		detail["offset_ms"] = c.OffsetMs
+	}
+}
+
+// lengths returns the size of tumbling and hopping windows, and the time between their starts.
+func lengths(w *relation.Window) (size, every int64) {
+	if w.HoppingMs > 0 {
+		return w.HoppingMs, w.EveryMs
+	}
+	return w.TumblingMs, w.TumblingMs
+}
+
+// isSession reports whether the rows of a group form sessions, as those of running groups do.
+func isSession(w *relation.Window) bool { return w.SessionMs > 0 || w.Running }
+
+// assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.
+func (b *building) assignWindows(w *relation.Window) *dataflow.Calendar {
+	size, every := lengths(w)
+	calendar := calendarOperator(w.Calendar, every)
+	switch {
+	case calendar != nil:
+		b.add("window", windowText(w), windows.NewHopping(calendar, size, every))
+	case every == size:
+		b.add("window", fmt.Sprintf("tumbling %d ms", size), windows.NewTumbling(size))
+	default:
+		b.add("window", fmt.Sprintf("hopping %d ms every %d ms", size, every), windows.NewHopping(nil, size, every))
+	}
+	return calendar
+}
+
+// windowText returns the type and the size of the windows.
+func windowText(w *relation.Window) string {
+	switch {
+	case w.Endless():
+		return "running groups"
+	case w.Running:
+		return "running groups, each until it has no row for " + spec.FormatDuration(w.TTLMs)
+	case w.SessionMs > 0:
+		return "session " + spec.FormatDuration(w.SessionMs)
+	case w.Calendar != nil:
+		return calendarText(w.Calendar)
+	}
+	size, every := lengths(w)
+	if every == size {
+		return "tumbling " + spec.FormatDuration(size)
+	}
+	return "hopping " + spec.FormatDuration(size) + " every " + spec.FormatDuration(every)
+}
