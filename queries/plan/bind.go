@@ -42,7 +42,7 @@ func (n Names) sinkConfig() sinkbind.Config {
 		SchemasOf: n.SchemasOf, Settings: n.settings(), Existing: n.Existing, Records06: n.Records06,
 	}
 	if fit := n.fit; fit != nil {
-		c.NoteMissingField = func(missing bool) { fit.lacks = missing }
+		c.NoteMissingField = func(missing bool) { fit.missingField = missing }
 	}
 	return c
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // TestBindingsOfPinnedStatements makes a plain view of each statement. Its text has to stay the same while its tables
-// do, and its explicit text has to be valid after each table has gained the columns of all others.
+// do, and its explicit text has to be valid after each table has addedNames the columns of all others.
 func TestBindingsOfPinnedStatements(t *testing.T) {
 	t.Parallel()
 	tables := readPinnedTables(t)

@@ -15,7 +15,7 @@ import (
 )
 
 // building is a graph to which steps add their operators.
-type building struct {
+type builder struct {
 	Pipeline
 	plan       *Plan
 	partitions []Partitions // by source of the plan
@@ -24,19 +24,19 @@ type building struct {
 	produced   map[*stage]produced
 
 	// Of the current stage.
-	stage  *stage
-	lanes  []lanes // by source
-	ends   []int   // by source: its last node
-	last   int     // node whose output the next step reads
-	layout layout  // of these rows
-	behind int     // number of lanes that these rows belong to; 0 after a join, which mixes them
+	stage     *stage
+	lanes     []lanes // by source
+	ends      []int   // by source: its last node
+	last      int     // node whose output the next step reads
+	layout    layout  // of these rows
+	laneCount int     // number of lanes that these rows belong to; 0 after a join, which mixes them
 
 	tables map[int]*tables.Table // by source that is a table of a topic
 	edits  map[int]*joins.Edits  // by source that is the table of a stream's join
 }
 
 // add adds an operator that reads the rows of the previous one.
-func (b *building) add(name, text string, op dataflow.Operator) {
+func (b *builder) add(name, text string, op dataflow.Operator) {
 	b.last = b.Graph.Add(name, text, op, b.last)
 }
 
@@ -80,7 +80,7 @@ type Partitions struct{ Count, Began int }
 
 // Build creates the operators of the plan. partitions are in the order of Sources. values is used by lookups.
 func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error) {
-	b := &building{plan: p, partitions: partitions, values: values, produced: map[*stage]produced{}}
+	b := &builder{plan: p, partitions: partitions, values: values, produced: map[*stage]produced{}}
 	inputs := make([]dataflow.Input, len(p.Sources))
 	for i := range p.Sources {
 		s, source := p.stageOf(i)
@@ -108,7 +108,7 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 }
 
 // addStage adds the operators of a stage.
-func (b *building) addStage(s *stage) error {
+func (b *builder) addStage(s *stage) error {
 	b.begin(s)
 	origin := Origin{Grouped: s.groupedNames(), Stage: s.PartOf}
 	for _, step := range s.steps {
@@ -118,7 +118,7 @@ func (b *building) addStage(s *stage) error {
 		if err := step.build(b); err != nil {
 			return err
 		}
-		b.noteState(step)
+		b.recordStatefulNodes(step)
 		for _, n := range nodes[1:] { // it has no operator of its own
 			b.Graph.LeaveBy(b.last, n.ID)
 		}
@@ -128,34 +128,34 @@ func (b *building) addStage(s *stage) error {
 
 // begin makes a stage the current one. Its sources get the settings that callers may have changed in their copy of the
 // plan.
-func (b *building) begin(s *stage) {
+func (b *builder) begin(s *stage) {
 	current := *s
 	current.Sources = slices.Clone(s.Sources)
-	b.stage, b.lanes, b.ends, b.behind = &current, nil, nil, 0
+	b.stage, b.lanes, b.ends, b.laneCount = &current, nil, nil, 0
 	b.tables, b.edits = map[int]*tables.Table{}, map[int]*joins.Edits{}
 	first := len(b.Times)
 	for i, from := range s.sources {
 		var own lanes
 		switch {
-		case from.from != nil:
+		case from.topic != nil:
 			current.Sources[i], own.Partitions = b.plan.Sources[from.index], b.partitions[from.index]
 			for p := range own.Count {
 				own.sources = append(own.sources, first+p)
 			}
-			b.Graph.Shift(from.index, b.behind-first)
+			b.Graph.Shift(from.index, b.laneCount-first)
 			first += own.Count
 		case from.rows.Order == relation.Partitioned:
-			own, _ = unite(b.entries(from))
+			own, _ = unionLanes(b.inputs(from))
 		}
-		b.lanes, b.behind = append(b.lanes, own), b.behind+own.Count
+		b.lanes, b.laneCount = append(b.lanes, own), b.laneCount+own.Count
 	}
 }
 
 // emitsChanges reports whether the current stage also emits rows that are not final, see Plan.Changes.
-func (b *building) emitsChanges() bool { return b.plan.Changes && b.stage.rows.IsTable() }
+func (b *builder) emitsChanges() bool { return b.plan.Changes && b.stage.rows.IsTable() }
 
 // firstLane returns the lane of the first partition of a source.
-func (b *building) firstLane(source int) (lane int) {
+func (b *builder) firstLane(source int) (lane int) {
 	for _, before := range b.lanes[:source] {
 		lane += before.Count
 	}

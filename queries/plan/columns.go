@@ -18,7 +18,7 @@ type columns struct {
 	other func(relation.ColumnID) int
 	// add makes a column that an operator sets. path is its name in joined rows, and name that in other rows.
 	add func(path codecs.Path, name string) int
-	// uses has the result of each call of the method of, see source.usedLater.
+	// uses has the result of each call of the method of, see source.columnsUsedLater.
 	uses []int
 	// lengths has the uses that need only the length of an array, or whether it exists.
 	lengths []int
@@ -137,14 +137,14 @@ func (c *columns) convert(column int, e *expr.Expr, name string, list *[]compute
 	return column
 }
 
-// memberFields are the fields that a query uses of a member which an operator decodes, such as a looked-up value.
-type memberFields struct {
+// nestedFields are the fields that a query uses of a member which an operator decodes, such as a looked-up value.
+type nestedFields struct {
 	paths   []codecs.Path // within the member
 	columns []int         // by path
 }
 
 // decode makes a column for each field of a member when it is first used. prefix begins the names of these columns.
-func (c *columns) decode(member relation.Column, prefix string, m *memberFields) {
+func (c *columns) decode(member relation.Column, prefix string, m *nestedFields) {
 	c.decoded[member.ID] = func(below codecs.Path) int {
 		if len(m.paths) == expr.MaxFields {
 			c.failure.note(expr.ErrTooManyFields)

@@ -24,7 +24,7 @@ func (p *Plan) compat() *statecompat.Plan {
 func (s *stage) compat() *statecompat.Stage {
 	d := &statecompat.Stage{
 		Stage: s.Stage, Rows: s.rows, Spec: s.spec, Sources: boundSources(s.Sources), Columns: s.ungroupedColumns(),
-		Stored: s.stored(), HasJoin: s.join != nil, Joins06: s.names.Joins06,
+		Stored: s.storedColumns(), HasJoin: s.join != nil, Joins06: s.names.Joins06,
 		AsksForEarlyPairs: slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.Early }),
 	}
 	for _, step := range s.steps {
@@ -60,16 +60,16 @@ func (p *Plan) IsStateless() bool { return p.compat().IsStateless() }
 func (p *Plan) TablesDiffer(other *Plan) bool { return p.compat().TablesDiffer(other.compat()) }
 
 // ComputesLike reports whether a query has the same results and state as before its tables were redeclared.
-func (p *Plan) ComputesLike(old *Plan) bool { return p.compat().ComputesLike(old.compat()) }
+func (p *Plan) ComputesLike(old *Plan) bool { return p.compat().SameComputation(old.compat()) }
 
 // HasPaceOf reports whether two plans for which ComputesLike holds also have the same idle options.
-func (p *Plan) HasPaceOf(old *Plan) bool { return p.compat().HasPaceOf(old.compat()) }
+func (p *Plan) HasPaceOf(old *Plan) bool { return p.compat().SameIdleOptions(old.compat()) }
 
 // ContinuesWidened reports whether a query can keep the state that it had before some columns got wider types.
-func (p *Plan) ContinuesWidened(old *Plan) bool { return p.compat().ContinuesWidened(old.compat()) }
+func (p *Plan) ContinuesWidened(old *Plan) bool { return p.compat().SurvivesWidening(old.compat()) }
 
 // ReadsAlike reports whether a query can keep the state that it had before the queries that it reads were edited.
-func (p *Plan) ReadsAlike(old *Plan) bool { return p.compat().ReadsAlike(old.compat()) }
+func (p *Plan) ReadsAlike(old *Plan) bool { return p.compat().SameInputs(old.compat()) }
 
 // ComparesAlike reports whether the enums and citext columns that a query reads still compare as its state expects.
-func (p *Plan) ComparesAlike(old *Plan) bool { return p.compat().ComparesAlike(old.compat()) }
+func (p *Plan) ComparesAlike(old *Plan) bool { return p.compat().SameCollations(old.compat()) }

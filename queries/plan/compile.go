@@ -19,7 +19,7 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 
 // compileDraft is CompileDraft for one value of Semantics.PlainProtobuf.
 func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
-	n.SQLTables = n.withProvenKey(ctx, draft)
+	n.SQLTables = n.withVerifiedKey(ctx, draft)
 	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
 	p, warnings, problems := n.compileParsed(ctx, q, problems)
 	if fallback, ok := n.fallbackFor(q); ok && p == nil {

@@ -81,8 +81,8 @@ func (o timeOrigin) before(writer *stage) timeOrigin {
 }
 
 // selected returns the expression in "select" for the member with which a path begins; nil if there is none.
-func (p *stage) selected(path []codecs.Step) *expr.Expr {
-	for _, o := range p.selects {
+func (s *stage) selected(path []codecs.Step) *expr.Expr {
+	for _, o := range s.selects {
 		if len(path) > 0 && o.Name == path[0].Member {
 			return o.Expr
 		}
@@ -115,7 +115,7 @@ func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as code
 
 // eventTimes returns the event times of records. It leaves out those that are invalid or seem to have another unit. Of
 // an unnested array it reads only the first element, and only if the time is a plain field.
-func (s *Source) eventTimes(ctx context.Context, from *source, records []log.Record) (times []dataflow.Time) {
+func (s *Source) eventTimes(ctx context.Context, from *sourceStep, records []log.Record) (times []dataflow.Time) {
 	b := &dataflow.Batch{Rows: len(records)}
 	for _, r := range records {
 		b.Values, b.RecordKeys = append(b.Values, r.Value), append(b.RecordKeys, r.Key)
@@ -167,7 +167,7 @@ func hasOtherUnit(t dataflow.Time) bool {
 
 // inFirstElement returns the path in a record of the value that a column has in the first unnested row. ok is false if
 // the column is no field of an element.
-func (s *source) inFirstElement(column int) (path codecs.Path, ok bool) {
+func (s *sourceStep) inFirstElement(column int) (path codecs.Path, ok bool) {
 	for _, u := range s.unnests() {
 		if i := slices.Index(u.columns, column); i >= 0 {
 			array, nested := s.inFirstElement(u.array)

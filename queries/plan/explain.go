@@ -64,16 +64,16 @@ func (p *Plan) String() string {
 	return b.String()
 }
 
-// memberText quotes the name of a member if it could be taken for something else.
-func memberText(name string) string {
+// quoteName quotes the name of a member if it could be taken for something else.
+func quoteName(name string) string {
 	if path := codecs.MemberPath(name).String(); path == name {
 		return name
 	}
 	return strconv.Quote(name)
 }
 
-func (p *stage) closeText() string {
-	lateness := p.Sources[0].AllowedLateness
+func (s *stage) closeText() string {
+	lateness := s.Sources[0].AllowedLateness
 	if lateness == 0 {
 		return "by the watermark"
 	}

@@ -78,8 +78,8 @@ func TestEmptyExpressions(t *testing.T) {
 	}
 }
 
-// TestFutileComparisons: a comparison that never holds is a warning, unless a filter has nothing else.
-func TestFutileComparisons(t *testing.T) {
+// TestAlwaysFalseComparisons: a comparison that never holds is a warning, unless a filter has nothing else.
+func TestAlwaysFalseComparisons(t *testing.T) {
 	t.Parallel()
 	const never = `string(a) == 1`
 	conditions := []string{"/filter", "/source/filter", "/join/right/filter", "/aggregate/0/filter"}
@@ -99,8 +99,8 @@ func TestFutileComparisons(t *testing.T) {
 	}
 }
 
-// TestDoubtfulFormats: a time format that is probably a mistake gets a warning.
-func TestDoubtfulFormats(t *testing.T) {
+// TestSuspiciousTimeFormats: a time format that is probably a mistake gets a warning.
+func TestSuspiciousTimeFormats(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		`format_time(t, "YYYY-MM-dd")`: "the year is yyyy", `format_time(t, "[HH]")`: "are not written",

@@ -28,7 +28,7 @@ func (p *Plan) chooseArrival() {
 			continue
 		}
 		s.hasPairs = slices.ContainsFunc(s.joins(), func(j *joinStep) bool { return j.onArrival }) ||
-			slices.ContainsFunc(s.sources[0].entries, func(entry *stage) bool { return entry.hasPairs })
+			slices.ContainsFunc(s.sources[0].inputs, func(input *stage) bool { return input.hasPairs })
 	}
 }
 
@@ -52,27 +52,27 @@ func (p *Plan) whyJoinWaits(s *stage, j *joinStep) string {
 	return p.whyStepsWait(s, s.steps[slices.Index(s.steps, step(j))+1:], map[*stage]bool{})
 }
 
-const laterStepWaits = "a later step needs its rows in the order of event time"
+const needsOrderedRows = "a later step needs its rows in the order of event time"
 
 // whyStepsWait is whyJoinWaits for the steps of s through which the pairs go. seen has the stages whose readers have
 // been checked.
 func (p *Plan) whyStepsWait(s *stage, steps []step, seen map[*stage]bool) string {
 	for _, next := range steps {
 		switch next := next.(type) {
-		case *source, *filter, *earlyFilter, *lookup, *unnest:
-		case *outputRows, *asTable:
+		case *sourceStep, *filter, *earlyFilter, *lookup, *unnest:
+		case *resultStep, *asTable:
 			return ""
 		case *joinStep:
 			if !next.onArrival {
 				return "a later join waits for it"
 			}
 			return ""
-		case *groupedRows:
+		case *groupStep:
 			return next.whyWaits()
 		case *stageOutput:
 			return p.whyReadersWait(s, seen)
 		default:
-			return laterStepWaits
+			return needsOrderedRows
 		}
 	}
 	return ""
@@ -86,11 +86,11 @@ func (p *Plan) whyReadersWait(of *stage, seen map[*stage]bool) string {
 	seen[of] = true
 	for _, s := range p.stages {
 		for _, from := range s.sources {
-			if !slices.Contains(from.entries, of) {
+			if !slices.Contains(from.inputs, of) {
 				continue
 			}
 			if from.read.Merges() || relation.Is[relation.Latest](from.read) {
-				return laterStepWaits
+				return needsOrderedRows
 			}
 			steps := s.steps
 			if s.join != nil {
@@ -105,7 +105,7 @@ func (p *Plan) whyReadersWait(of *stage, seen map[*stage]bool) string {
 }
 
 // whyWaits is whyJoinWaits for the groups that get the pairs.
-func (g *groupedRows) whyWaits() string {
+func (g *groupStep) whyWaits() string {
 	if !g.Early {
 		return "the groups after it write only final rows"
 	}
@@ -136,7 +136,7 @@ func (p *Plan) arrivalNotices() (notices spec.Warnings) {
 // joins.Config.Unordered. The dead letters of a window may then be in another order, but are the same ones.
 //
 // An edit that keeps the state cannot change the answer, because it can change neither the windows nor the aggregates.
-func (j *joinStep) needsNoOrder(b *building) bool {
+func (j *joinStep) needsNoOrder(b *builder) bool {
 	if j.TumblingMs == 0 {
 		return false
 	}
@@ -146,7 +146,7 @@ func (j *joinStep) needsNoOrder(b *building) bool {
 	for _, next := range b.stage.steps[slices.Index(b.stage.steps, step(j))+1:] {
 		switch next := next.(type) {
 		case *filter, *lookup:
-		case *groupedRows:
+		case *groupStep:
 			list, err := aggregates.Compile(next.specs(b)) // building the groups reports the error
 			return err == nil && list.InAnyOrder() && j.fitsPanesOf(next.Window)
 		default:
@@ -158,7 +158,7 @@ func (j *joinStep) needsNoOrder(b *building) bool {
 
 // fitsPanesOf reports whether all rows of a window of the join belong to the same windows of the groups.
 func (j *joinStep) fitsPanesOf(w *relation.Window) bool {
-	size, every := lengths(w)
+	size, every := sizeAndSlide(w)
 	switch {
 	case isSession(w) || size == 0:
 		return false

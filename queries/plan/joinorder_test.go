@@ -31,7 +31,7 @@ func TestChooseArrival(t *testing.T) {
 		{emit + `"join":[{` + sides + `},{"dedupe_once":true,` + third + `}]`, 0, "a later join"},
 		{join + groups + `{"n":"count()","s":"sum(left.v)","m":"max(left.v)"}`, 1, ""},
 		{join + groups + `{"v":"last(left.v)"}`, 0, "last(left.v) depends on the order"},
-		{join + `,"distinct":{"by":["left.k"],"within":"1s"}`, 0, laterStepWaits},
+		{join + `,"distinct":{"by":["left.k"],"within":"1s"}`, 0, needsOrderedRows},
 		{staged, 1, ""},
 		{staged + groups + `{"n":"count()"}`, 0, "only final rows"},
 		{emit + staged + groups + `{"n":"count()"}`, 1, ""},
@@ -85,7 +85,7 @@ func TestJoinNeedsNoOrder(t *testing.T) {
 		p := planOf(t, specTopics{}, fmt.Sprintf(`{"name":"q","join":{"left":%s,"right":%s,"on":[["k","k"]],%s},%s}`,
 			side, side, c.join, c.reader))
 		s := p.last()
-		if got := s.joins()[0].needsNoOrder(&building{plan: p, stage: s, layout: s.layout}); got != c.want {
+		if got := s.joins()[0].needsNoOrder(&builder{plan: p, stage: s, layout: s.layout}); got != c.want {
 			t.Errorf("a join with %s, then %s: %v, want %v", c.join, c.reader, got, c.want)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // layOutKept adds the columns that the sink keeps to the last stage, and to the stages from which its rows come.
 func (s *stage) layOutKept(sinks []sink.Sink) {
 	keep := func(header string, path codecs.Path) {
-		s.kept = append(s.kept, operators.Kept{Header: header, Column: s.recordPart(path)})
+		s.kept = append(s.kept, operators.Kept{Header: header, Column: s.recordAttribute(path)})
 	}
 	for i := range sinks {
 		to := &sinks[i]
@@ -29,16 +29,16 @@ func (s *stage) layOutKept(sinks []sink.Sink) {
 	}
 }
 
-// recordPart returns the column with an attribute of the record of each row, see relation.Node.RecordTopics.
-func (s *stage) recordPart(path codecs.Path) int {
+// recordAttribute returns the column with an attribute of the record of each row, see relation.Node.RecordTopics.
+func (s *stage) recordAttribute(path codecs.Path) int {
 	from := s.sources[0]
-	if from.entries == nil {
+	if from.inputs == nil {
 		return s.columns.of(from.record.Field(path))
 	}
 	// The column at path itself is missing in the rows of an entry with "select".
 	id := from.record.Field(codecs.MemberPath("(record)").Concat(path))
 	if _, placed := from.columns.placed[id]; !placed {
-		from.columns.placed[id] = from.take(path, func(_ int, o *stageOutput) int { return o.passColumn(o.recordPart(path)) })
+		from.columns.placed[id] = from.take(path, func(_ int, o *stageOutput) int { return o.passColumn(o.recordAttribute(path)) })
 	}
 	return s.columns.of(id)
 }

@@ -71,7 +71,7 @@ func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 		}
 		if t := from.rows.Op.(relation.Source).EventTime; t.Expr.Tree != nil {
 			from.eventTime, _ = from.columns.operand(t, &from.computed)
-		} else if from.from != nil && from.from.ByTimestamp && from.table == nil {
+		} else if from.topic != nil && from.topic.ByTimestamp && from.table == nil {
 			from.eventTime = from.field(expr.ProduceTimePath())
 		}
 	}
@@ -101,7 +101,7 @@ func (s *stage) layOutSteps() {
 				s.steps = append(s.steps, filterSteps(n, s.columns, ofStage)...)
 			}
 		case relation.Distinct:
-			s.steps = append(s.steps, &distinctRows{s.layOutHeld(op.Held)})
+			s.steps = append(s.steps, &distinctStep{s.layOutHeld(op.Held)})
 		case relation.Aggregate:
 			s.layOutGroups(op, n)
 		case relation.Extend:

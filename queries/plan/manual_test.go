@@ -9,8 +9,8 @@ import (
 	"leat/connectors"
 )
 
-// TestExamplesOfPages: every spec in docs/queries compiles.
-func TestExamplesOfPages(t *testing.T) {
+// TestManualExamplesCompile: every spec in docs/queries compiles.
+func TestManualExamplesCompile(t *testing.T) {
 	t.Parallel()
 	pages, err := filepath.Glob("../../docs/queries/*.md")
 	if err != nil {

@@ -14,9 +14,9 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestSpecsWithoutAMember compiles specs without each of their members, and with a value of another kind in its place:
+// TestSpecsWithMissingOptions compiles specs without each of their members, and with a value of another kind in its place:
 // whatever is missing is a problem or has a default.
-func TestSpecsWithoutAMember(t *testing.T) {
+func TestSpecsWithMissingOptions(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	specs := []string{`{"name":"q","source":{"topic":"flights"},"lookup":{"kv":"towns","key":"town","as":"town"}}`}
@@ -50,19 +50,19 @@ func TestSpecsWithoutAMember(t *testing.T) {
 			Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), spec)
 			tried++
 		}
-		eachMember(root, try)
+		mutateEachField(root, try)
 	}
 	if tried < 1000 {
 		t.Errorf("only %d specs were tried", tried)
 	}
 }
 
-// eachMember calls try without each member of a document, and with other values in its place.
-func eachMember(in any, try func()) {
+// mutateEachField calls try without each member of a document, and with other values in its place.
+func mutateEachField(in any, try func()) {
 	switch in := in.(type) {
 	case []any:
 		for _, element := range in {
-			eachMember(element, try)
+			mutateEachField(element, try)
 		}
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(in)) {
@@ -76,7 +76,7 @@ func eachMember(in any, try func()) {
 				}
 			}
 			in[name] = held
-			eachMember(held, try)
+			mutateEachField(held, try)
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// TestRefusedNow: each misuse of now() has one problem, which says what works.
-func TestRefusedNow(t *testing.T) {
+// TestInvalidUsesOfNow: each misuse of now() has one problem, which says what works.
+func TestInvalidUsesOfNow(t *testing.T) {
 	t.Parallel()
 	const (
 		stream, table = `"source":{"topic":"in"},`, `"source":{"topic":"in","table":{"key":"id"}},`
@@ -39,8 +39,8 @@ func TestRefusedNow(t *testing.T) {
 	}
 }
 
-// TestRowsAfterNow: a query has a view only if its rows can leave.
-func TestRowsAfterNow(t *testing.T) {
+// TestViewAfterTemporalFilter: a query has a view only if its rows can leave.
+func TestViewAfterTemporalFilter(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		members string

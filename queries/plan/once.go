@@ -47,7 +47,7 @@ const maxPruned = 100_000
 
 // emitsKeysOnce reports whether the groups or the top of the current stage emit at most one row for each key. A group
 // with a time to live may begin again.
-func (b *building) emitsKeysOnce() bool {
+func (b *builder) emitsKeysOnce() bool {
 	groups, n := relation.Find[relation.Aggregate](b.stage.rows)
 	return b.plan.once && (n == nil || groups.Window.TTLMs == 0)
 }
@@ -55,20 +55,20 @@ func (b *building) emitsKeysOnce() bool {
 // replacesOnce reports whether a plan that runs once passes the groups of the current stage on as a table, although a
 // group may begin again. Its later row then has to withdraw the earlier one if it fails "having". Groups that go
 // straight to the results are not replaced: each gets its final row.
-func (b *building) replacesOnce() bool {
+func (b *builder) replacesOnce() bool {
 	passedOn := !b.stage.Final || b.stage.ranked != nil
 	return b.plan.once && !b.emitsKeysOnce() && b.stage.rows.IsTable() && passedOn
 }
 
 // fitsOneWindow reports whether running groups can be computed as those of a window that has all rows. That is faster,
 // because the groups of a window are not encoded for a store, and are dropped together.
-func (g *groupedRows) fitsOneWindow(b *building) bool {
-	return b.plan.once && g.Window.Endless() && b.behind > 0 && !b.stage.rows.OverTables()
+func (g *groupStep) fitsOneWindow(b *builder) bool {
+	return b.plan.once && g.Window.Endless() && b.laneCount > 0 && !b.stage.rows.OverTables()
 }
 
 // holdUntilEnd adds an operator that passes on only the rows that are not retracted, if the plan runs once. The columns
 // have to include the key.
-func (b *building) holdUntilEnd(columns []int, names []string) {
+func (b *builder) holdUntilEnd(columns []int, names []string) {
 	if b.plan.once {
 		c := consolidation.Config{Identity: columns, Names: names, OnlyAdds: func() bool { return false }}
 		b.add("net", "the last row of each key", consolidation.New(c))

@@ -25,13 +25,13 @@ func (s *Source) DecodedPaths() []codecs.Path {
 
 // planPacking decides whether the rows of the source may have packed arrays. They may not if a step stores or prints
 // all of their columns.
-func (s *source) planPacking(p *stage) {
-	s.packs = !p.storesRows && !s.versioned && !s.rows.OverTables() && s.rows.Order == relation.Partitioned
+func (s *sourceStep) planPacking(in *stage) {
+	s.packs = !in.storesRows && !s.versioned && !s.rows.OverTables() && s.rows.Order == relation.Partitioned
 }
 
 // packedPaths returns the paths for the decoder of the topic, or nil if it cannot pack arrays.
-func (s *source) packedPaths() []codecs.Path {
-	from := s.from
+func (s *sourceStep) packedPaths() []codecs.Path {
+	from := s.topic
 	if from == nil || from.Debezium || from.SQLTable != nil || from.Writer != nil {
 		return nil
 	}
@@ -42,12 +42,12 @@ func (s *source) packedPaths() []codecs.Path {
 	for column, path := range s.fields.Paths {
 		paths[column] = s.packedPath(path, column, 0)
 	}
-	return arranged(s.layout, 0, paths)
+	return byPosition(s.layout, 0, paths)
 }
 
 // packedPath returns path, with element paths if its column may be packed. The column is decoded after level unnests.
 // Only the next unnest can use a packed array, because it decodes the array again from its input row for a dead letter.
-func (s *source) packedPath(path codecs.Path, column, level int) codecs.Path {
+func (s *sourceStep) packedPath(path codecs.Path, column, level int) codecs.Path {
 	isTime := func(m dataflow.MetaColumn) bool { return m.Field == column }
 	if !s.packs || len(path.Steps()) == 0 || path.Steps()[0].IsIndex || slices.ContainsFunc(s.fields.Meta, isTime) {
 		return path
@@ -91,6 +91,6 @@ func (u *unnest) arrayDecoder() codecs.Decoder {
 		}
 	}
 	// It needs no Prepare, because the decoder of the source has loaded the schemas of these records.
-	decoder, _ := u.source.from.DecoderOf(u.source.fields.Paths[u.array : u.array+1])
+	decoder, _ := u.source.topic.DecoderOf(u.source.fields.Paths[u.array : u.array+1])
 	return decoder
 }

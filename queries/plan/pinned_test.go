@@ -128,10 +128,10 @@ func describeRows(b *strings.Builder, p *Plan) {
 		if s.groups == nil {
 			identity = s.layout.all(s.key)
 		}
-		if results, is := s.steps[len(s.steps)-1].(*outputRows); is {
+		if results, is := s.steps[len(s.steps)-1].(*resultStep); is {
 			fixed = results.fixed
 		}
-		fmt.Fprintf(b, "stage %s: stores %q, identity %v, retractions have %v\n", s.Name, s.stored(), identity, fixed)
+		fmt.Fprintf(b, "stage %s: stores %q, identity %v, retractions have %v\n", s.Name, s.storedColumns(), identity, fixed)
 	}
 	last, w := p.query, p.AsWriter()
 	var key []string

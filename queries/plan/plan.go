@@ -84,7 +84,7 @@ func (p *Plan) Subject() advice.Subject {
 func (p *Plan) Zones() codecs.ZoneRules { return p.zones }
 
 // Columns returns the names of the columns of the rows in the state of the query's steps, nil if these keep no rows.
-func (p *Plan) Columns() []string { return p.last().stored() }
+func (p *Plan) Columns() []string { return p.last().storedColumns() }
 
 // DropsLatest reports whether trimmed results also leave the view.
 func (p *Plan) DropsLatest() bool { return p.query.DropLatest != nil }
@@ -116,7 +116,7 @@ func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 		for i, from := range s.sources {
 			s.Sources[i].sinkDigits = sinkDigits
 			s.Sources[i].Apart = waits && !from.awaited
-			if from.from != nil {
+			if from.topic != nil {
 				from.index, p.Sources = len(p.Sources), append(p.Sources, s.Sources[i])
 			}
 		}
@@ -141,15 +141,15 @@ func (p *Plan) Pins(ctx context.Context) ([]string, error) {
 	for _, f := range p.sinkFormats {
 		pin, err := f.Register(ctx)
 		if err != nil {
-			return nil, noRegistration(err)
+			return nil, registrationError(err)
 		}
 		pins = append(pins, pin)
 	}
 	return pins, nil
 }
 
-// noRegistration explains why the schema of the sink cannot be registered.
-func noRegistration(err error) error {
+// registrationError explains why the schema of the sink cannot be registered.
+func registrationError(err error) error {
 	f := fault.As(err)
 	if f == nil || f.Kind != fault.Unprocessable && f.Kind != fault.Invalid {
 		return err

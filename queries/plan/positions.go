@@ -14,7 +14,7 @@ type layout struct {
 	// source is set for the rows of a source. They have its fields, then the attributes of its records, and then the
 	// columns that operators add. Within each of these parts, and in joined rows, columns are in the order of their
 	// numbers.
-	source *source
+	source *sourceStep
 	// moved has the position of each column by its index in that order, if the query has stored rows in another one.
 	moved []int
 }
@@ -32,7 +32,7 @@ func (s *stage) position(order []string) {
 	if s.join == nil {
 		s.layout = s.sources[0].layout
 	}
-	if names := s.stored(); !slices.Equal(names, order) {
+	if names := s.storedColumns(); !slices.Equal(names, order) {
 		s.layout.moved = permutation(names, order)
 	}
 	if s.join == nil {
@@ -41,7 +41,7 @@ func (s *stage) position(order []string) {
 }
 
 // stored returns the names of the columns that a join stores, or of those of the rows that other steps store.
-func (s *stage) stored() (names []string) {
+func (s *stage) storedColumns() (names []string) {
 	if s.join != nil || s.storesRows {
 		names = s.ungroupedColumns()
 	}
@@ -52,13 +52,13 @@ func (s *stage) stored() (names []string) {
 // source, each name includes the part of the row that the column belongs to, see layout.
 func (s *stage) ungroupedColumns() []string {
 	if s.join != nil {
-		return arranged(s.layout, 0, s.join.names())
+		return byPosition(s.layout, 0, s.join.names())
 	}
-	return arranged(s.layout, 0, append(s.sources[0].decodedColumns(), s.sources[0].added...))
+	return byPosition(s.layout, 0, append(s.sources[0].decodedColumns(), s.sources[0].added...))
 }
 
 // decodedColumns returns the names of the columns that the decoder fills, in the order of their numbers.
-func (s *source) decodedColumns() (names []string) {
+func (s *sourceStep) decodedColumns() (names []string) {
 	for _, path := range s.fields.Paths {
 		names = append(names, path.String())
 	}
@@ -126,7 +126,7 @@ func (l layout) computed(list []computed) (all []operators.Computed) {
 }
 
 // members compiles the members of a row.
-func (l layout) members(list []member) (all []operators.Member) {
+func (l layout) members(list []outputField) (all []operators.Member) {
 	for _, m := range list {
 		all = append(all, operators.Member{Name: m.Name, Expr: l.value(m.Expr)})
 	}
@@ -135,7 +135,7 @@ func (l layout) members(list []member) (all []operators.Member) {
 
 // arranged returns a copy of a list in the order of the positions. The list has an element for each column of one or
 // more whole parts of the rows, in the order of the numbers. first is the number of columns before these.
-func arranged[T any](l layout, first int, list []T) []T {
+func byPosition[T any](l layout, first int, list []T) []T {
 	sorted := slices.Clone(list)
 	for i := 0; l.moved != nil && i < len(list); i++ {
 		sorted[l.moved[first+i]-first] = list[i]

@@ -19,12 +19,12 @@ type prefilter struct {
 }
 
 // planPrefilter returns the prefilter of a described source, or nil if it has none.
-func (s *source) planPrefilter(p *stage, d *Source) *prefilter {
+func (s *sourceStep) planPrefilter(in *stage, d *Source) *prefilter {
 	_, supports := d.Format.(codecs.PrefilteringFormat)
 	if d.Debezium || d.isTable || d.Writer != nil || !d.ConvertsColumns() && (!supports || d.SQLTable != nil) {
 		return nil
 	}
-	first := s.firstFilter(p)
+	first := s.firstFilter(in)
 	if first == nil {
 		return nil
 	}
@@ -53,10 +53,10 @@ func (s *source) planPrefilter(p *stage, d *Source) *prefilter {
 }
 
 // firstFilter returns the step after the source if that is a filter. Only the event time is read before it.
-func (s *source) firstFilter(p *stage) *filter {
+func (s *sourceStep) firstFilter(in *stage) *filter {
 	steps := s.steps
-	if len(steps) == 0 && p.join == nil {
-		steps = p.steps[1:]
+	if len(steps) == 0 && in.join == nil {
+		steps = in.steps[1:]
 	}
 	if len(steps) == 0 {
 		return nil

@@ -8,7 +8,7 @@ import (
 	"leat/codecs/formatstest"
 )
 
-func TestWhichColumnsAreDeferred(t *testing.T) {
+func TestPrefilterDefersColumns(t *testing.T) {
 	t.Parallel()
 	registry := formatstest.New()
 	registry.Put("flights-value", "AVRO", `{"type":"record","name":"Flight","fields":[{"name":"origin","type":"string"},

@@ -15,8 +15,8 @@ import (
 
 // sinkFit is what a compilation finds out about a sink and these members.
 type sinkFit struct {
-	optional bool // the query has a sink, and members that Semantics.PlainProtobuf can leave out
-	lacks    bool // the schema of the sink has no field for a part of a statement's rows
+	optional     bool // the query has a sink, and members that Semantics.PlainProtobuf can leave out
+	missingField bool // the schema of the sink has no field for a part of a statement's rows
 }
 
 // CompileDraft is like Compile, for a query that may have no text. A new query gets Semantics.PlainProtobuf if only
@@ -27,12 +27,12 @@ func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 	}
 	n.fit = &sinkFit{}
 	p, warnings, problems := n.compileDraft(ctx, draft)
-	if !n.fit.optional || p != nil && !n.fit.lacks || len(problems) > 0 && fault.Retryable(problems.Fault()) {
+	if !n.fit.optional || p != nil && !n.fit.missingField || len(problems) > 0 && fault.Retryable(problems.Fault()) {
 		return p, warnings, problems
 	}
 	n.fit, n.PlainProtobuf, n.SQLTables = &sinkFit{}, true, sqltable.WithoutExtensions(n.SQLTables)
 	plain, plainWarnings, _ := n.compileDraft(ctx, draft)
-	if plain == nil || p != nil && n.fit.lacks {
+	if plain == nil || p != nil && n.fit.missingField {
 		return p, warnings, problems
 	}
 	return plain, append(plainWarnings, "Protobuf extensions are left out, and so are the fields inside an Any, because "+

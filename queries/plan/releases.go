@@ -48,8 +48,8 @@ func (p *Plan) Records06() bool {
 func (p *Plan) KeySchemas() (topics []string) {
 	for _, s := range p.stages {
 		for _, from := range s.sources {
-			if from.fields.KeyType != nil && !slices.Contains(topics, from.from.Topic) {
-				topics = append(topics, from.from.Topic)
+			if from.fields.KeyType != nil && !slices.Contains(topics, from.topic.Topic) {
+				topics = append(topics, from.topic.Topic)
 			}
 		}
 	}

@@ -33,7 +33,7 @@ type Source struct {
 	appended     bool           // it is a stream whose event times are the append times of its topic
 	isStage      bool           // it reads stages instead of a topic
 	isTable      bool           // of either kind: keys and headers of records say which rows they replace or delete
-	gained       map[int]string // by column: the text of what its steps have added
+	addedNames   map[int]string // by column: the text of what its steps have added
 	computed     map[int]string // by column: the expression of the event time or of a key of a join
 }
 
@@ -156,7 +156,7 @@ func (s *Source) columnText(column int) (text string, isExpr bool) {
 	if text, is := s.computed[column]; is {
 		return text, true
 	}
-	return s.gained[column], false
+	return s.addedNames[column], false
 }
 
 // columnTexts returns the names of the first columns, for dead letters.

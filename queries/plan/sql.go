@@ -77,9 +77,9 @@ func (n Names) compileFallback(
 	return p, warnings, nil
 }
 
-// withProvenKey returns the tables of n, without Planning.UniqueBy if those columns are no longer unique. Grouping by
+// withVerifiedKey returns the tables of n, without Planning.UniqueBy if those columns are no longer unique. Grouping by
 // them would then merge rows.
-func (n Names) withProvenKey(ctx context.Context, draft spec.Draft) sqltable.Resolver {
+func (n Names) withVerifiedKey(ctx context.Context, draft spec.Draft) sqltable.Resolver {
 	tables := n.SQLTables
 	planning := sqltable.PlanningOf(tables)
 	if _, isStored := tables.(*sqltable.Pins); isStored || planning.UniqueBy == nil {

@@ -20,26 +20,26 @@ type stage struct {
 	spec  *Query         // for messages and edits; nil for a stage that a rewrite has added
 
 	steps     []step // all that it does with the rows, in this order
-	sources   []*source
+	sources   []*sourceStep
 	join      *join // nil = there is one source
 	lookups   []*lookup
-	overs     []*overRows
-	groups    *groupedRows // nil without groups
-	extension *extension   // nil without a relation.Extend
-	ranked    *rankedRows  // nil without a relation.TopN
+	overs     []*overStep
+	groups    *groupStep   // nil without groups
+	extension *extendStep  // nil without a relation.Extend
+	ranked    *topStep     // nil without a relation.TopN
 	output    *stageOutput // nil for the last stage
 
 	storesRows bool // a step keeps rows with all of their columns until the watermark has passed them
 	hasPairs   bool // its output has the rows of a join in their order of arrival
 	unnests    bool // a source may return several rows for one record
 
-	columns   *columns // of the rows after the steps that have been laid out
-	layout    layout   // of the joined rows, or of those of the only source
-	selects   []member // nil for whole records and whole grouped rows
-	with      []member // members that whole records gain
-	key       []int    // columns that tell groups, the rows of tables or the first rows of a stream apart
-	whole     int      // column of the whole record, -1 if it is not needed
-	windowEnd int      // column with the end of the window, -1 if the rows have none
+	columns   *columns      // of the rows after the steps that have been laid out
+	layout    layout        // of the joined rows, or of those of the only source
+	selects   []outputField // nil for whole records and whole grouped rows
+	with      []outputField // members that whole records gain
+	key       []int         // columns that tell groups, the rows of tables or the first rows of a stream apart
+	whole     int           // column of the whole record, -1 if it is not needed
+	windowEnd int           // column with the end of the window, -1 if the rows have none
 
 	kept []operators.Kept // the parts of records that the sink keeps
 }
@@ -53,7 +53,7 @@ func (p *Plan) HasStages() bool { return len(p.stages) > 1 }
 // stageOf returns the stage that reads a topic of Plan.Sources, and the number of that source in the stage.
 func (p *Plan) stageOf(topic int) (*stage, int) {
 	for _, s := range p.stages {
-		reads := func(from *source) bool { return from.from != nil && from.index == topic }
+		reads := func(from *sourceStep) bool { return from.topic != nil && from.index == topic }
 		if i := slices.IndexFunc(s.sources, reads); i >= 0 {
 			return s, i
 		}
@@ -82,9 +82,9 @@ func (s *stage) nodesOf(of step) []explain.Node {
 			n.Stage = s.Name
 		}
 	}
-	if from, is := of.(*source); is { // the IDs of other stages have their own prefixes
-		for _, entry := range from.entries {
-			nodes[0].Inputs = append(nodes[0].Inputs, entry.id(stepRows))
+	if from, is := of.(*sourceStep); is { // the IDs of other stages have their own prefixes
+		for _, input := range from.inputs {
+			nodes[0].Inputs = append(nodes[0].Inputs, input.id(stepRows))
 		}
 	}
 	return nodes
@@ -97,8 +97,8 @@ func markAwaited(stages []*stage) {
 		for _, from := range s.sources {
 			// Of the sides of a join of tables, only a stream that is made a table waits.
 			from.awaited = awaited[s] || s.waits() && (!s.rows.OverTables() || from.read.Merges())
-			for _, entry := range from.entries {
-				awaited[entry] = awaited[entry] || from.awaited && !entry.rows.IsTable()
+			for _, input := range from.inputs {
+				awaited[input] = awaited[input] || from.awaited && !input.rows.IsTable()
 			}
 		}
 	}
@@ -109,11 +109,11 @@ func (p *Plan) Branches() bool {
 	read := map[*stage]bool{}
 	for _, s := range p.stages {
 		for _, from := range s.sources {
-			for _, entry := range from.entries {
-				if entry.rows.Order == relation.Partitioned && read[entry] {
+			for _, input := range from.inputs {
+				if input.rows.Order == relation.Partitioned && read[input] {
 					return true
 				}
-				read[entry] = true
+				read[input] = true
 			}
 		}
 	}
@@ -123,7 +123,7 @@ func (p *Plan) Branches() bool {
 // step is a node of the tree, or several of them, with the numbers of its columns.
 type step interface {
 	// build adds the operators of the step to the graph. It gets the positions of its columns from building.layout.
-	build(b *building) error
+	build(b *builder) error
 	// nodes describes the step in the JSON form of the plan. Without Inputs, a node reads from the one before it.
 	nodes(s *stage) []explain.Node
 	// text describes the step in the text form of the plan: a line, and further lines below it. It returns nil if the

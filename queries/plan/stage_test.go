@@ -27,7 +27,7 @@ func topicIn(t *testing.T) *fakebus.Bus {
 	return b
 }
 
-func TestRefusedStages(t *testing.T) {
+func TestInvalidStages(t *testing.T) {
 	t.Parallel()
 	const (
 		stream = `{"source":{"topic":"in"}}`
@@ -111,8 +111,8 @@ func TestPlanOfStages(t *testing.T) {
 	}
 }
 
-// TestSourcesApart: a topic for whose watermark no step waits does not hold back the others.
-func TestSourcesApart(t *testing.T) {
+// TestSourcesExcludedFromWatermark: a topic for whose watermark no step waits does not hold back the others.
+func TestSourcesExcludedFromWatermark(t *testing.T) {
 	t.Parallel()
 	const stream, table = `"source":{"topic":"in","event_time":"t"}`, `{"topic":"in","table":true}`
 	const counted = stream + `,"group_by":["k"],"aggregate":{"n":"count()"}`

@@ -23,23 +23,23 @@ import (
 func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 	n := statecompat.StatefulNode{ID: s.nodesOf(of)[0].ID}
 	switch of := of.(type) {
-	case *source:
-		n.Columns = arranged(of.layout, 0, of.decodedColumns())
+	case *sourceStep:
+		n.Columns = byPosition(of.layout, 0, of.decodedColumns())
 		n.Columns = append(n.Columns, of.queuedColumns()...)
 	case *joinStep:
-		n.Columns, n.Filters, n.OnArrival = s.stored(), s.pushedBelow(of), of.onArrival
-	case *overRows:
+		n.Columns, n.Filters, n.OnArrival = s.storedColumns(), s.pushedFilters(of), of.onArrival
+	case *overStep:
 		n.Columns = s.ungroupedColumns()[:len(of.inputNames(s))+len(of.calls)]
-	case *groupedRows:
+	case *groupStep:
 		n.Columns = s.groupedNames()
 	case *stageOutput:
 		n.ID, n.Columns = s.id(stepRows), of.storedNames()
-	case *rankedRows:
+	case *topStep:
 		n.Columns = s.ungroupedColumns()
 		if s.rows.Grouped {
 			n.Columns = s.groupedNames()
 		} else if s.rows.RanksStream() {
-			n.Columns = s.stored() // see stageOutput.storedNames and computesAlike for the others
+			n.Columns = s.storedColumns() // see stageOutput.storedNames and computesAlike for the others
 		}
 	default:
 		n.Columns = s.ungroupedColumns()
@@ -47,8 +47,8 @@ func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 	return n
 }
 
-// noteState lists the operators with state that the last step has added to the graph.
-func (b *building) noteState(of step) {
+// recordStatefulNodes lists the operators with state that the last step has added to the graph.
+func (b *builder) recordStatefulNodes(of step) {
 	if b.plan.once {
 		return
 	}

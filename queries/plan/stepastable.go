@@ -11,14 +11,14 @@ import (
 
 // asTable is the step of a relation.AsTable.
 type asTable struct {
-	source *source
+	source *sourceStep
 	serial int // column
 	kept   func() []int
 }
 
 // layOutAsTable lays out the relation.AsTable of a source, if it has one. It returns the nodes that are left to lay
 // out. The filter after that node runs before its operator, which then queues fewer rows and columns.
-func (s *source) layOutAsTable() (rest []*relation.Node) {
+func (s *sourceStep) layOutAsTable() (rest []*relation.Node) {
 	chain := s.rows.Chain()
 	at := slices.IndexFunc(chain, relation.Is[relation.AsTable])
 	if at < 0 {
@@ -29,13 +29,13 @@ func (s *source) layOutAsTable() (rest []*relation.Node) {
 		at--
 		s.steps = append(s.steps, filterSteps(chain[at], s.columns, s.number)...)
 	}
-	s.steps = append(s.steps, &asTable{source: s, kept: s.usedLater(), serial: s.columns.define(serial, serial.Name)})
+	s.steps = append(s.steps, &asTable{source: s, kept: s.columnsUsedLater(), serial: s.columns.define(serial, serial.Name)})
 	return chain[:at]
 }
 
-// usedLater returns a function that lists the columns which the rows have at the present step, and which later steps
+// columnsUsedLater returns a function that lists the columns which the rows have at the present step, and which later steps
 // use. Call that when all stages have been laid out.
-func (s *source) usedLater() func() []int {
+func (s *sourceStep) columnsUsedLater() func() []int {
 	uses, added := len(s.columns.uses), addedBase+len(s.added)
 	return func() []int {
 		columns := slices.Compact(slices.Sorted(slices.Values(s.columns.uses[uses:])))
@@ -43,7 +43,7 @@ func (s *source) usedLater() func() []int {
 	}
 }
 
-func (t *asTable) build(b *building) error {
+func (t *asTable) build(b *builder) error {
 	b.add("table", "each row", tablerows.NewStream(t.source.shape(b, t.serial, t.kept())))
 	b.Endless = append(b.Endless, b.last)
 	if b.plan.once || !b.plan.joinsRowsOf(b.stage.rows) {
@@ -56,8 +56,8 @@ func (t *asTable) build(b *building) error {
 // backlog such rows wait for those of the other side, as the rows of other tables do.
 func (p *Plan) joinsRowsOf(root *relation.Node) bool {
 	passes := map[*stage]bool{}
-	reads := func(from *source) bool {
-		return slices.ContainsFunc(from.entries, func(entry *stage) bool { return passes[entry] })
+	reads := func(from *sourceStep) bool {
+		return slices.ContainsFunc(from.inputs, func(input *stage) bool { return passes[input] })
 	}
 	for _, s := range p.stages {
 		if s.rows != root && !slices.ContainsFunc(s.sources, reads) {
@@ -78,7 +78,7 @@ func (*asTable) nodes(*stage) []explain.Node {
 func (*asTable) text(*stage) []string { return nil } // see source.text
 
 // queuedColumns describes which columns the operators of package tablerows store for a source.
-func (s *source) queuedColumns() (texts []string) {
+func (s *sourceStep) queuedColumns() (texts []string) {
 	for _, own := range s.steps {
 		switch own := own.(type) {
 		case *asTable:
@@ -98,7 +98,7 @@ type constants struct {
 }
 
 // readValues prepares a source whose rows are constants.
-func (s *source) readValues(op relation.Values) {
+func (s *sourceStep) readValues(op relation.Values) {
 	v := &constants{Values: op, serial: -1}
 	s.values = v
 	if len(s.read.Key) > 0 {
@@ -111,7 +111,7 @@ func (s *source) readValues(op relation.Values) {
 	}
 }
 
-func (s *source) buildValues(b *building) {
+func (s *sourceStep) buildValues(b *builder) {
 	v := s.values
 	shape := s.shape(b, v.serial, nil)
 	for column := range v.used {
@@ -129,7 +129,7 @@ func (v *constants) title() string {
 }
 
 // shape describes the rows of an operator of the source that numbers them in a column, and keeps some others.
-func (s *source) shape(b *building, number int, kept []int) tablerows.Shape {
+func (s *sourceStep) shape(b *builder, number int, kept []int) tablerows.Shape {
 	width := len(s.fields.Paths) + len(s.fields.Meta) + len(s.added)
 	return tablerows.Shape{
 		Names: b.stage.Sources[s.number].columnTexts(width), Kept: b.layout.all(kept), Number: b.layout.at(number),

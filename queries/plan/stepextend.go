@@ -12,9 +12,9 @@ import (
 )
 
 // extension is the step of a relation.Extend.
-type extension struct {
+type extendStep struct {
 	of      string // the path of the object that replaces the row; "" if there is none
-	members []derived
+	members []derivedColumn
 	// drop and ambiguous are those of stages.Record.
 	drop, ambiguous []string
 	// object is the column of that object, and record has it with {} for null. They are -1 if no whole row is needed.
@@ -22,11 +22,11 @@ type extension struct {
 }
 
 func (s *stage) layOutExtend(op relation.Extend) {
-	e := &extension{of: op.Of.String(), ambiguous: op.Ambiguous, object: -1, record: -1}
+	e := &extendStep{of: op.Of.String(), ambiguous: op.Ambiguous, object: -1, record: -1}
 	for _, o := range op.Outputs {
 		value := s.columns.expr(o.Expr)
 		column := s.columns.define(o.Column, "select "+o.Name)
-		e.members = append(e.members, derived{column: column, name: o.Name, value: value})
+		e.members = append(e.members, derivedColumn{column: column, name: o.Name, value: value})
 		if o.Hidden {
 			e.drop = append(e.drop, o.Name)
 		}
@@ -35,7 +35,7 @@ func (s *stage) layOutExtend(op relation.Extend) {
 }
 
 // asRecord returns a column with the values of another one that has only objects, without the dropped members.
-func (e *extension) asRecord(column int, rows *columns) int {
+func (e *extendStep) asRecord(column int, rows *columns) int {
 	if e.of == "" && e.drop == nil && e.ambiguous == nil {
 		return column
 	}
@@ -45,7 +45,7 @@ func (e *extension) asRecord(column int, rows *columns) int {
 	return e.record
 }
 
-func (e *extension) build(b *building) error {
+func (e *extendStep) build(b *builder) error {
 	var list []operators.Computed
 	for i := range e.members {
 		list = append(list, e.members[i].operator(b.layout))
@@ -59,22 +59,22 @@ func (e *extension) build(b *building) error {
 	return nil
 }
 
-func (e *extension) wildcard() string { return strings.TrimPrefix(e.of+".*", ".") }
+func (e *extendStep) wildcard() string { return strings.TrimPrefix(e.of+".*", ".") }
 
-func (e *extension) title() string {
+func (e *extendStep) title() string {
 	parts := []string{e.wildcard()}
 	for _, m := range e.members {
 		if slices.Contains(e.drop, m.name) {
-			parts = append(parts, "without "+memberText(m.name))
+			parts = append(parts, "without "+quoteName(m.name))
 		} else {
-			parts = append(parts, memberText(m.name)+" = "+m.value.String())
+			parts = append(parts, quoteName(m.name)+" = "+m.value.String())
 		}
 	}
 	return strings.Join(parts, ", ")
 }
 
-func (e *extension) nodes(*stage) []explain.Node {
+func (e *extendStep) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "extend", Kind: "project", Text: e.title()}}
 }
 
-func (e *extension) text(*stage) []string { return []string{"select " + e.title()} }
+func (e *extendStep) text(*stage) []string { return []string{"select " + e.title()} }

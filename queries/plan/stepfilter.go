@@ -34,7 +34,7 @@ func filterSteps(n *relation.Node, rows *columns, source int) []step {
 // filter is the step of a relation.Filter.
 type filter struct{ condition *expr.Expr }
 
-func (f *filter) build(b *building) error {
+func (f *filter) build(b *builder) error {
 	b.add("filter", f.condition.String(), operators.NewFilter(b.layout.expr(f.condition).Filter()))
 	return nil
 }
@@ -52,7 +52,7 @@ type earlyFilter struct {
 }
 
 // layOutEarlyFilter adds the early filter of a source, if it has one.
-func (s *source) layOutEarlyFilter() {
+func (s *sourceStep) layOutEarlyFilter() {
 	if f, _ := s.rows.Inputs[0].Op.(relation.Filter); f.Early {
 		s.early = &earlyFilter{source: s.number, condition: s.columns.expr(f.Condition)}
 		s.steps = append(s.steps, s.early)
@@ -62,12 +62,12 @@ func (s *source) layOutEarlyFilter() {
 // PushesFilters reports whether a join of the query gets only the rows that may pass the filter after it.
 func (p *Plan) PushesFilters() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool {
-		return slices.ContainsFunc(s.sources, func(from *source) bool { return from.early != nil })
+		return slices.ContainsFunc(s.sources, func(from *sourceStep) bool { return from.early != nil })
 	})
 }
 
-// pushedBelow returns the conditions of the early filters in the sources that a join reads.
-func (s *stage) pushedBelow(j *joinStep) (texts []string) {
+// pushedFilters returns the conditions of the early filters in the sources that a join reads.
+func (s *stage) pushedFilters(j *joinStep) (texts []string) {
 	for _, from := range s.sources[:j.number+2] {
 		if from.early != nil {
 			texts = append(texts, from.early.condition.String())
@@ -76,7 +76,7 @@ func (s *stage) pushedBelow(j *joinStep) (texts []string) {
 	return texts
 }
 
-func (f *earlyFilter) build(b *building) error {
+func (f *earlyFilter) build(b *builder) error {
 	condition := b.layout.expr(f.condition).NotFalse()
 	var keys []dataflow.Expr
 	for _, column := range b.stage.join.keysOf(f.source) {
@@ -108,7 +108,7 @@ type timedFilter struct {
 	stream bool // its input is a stream, whose rows it numbers
 }
 
-func (f *timedFilter) build(b *building) error {
+func (f *timedFilter) build(b *builder) error {
 	c, p := timed.Config{Period: b.layout.expr(f.condition).Period()}, b.stage
 	if f.source == ofStage && p.join != nil {
 		c.Names = p.ungroupedColumns()
@@ -120,7 +120,7 @@ func (f *timedFilter) build(b *building) error {
 		}
 		slices.Sort(c.Kept)
 	} else {
-		f.keepSource(p, &c)
+		f.keepSourceColumns(p, &c)
 		if t := f.tableBefore(b); t != nil && b.plan.ExactKeys { // release 0.4 would misread references to its rows
 			c.Table = t
 		}
@@ -132,14 +132,14 @@ func (f *timedFilter) build(b *building) error {
 
 // tableBefore returns the table of the filter's source, or nil if there is none or if a step between them does more
 // than to filter its rows.
-func (f *timedFilter) tableBefore(b *building) *tables.Table {
+func (f *timedFilter) tableBefore(b *builder) *tables.Table {
 	number := max(0, f.source)
 	for _, s := range slices.Concat(b.stage.sources[number].steps, b.stage.steps) {
 		if s == step(f) {
 			return b.tables[number]
 		}
 		switch s.(type) {
-		case *filter, *source:
+		case *filter, *sourceStep:
 		default:
 			return nil
 		}
@@ -147,11 +147,11 @@ func (f *timedFilter) tableBefore(b *building) *tables.Table {
 	return nil
 }
 
-// keepSource sets the columns for the rows of a source.
-func (f *timedFilter) keepSource(p *stage, c *timed.Config) {
+// keepSourceColumns sets the columns for the rows of a source.
+func (f *timedFilter) keepSourceColumns(s *stage, c *timed.Config) {
 	source := max(0, f.source)
-	from := p.sources[source]
-	c.Names = p.Sources[source].columnTexts(len(from.fields.Paths) + len(from.fields.Meta) + len(from.added))
+	from := s.sources[source]
+	c.Names = s.Sources[source].columnTexts(len(from.fields.Paths) + len(from.fields.Meta) + len(from.added))
 	for column := range c.Names {
 		c.Kept = append(c.Kept, column)
 	}
@@ -163,8 +163,8 @@ func (f *timedFilter) keepSource(p *stage, c *timed.Config) {
 // filterChanges makes a stream with an envelope drop the records that are not changes of rows, such as heartbeats. It
 // is called when all fields that the query reads are known. Deletions are rows if the query can tell them from the
 // other changes.
-func (s *source) filterChanges() {
-	if s.from == nil || s.from.Options == nil || !s.from.Options.Stream {
+func (s *sourceStep) filterChanges() {
+	if s.topic == nil || s.topic.Options == nil || !s.topic.Options.Stream {
 		return
 	}
 	f, operations := &changeFilter{about: "inserted and updated rows"}, `["c", "r", "u"]`

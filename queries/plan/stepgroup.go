@@ -30,9 +30,9 @@ type groupKey struct {
 	written *expr.Expr // the values that the output has in its place; nil unless it has notations
 }
 
-// groupedRows is the step of a relation.Aggregate, with the filter after it. The grouped rows have their columns in the
+// groupStep is the step of a relation.Aggregate, with the filter after it. The grouped rows have their columns in the
 // order of the node.
-type groupedRows struct {
+type groupStep struct {
 	relation.Aggregate
 	names      []string // of the columns of the grouped rows
 	keys       []groupKey
@@ -42,7 +42,7 @@ type groupedRows struct {
 }
 
 func (s *stage) layOutGroups(op relation.Aggregate, n *relation.Node) {
-	g := &groupedRows{Aggregate: op, names: n.Members}
+	g := &groupStep{Aggregate: op, names: n.Members}
 	for _, k := range op.Keys {
 		key := groupKey{Name: k.Name}
 		key.Column, key.value = s.columns.key(k, &g.computed)
@@ -82,7 +82,7 @@ func (s *stage) groupedNames() []string {
 	return s.groups.names
 }
 
-func (g *groupedRows) build(b *building) error {
+func (g *groupStep) build(b *builder) error {
 	w := g.Window
 	var calendar *dataflow.Calendar
 	text := ""
@@ -121,7 +121,7 @@ func (g *groupedRows) build(b *building) error {
 		text += ", having " + g.having.String()
 	}
 	b.add("aggregate", text, op)
-	if b.gathersEarly() {
+	if b.aggregatesDuringBacklog() {
 		b.Gathers = b.last
 	}
 	if g.Window.Endless() {
@@ -132,7 +132,7 @@ func (g *groupedRows) build(b *building) error {
 	if s, ok := op.(valueSpiller); ok && s.SpilledValues().Applies() {
 		b.SpilledValues = append(b.SpilledValues, s.SpilledValues())
 	}
-	g.buildNotations(b)
+	g.buildKeySpellings(b)
 	return nil
 }
 
@@ -142,8 +142,8 @@ type valueSpiller interface {
 }
 
 // operator returns the operator that aggregates the rows and keeps the state of the windows.
-func (g *groupedRows) operator(
-	w *relation.Window, calendar *dataflow.Calendar, b *building,
+func (g *groupStep) operator(
+	w *relation.Window, calendar *dataflow.Calendar, b *builder,
 ) (dataflow.Operator, error) {
 	keys, types := make([]int, len(g.keys)), make([]*codecs.Type, len(g.keys))
 	for i, k := range g.keys {
@@ -162,27 +162,27 @@ func (g *groupedRows) operator(
 	case w.Running:
 		return running.New(running.Config{
 			TTLMs: w.TTLMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.emitsChanges() || b.replacesOnce(), Strict: b.stage.names.StrictSessions,
+			Partitions: b.laneCount, Changes: b.emitsChanges() || b.replacesOnce(), Strict: b.stage.names.StrictSessions,
 			Table: b.stage.rows.OverTables(), Output: b.stage.outputHash(), Starts: b.writesTopic(),
 			OnlyAdds: b.plan.once, Transient: b.plan.once,
 		})
 	case w.SessionMs > 0:
 		return sessions.New(sessions.Config{
 			GapMs: w.SessionMs, Keys: keys, Computed: computed, Types: types, Aggregates: specs, Having: having,
-			Partitions: b.behind, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
+			Partitions: b.laneCount, Changes: b.emitsChanges(), Strict: b.stage.names.StrictSessions,
 			Output: b.stage.outputHash(),
 		})
 	}
-	size, every := lengths(w)
+	size, every := sizeAndSlide(w)
 	return windows.New(windows.Config{
 		SizeMs: size, EveryMs: every, Calendar: calendar, Keys: keys, Types: types, Aggregates: specs,
-		Having: having, Partitions: b.behind, Changes: b.emitsChanges(), Transient: b.plan.once,
+		Having: having, Partitions: b.laneCount, Changes: b.emitsChanges(), Transient: b.plan.once,
 		Output: b.stage.outputHash(),
 	})
 }
 
 // specs returns all that is computed for a group, in the layout of the rows that are grouped.
-func (g *groupedRows) specs(b *building) []aggregates.Spec {
+func (g *groupStep) specs(b *builder) []aggregates.Spec {
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i, a := range g.aggregates {
 		a.Arg, a.By, a.Filter = b.layout.expr(a.Arg), b.layout.expr(a.By), b.layout.expr(a.Filter)
@@ -193,21 +193,21 @@ func (g *groupedRows) specs(b *building) []aggregates.Spec {
 }
 
 // outputHash identifies what the query makes of a grouped row, as far as an edit can change that.
-func (p *stage) outputHash() uint64 {
+func (in *stage) outputHash() uint64 {
 	var text []byte
-	for _, s := range p.selects {
+	for _, s := range in.selects {
 		text = fmt.Appendf(text, "%q = %s\n", s.Name, s.Expr)
 	}
-	if top := p.ranked; top != nil {
+	if top := in.ranked; top != nil {
 		text = append(text, top.title()...)
 	}
 	return codecs.KeyHash(text)
 }
 
-func (g *groupedRows) text(p *stage) []string {
-	lines := []string{"window " + windowText(p.Window) + ", closed " + p.closeText()}
-	if p.Window.Running {
-		lines[0] = p.runningText()
+func (g *groupStep) text(s *stage) []string {
+	lines := []string{"window " + windowText(s.Window) + ", closed " + s.closeText()}
+	if s.Window.Running {
+		lines[0] = s.runningText()
 	}
 	if len(g.keys) > 0 {
 		lines = append(lines, "group by "+strings.Join(g.keyTexts(), ", "))
@@ -220,14 +220,14 @@ func (g *groupedRows) text(p *stage) []string {
 }
 
 // runningText describes when running groups end.
-func (p *stage) runningText() string {
+func (s *stage) runningText() string {
 	switch {
-	case p.rows.OverTables():
+	case s.rows.OverTables():
 		return "groups of the rows that exist"
-	case p.Window.TTLMs == 0:
+	case s.Window.TTLMs == 0:
 		return "running groups, without end"
 	}
-	return windowText(p.Window) + ", ended " + p.closeText()
+	return windowText(s.Window) + ", ended " + s.closeText()
 }
 
 // aggregateText returns an aggregate with its filter in SQL syntax.
@@ -238,25 +238,25 @@ func aggregateText(a *expr.Aggregate) string {
 	return a.String() + " filter (where " + a.Filter.String() + ")"
 }
 
-func (g *groupedRows) aggregateTexts() (texts []string) {
+func (g *groupStep) aggregateTexts() (texts []string) {
 	for i := range g.aggregates {
-		texts = append(texts, memberText(g.aggregates[i].Name)+" = "+aggregateText(&g.aggregates[i]))
+		texts = append(texts, quoteName(g.aggregates[i].Name)+" = "+aggregateText(&g.aggregates[i]))
 	}
 	return texts
 }
 
 // keyTexts returns the names of the keys, with their expressions.
-func (g *groupedRows) keyTexts() []string {
+func (g *groupStep) keyTexts() []string {
 	texts := g.keyNames()
 	for i, k := range g.keys {
 		if k.Text != "" {
-			texts[i] = memberText(k.Name) + " = " + k.Text
+			texts[i] = quoteName(k.Name) + " = " + k.Text
 		}
 	}
 	return texts
 }
 
-func (g *groupedRows) keyNames() []string {
+func (g *groupStep) keyNames() []string {
 	names := make([]string, len(g.keys))
 	for i, k := range g.keys {
 		names[i] = k.Name
@@ -264,8 +264,8 @@ func (g *groupedRows) keyNames() []string {
 	return names
 }
 
-func (g *groupedRows) nodes(p *stage) []explain.Node {
-	nodes := []explain.Node{g.node(p.Sources[0].AllowedLateness)}
+func (g *groupStep) nodes(s *stage) []explain.Node {
+	nodes := []explain.Node{g.node(s.Sources[0].AllowedLateness)}
 	if g.having != nil {
 		nodes = append(nodes, explain.Node{ID: "having", Kind: "filter", Text: g.having.String()})
 	}
@@ -273,7 +273,7 @@ func (g *groupedRows) nodes(p *stage) []explain.Node {
 }
 
 // node describes the groups without "having".
-func (g *groupedRows) node(latenessMs int64) explain.Node {
+func (g *groupStep) node(latenessMs int64) explain.Node {
 	aggregates := make([]map[string]string, len(g.aggregates))
 	for i := range aggregates {
 		aggregates[i] = map[string]string{"as": g.aggregates[i].Name, "text": aggregateText(&g.aggregates[i])}
@@ -283,7 +283,7 @@ func (g *groupedRows) node(latenessMs int64) explain.Node {
 		"allowed_lateness_ms": latenessMs, "group_by": g.keyNames(), "aggregates": aggregates,
 	}
 	w := g.Window
-	size, every := lengths(w)
+	size, every := sizeAndSlide(w)
 	switch {
 	case w.Endless():
 		kind = "running"
@@ -310,12 +310,12 @@ func (g *groupedRows) node(latenessMs int64) explain.Node {
 }
 
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.
-func (b *building) writesTopic() bool { return b.stage.Final && b.plan.WritesTopic() }
+func (b *builder) writesTopic() bool { return b.stage.Final && b.plan.WritesTopic() }
 
-// gathersEarly reports whether the groups can take the rows of tables in whatever order these are read. That is faster
+// aggregatesDuringBacklog reports whether the groups can take the rows of tables in whatever order these are read. That is faster
 // than to keep all changes until the tables are complete. It does not hold for joins other than inner ones, which would
 // pass on rows without their partners, nor for stages, where one change may touch all rows of a join.
-func (b *building) gathersEarly() bool {
+func (b *builder) aggregatesDuringBacklog() bool {
 	if slices.ContainsFunc(b.stage.joins(), func(j *joinStep) bool { return j.Type != relation.Inner }) {
 		return false
 	}
@@ -326,7 +326,7 @@ func (b *building) gathersEarly() bool {
 // rows that exist, so the key can change. Over streams, a row keeps the key with which it was first emitted.
 
 // writtenKeys returns the aggregates that choose these keys.
-func (g *groupedRows) writtenKeys(l layout) (specs []aggregates.Spec) {
+func (g *groupStep) writtenKeys(l layout) (specs []aggregates.Spec) {
 	for i, k := range g.keys {
 		if k.written != nil {
 			s := (&expr.Aggregate{Fn: "min", Arg: l.expr(k.written)}).Spec()
@@ -337,9 +337,9 @@ func (g *groupedRows) writtenKeys(l layout) (specs []aggregates.Spec) {
 	return specs
 }
 
-// buildNotations adds the operator that remembers the emitted keys. It is also there if only final rows are emitted,
+// buildKeySpellings adds the operator that remembers the emitted keys. It is also there if only final rows are emitted,
 // because an edit may change that.
-func (g *groupedRows) buildNotations(b *building) {
+func (g *groupStep) buildKeySpellings(b *builder) {
 	c := stages.NotationsConfig{
 		Compared: temporal.Type{Logical: codecs.LogicalInterval}.Key, Follows: b.stage.rows.OverTables(),
 	}

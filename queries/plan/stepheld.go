@@ -12,17 +12,17 @@ import (
 	"leat/queries/spec"
 )
 
-// heldRows is what the steps have in common that compare a row with earlier ones of the same key. Their operators hold
+// heldStep is what the steps have in common that compare a row with earlier ones of the same key. Their operators hold
 // rows back until the watermark has passed them.
-type heldRows struct {
+type heldStep struct {
 	by       []int      // key columns
 	computed []computed // of these, and of other columns that the operator reads
 	withinMs int64
 	title    string
 }
 
-func (s *stage) layOutHeld(op relation.Held) heldRows {
-	h := heldRows{withinMs: op.WithinMs}
+func (s *stage) layOutHeld(op relation.Held) heldStep {
+	h := heldStep{withinMs: op.WithinMs}
 	var names []string
 	for _, by := range op.By {
 		column, _ := s.columns.key(by, &h.computed)
@@ -34,8 +34,8 @@ func (s *stage) layOutHeld(op relation.Held) heldRows {
 }
 
 // prepare adds the operators that remove late rows and compute columns. computes names these columns.
-func (h *heldRows) prepare(b *building, step, computes string) {
-	if b.behind > 0 {
+func (h *heldStep) prepare(b *builder, step, computes string) {
+	if b.laneCount > 0 {
 		b.add(step, "late rows", held.NewLateFilter(h.withinMs))
 	}
 	if h.computed != nil {
@@ -43,55 +43,55 @@ func (h *heldRows) prepare(b *building, step, computes string) {
 	}
 }
 
-// distinctRows is the step of a relation.Distinct.
-type distinctRows struct{ heldRows }
+// distinctStep is the step of a relation.Distinct.
+type distinctStep struct{ heldStep }
 
-func (d *distinctRows) build(b *building) error {
+func (d *distinctStep) build(b *builder) error {
 	d.prepare(b, "distinct", "key")
 	b.add("distinct", d.title, distinct.New(distinct.Config{
-		By: b.layout.all(d.by), WithinMs: d.withinMs, Partitions: b.behind, Sources: b.lanes[0].sources,
+		By: b.layout.all(d.by), WithinMs: d.withinMs, Partitions: b.laneCount, Sources: b.lanes[0].sources,
 	}))
 	return nil
 }
 
-func (d *distinctRows) nodes(*stage) []explain.Node {
+func (d *distinctStep) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "distinct", Kind: "distinct", Text: d.title}}
 }
 
-func (d *distinctRows) text(p *stage) []string {
-	return []string{"distinct " + d.title + ", judged " + p.closeText()}
+func (d *distinctStep) text(s *stage) []string {
+	return []string{"distinct " + d.title + ", judged " + s.closeText()}
 }
 
-// laggedRows is the step of a relation.Lag.
-type laggedRows struct {
-	heldRows
+// lagStep is the step of a relation.Lag.
+type lagStep struct {
+	heldStep
 	values, columns []int    // see lag.Config
 	members         []string // that rows gain, with their expressions
 }
 
 func (s *stage) layOutLag(op relation.Lag) {
-	l := &laggedRows{heldRows: s.layOutHeld(op.Held)}
+	l := &lagStep{heldStep: s.layOutHeld(op.Held)}
 	for i, as := range op.As {
 		column, e := s.columns.operand(op.Values[i], &l.computed)
 		l.values, l.columns = append(l.values, column), append(l.columns, s.columns.define(as, "lag "+as.Name))
-		l.members = append(l.members, memberText(as.Name)+" = "+e.String())
+		l.members = append(l.members, quoteName(as.Name)+" = "+e.String())
 	}
 	s.steps = append(s.steps, l)
 }
 
-func (l *laggedRows) build(b *building) error {
+func (l *lagStep) build(b *builder) error {
 	l.prepare(b, "lag", "keys and values")
 	b.add("lag", l.title, lag.New(lag.Config{
 		By: b.layout.all(l.by), Values: b.layout.all(l.values), Columns: b.layout.all(l.columns), WithinMs: l.withinMs,
-		Partitions: b.behind, Sources: b.lanes[0].sources,
+		Partitions: b.laneCount, Sources: b.lanes[0].sources,
 	}))
 	return nil
 }
 
-func (l *laggedRows) nodes(*stage) []explain.Node {
+func (l *lagStep) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "lag", Kind: "lag", Text: l.title + ": " + strings.Join(l.members, ", ")}}
 }
 
-func (l *laggedRows) text(p *stage) []string {
-	return append([]string{"lag " + l.title + ", ordered " + p.closeText()}, l.members...)
+func (l *lagStep) text(s *stage) []string {
+	return append([]string{"lag " + l.title + ", ordered " + s.closeText()}, l.members...)
 }

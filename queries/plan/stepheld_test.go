@@ -7,8 +7,8 @@ import (
 	"leat/codecs"
 )
 
-// TestFieldOfAddedMember: a field of a value of the row before is that field, whatever members are added after it.
-func TestFieldOfAddedMember(t *testing.T) {
+// TestNestedFieldOfLagValue: a field of a value of the row before is that field, whatever members are added after it.
+func TestNestedFieldOfLagValue(t *testing.T) {
 	t.Parallel()
 	for _, members := range []string{
 		`"values":{"p":"b"}}`,
@@ -30,9 +30,9 @@ func TestFieldOfAddedMember(t *testing.T) {
 	}
 }
 
-// TestFieldOfAddedMemberAsKey: rows are grouped and compared by that field, and not by the whole value. A query of release
+// TestNestedFieldOfLagValueAsKey: rows are grouped and compared by that field, and not by the whole value. A query of release
 // 0.4 keeps its state, and gets a warning.
-func TestFieldOfAddedMemberAsKey(t *testing.T) {
+func TestNestedFieldOfLagValueAsKey(t *testing.T) {
 	t.Parallel()
 	const lag = `{"name":"q","source":{"topic":"orders"},"lag":{"by":"a","within":"1h","values":{"p":"b"}},`
 	for _, step := range []string{`"group_by":["p.c"],"window":{"tumbling":"1h"}}`, `"distinct":{"by":"p.c","within":"1h"},"select":{"a":"a"}}`} {

@@ -12,10 +12,10 @@ import (
 )
 
 // readStages prepares a source whose rows come from a relation.Union of earlier stages.
-func (s *source) readStages(earlier []*stage) {
+func (s *sourceStep) readStages(earlier []*stage) {
 	union := s.read
 	for _, in := range union.Inputs {
-		s.entries = append(s.entries, earlier[slices.IndexFunc(earlier, func(e *stage) bool { return e.rows == in })])
+		s.inputs = append(s.inputs, earlier[slices.IndexFunc(earlier, func(e *stage) bool { return e.rows == in })])
 	}
 	s.columns.decoded[s.record] = func(path codecs.Path) int {
 		origins, err := union.Origins(path)
@@ -23,7 +23,7 @@ func (s *source) readStages(earlier []*stage) {
 			s.columns.failure.note(err)
 			return 0
 		}
-		return s.take(path, func(entry int, o *stageOutput) int { return o.column(path, origins[entry]) })
+		return s.take(path, func(input int, o *stageOutput) int { return o.column(path, origins[input]) })
 	}
 	if _, latest := relation.Find[relation.Latest](s.rows); latest != nil {
 		s.read = latest
@@ -31,26 +31,26 @@ func (s *source) readStages(earlier []*stage) {
 	if _, timed := relation.Find[relation.TemporalFilter](s.rows); timed != nil && !timed.Inputs[0].IsTable() {
 		number := timed.Key[0] // the filter sets the values of relation.RowNumber
 		s.columns.placed[number.ID] = s.take(number.Path, func(_ int, o *stageOutput) int {
-			return o.pass("row number", derived{name: number.Name})
+			return o.pass("row number", derivedColumn{name: number.Name})
 		})
 	}
 }
 
 // take returns the column of the source that reads one output column of each entry. output chooses these. If the source
 // has no such column yet, it gets one with the name path.
-func (s *source) take(path codecs.Path, output func(entry int, o *stageOutput) int) int {
+func (s *sourceStep) take(path codecs.Path, output func(input int, o *stageOutput) int) int {
 	var columns []int
-	for k, entry := range s.entries {
-		columns = append(columns, output(k, entry.output))
+	for k, input := range s.inputs {
+		columns = append(columns, output(k, input.output))
 	}
-	if at := slices.IndexFunc(s.taken, func(c []int) bool { return slices.Equal(c, columns) }); at >= 0 {
+	if at := slices.IndexFunc(s.inputColumns, func(c []int) bool { return slices.Equal(c, columns) }); at >= 0 {
 		return at
 	}
-	if len(s.taken) == expr.MaxFields {
+	if len(s.inputColumns) == expr.MaxFields {
 		s.columns.failure.note(expr.ErrTooManyFields)
 	}
-	s.taken, s.fields.Paths = append(s.taken, columns), append(s.fields.Paths, path)
-	return len(s.taken) - 1
+	s.inputColumns, s.fields.Paths = append(s.inputColumns, columns), append(s.fields.Paths, path)
+	return len(s.inputColumns) - 1
 }
 
 // lanes are the source partitions whose rows reach a source of a stage, see dataflow.Batch.Lane. There are none after
@@ -62,17 +62,17 @@ type lanes struct {
 
 // unite returns the lanes of a union, and for each entry the lane of the union by its own. A lane never changes: first
 // come those that the query began with, entry by entry, and then the added ones, with the entries taking turns.
-func unite(entries []produced) (all lanes, places [][]int) {
-	for _, e := range entries {
+func unionLanes(inputs []produced) (all lanes, places [][]int) {
+	for _, e := range inputs {
 		all.Began += e.lanes.Began
 	}
 	first := 0
-	for k, e := range entries {
+	for k, e := range inputs {
 		places = append(places, make([]int, e.lanes.Count))
 		for own, source := range e.lanes.sources {
 			lane := first + own
 			if added := own - e.lanes.Began; added >= 0 {
-				lane = all.Began + added*len(entries) + k
+				lane = all.Began + added*len(inputs) + k
 			}
 			all.sources = append(all.sources, make([]int, max(0, lane+1-len(all.sources)))...)
 			all.sources[lane], places[k][own] = source, lane
@@ -84,34 +84,34 @@ func unite(entries []produced) (all lanes, places [][]int) {
 }
 
 // entries returns the outputs of the stages that a source reads.
-func (b *building) entries(s *source) (list []produced) {
-	for _, entry := range s.entries {
-		list = append(list, b.produced[entry])
+func (b *builder) inputs(s *sourceStep) (list []produced) {
+	for _, input := range s.inputs {
+		list = append(list, b.produced[input])
 	}
 	return list
 }
 
 // buildInput adds the operators that bring the rows of other stages to a source.
-func (s *source) buildInput(b *building) {
-	entries, names := b.entries(s), b.stage.Sources[s.number].pathTexts()
-	_, places := unite(entries)
-	var inputs []int
-	for k, e := range entries {
+func (s *sourceStep) buildInput(b *builder) {
+	inputs, names := b.inputs(s), b.stage.Sources[s.number].pathTexts()
+	_, places := unionLanes(inputs)
+	var nodes []int
+	for k, e := range inputs {
 		c := stages.InputConfig{Names: names, Sources: b.total}
-		for _, columns := range s.taken {
+		for _, columns := range s.inputColumns {
 			c.Columns = append(c.Columns, e.columns[columns[k]])
 		}
 		for _, lane := range places[k] {
 			c.Lanes = append(c.Lanes, b.firstLane(s.number)+lane)
 		}
-		inputs = append(inputs, b.Graph.Add("source", "stage "+s.entries[k].Name, stages.NewInput(c), e.node))
+		nodes = append(nodes, b.Graph.Add("source", "stage "+s.inputs[k].Name, stages.NewInput(c), e.node))
 	}
-	b.last = inputs[0]
+	b.last = nodes[0]
 	switch {
 	case s.read.Merges():
-		b.last = b.Graph.Add("union", "in the order of event times", stages.NewMerge(names), inputs...)
-	case len(inputs) > 1:
-		b.last = b.Graph.Add("union", "", stages.Union{}, inputs...)
+		b.last = b.Graph.Add("union", "in the order of event times", stages.NewMerge(names), nodes...)
+	case len(nodes) > 1:
+		b.last = b.Graph.Add("union", "", stages.Union{}, nodes...)
 	}
 	if relation.Is[relation.Latest](s.read) {
 		c := stages.LatestConfig{Keys: b.layout.all(s.key), Names: names}
@@ -126,29 +126,29 @@ func (s *source) buildInput(b *building) {
 }
 
 // stageNames returns what a source reads, for plans.
-func (s *source) stageNames() string {
+func (s *sourceStep) stageNames() string {
 	if s.values != nil {
 		return s.values.title()
 	}
 	var names []string
-	for _, entry := range s.entries {
-		names = append(names, entry.Name)
+	for _, input := range s.inputs {
+		names = append(names, input.Name)
 	}
 	text := "stage " + names[0]
 	if len(names) > 1 {
 		text = "the union of " + strings.Join(names, ", ")
 	}
 	if relation.Is[relation.Latest](s.read) {
-		text += ", " + newestText(s.read.Key)
+		text += ", " + latestRowText(s.read.Key)
 	}
 	return text
 }
 
 // inputNode describes a source of a stage that reads other stages.
-func (s *source) inputNode(p *stage) explain.Node {
-	n := explain.Node{ID: p.sourceID(s.number), Kind: "input", Text: s.stageNames(), Inputs: []string{},
-		Detail: map[string]any{"fields": p.Sources[s.number].pathTexts()}}
-	if len(s.entries) > 1 {
+func (s *sourceStep) inputNode(in *stage) explain.Node {
+	n := explain.Node{ID: in.sourceID(s.number), Kind: "input", Text: s.stageNames(), Inputs: []string{},
+		Detail: map[string]any{"fields": in.Sources[s.number].pathTexts()}}
+	if len(s.inputs) > 1 {
 		n.Kind = "union"
 	}
 	return n

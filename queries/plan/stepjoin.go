@@ -122,19 +122,19 @@ func (j *join) filtersLeft() bool {
 	return !slices.ContainsFunc(j.steps, func(s *joinStep) bool { return !s.Type.Filters() })
 }
 
-func (j *joinStep) build(b *building) error {
+func (j *joinStep) build(b *builder) error {
 	b.last = b.Graph.Add("join", j.title(b.stage), j.operator(b), b.last, b.ends[j.number+1])
 	if b.stage.rows.OverTables() {
 		b.Endless = append(b.Endless, b.last)
 	}
-	b.behind = 0
+	b.laneCount = 0
 	return nil
 }
 
-func (j *joinStep) text(p *stage) []string {
-	text := j.title(p)
-	if !p.rows.OverTables() {
-		text += ", closed " + p.closeText()
+func (j *joinStep) text(s *stage) []string {
+	text := j.title(s)
+	if !s.rows.OverTables() {
+		text += ", closed " + s.closeText()
 	}
 	return []string{text}
 }
@@ -142,7 +142,7 @@ func (j *joinStep) text(p *stage) []string {
 // behind returns column k in the output of join i. A join sets the columns of source i+1 and the bounds of its own
 // windows, and the first join also the columns of source 0. It copies the columns that earlier joins have set, and
 // leaves the others blank.
-func (c *joinColumn) behind(i, k int, tumbling bool) joins.Column {
+func (c *joinColumn) afterJoin(i, k int, tumbling bool) joins.Column {
 	whole := c.side >= 0 && len(c.path.Steps()) == 1
 	switch {
 	case c.side == added || c.side > i+1 || c.hidden && c.side <= i:
@@ -178,15 +178,15 @@ func (j *joinStep) label() string {
 }
 
 // operator returns the operator of the join.
-func (j *joinStep) operator(b *building) dataflow.Operator {
+func (j *joinStep) operator(b *builder) dataflow.Operator {
 	p, partitions, i := b.stage, b.lanes, j.number
 	c := joins.Config{Names: p.ungroupedColumns(), Outer: j.Type.Outer()}
 	c.Existence = map[relation.JoinType]joins.Existence{relation.Semi: joins.Semi, relation.Anti: joins.Anti}[j.Type]
-	for k, column := range arranged(b.layout, 0, j.all.columns) {
+	for k, column := range byPosition(b.layout, 0, j.all.columns) {
 		if column.side >= 0 {
 			column.column = p.sources[column.side].layout.at(column.column)
 		}
-		c.Columns = append(c.Columns, column.behind(i, k, j.Bounds != nil))
+		c.Columns = append(c.Columns, column.afterJoin(i, k, j.Bounds != nil))
 	}
 	if j.filter != nil {
 		filter := b.layout.expr(j.filter)
@@ -251,7 +251,7 @@ func comparisonOf(filter *expr.Expr, columns []joins.Column) *joins.Comparison {
 
 // tableOf returns the table of a source, or nil if it is a stage, or if a later step of the source does more than to
 // filter its rows.
-func (b *building) tableOf(source int) tablejoin.Table {
+func (b *builder) tableOf(source int) tablejoin.Table {
 	for _, s := range b.stage.sources[source].steps {
 		switch s.(type) {
 		case *filter, *earlyFilter:
@@ -277,10 +277,10 @@ func (j *join) names() (names []string) {
 }
 
 // keyText returns the path or the expression that is compared on a side.
-func (j *joinStep) keyText(p *stage, side, key int) (text string, isExpr bool) {
+func (j *joinStep) keyText(s *stage, side, key int) (text string, isExpr bool) {
 	column := j.keys[side][key]
 	if j.number == 0 || side == joins.Right {
-		return p.Sources[j.number+side].columnText(p.sources[j.number+side].layout.at(column))
+		return s.Sources[j.number+side].columnText(s.sources[j.number+side].layout.at(column))
 	}
 	for _, c := range j.computed {
 		if c.column == column {
@@ -290,26 +290,26 @@ func (j *joinStep) keyText(p *stage, side, key int) (text string, isExpr bool) {
 	return expr.PathText(j.all.columns[column].path), false
 }
 
-func (j *joinStep) nodes(p *stage) []explain.Node {
-	left := p.sourceID(0)
+func (j *joinStep) nodes(s *stage) []explain.Node {
+	left := s.sourceID(0)
 	if j.number > 0 {
 		left = j.all.steps[j.number-1].id()
 	}
 	on := make([][2]string, len(j.keys[0]))
 	for k := range on {
 		for side := range on[k] {
-			on[k][side], _ = j.keyText(p, side, k)
+			on[k][side], _ = j.keyText(s, side, k)
 		}
 	}
-	detail := map[string]any{"type": string(j.Type), "on": on, "fields": p.ungroupedColumns()}
-	if !p.rows.OverTables() {
-		detail["dedupe_once"], detail["allowed_lateness_ms"] = j.Once, p.Sources[0].AllowedLateness
+	detail := map[string]any{"type": string(j.Type), "on": on, "fields": s.ungroupedColumns()}
+	if !s.rows.OverTables() {
+		detail["dedupe_once"], detail["allowed_lateness_ms"] = j.Once, s.Sources[0].AllowedLateness
 	}
 	if j.filter != nil {
 		detail["filter"] = j.filter.String()
 	}
 	switch {
-	case p.rows.OverTables():
+	case s.rows.OverTables():
 	case j.Calendar != nil:
 		calendarDetail(j.Calendar, detail)
 	case j.TumblingMs > 0:
@@ -321,19 +321,19 @@ func (j *joinStep) nodes(p *stage) []explain.Node {
 	default:
 		detail["before_ms"], detail["after_ms"] = j.BeforeMs, j.AfterMs
 	}
-	return []explain.Node{{ID: j.id(), Kind: "join", Text: j.title(p), Detail: detail,
-		Inputs: []string{left, p.sourceID(j.number + 1)}}}
+	return []explain.Node{{ID: j.id(), Kind: "join", Text: j.title(s), Detail: detail,
+		Inputs: []string{left, s.sourceID(j.number + 1)}}}
 }
 
 // title describes the join.
-func (j *joinStep) title(p *stage) string {
+func (j *joinStep) title(s *stage) string {
 	var on []string
 	for k := range j.keys[0] {
-		left, isExpr := j.keyText(p, joins.Left, k)
+		left, isExpr := j.keyText(s, joins.Left, k)
 		if j.number == 0 {
 			left = relation.SideText("left", left, isExpr)
 		}
-		right, isExpr := j.keyText(p, joins.Right, k)
+		right, isExpr := j.keyText(s, joins.Right, k)
 		on = append(on, left+" = "+relation.SideText(j.as, right, isExpr))
 	}
 	text := string(j.Type) + " join on " + strings.Join(on, " and ")
@@ -344,7 +344,7 @@ func (j *joinStep) title(p *stage) string {
 		text += " and " + j.filter.String()
 	}
 	switch {
-	case p.rows.OverTables():
+	case s.rows.OverTables():
 	case j.Calendar != nil:
 		text += ", " + calendarText(j.Calendar)
 	case j.TumblingMs > 0:

@@ -17,7 +17,7 @@ type KeyValues = lookupcache.Store
 // lookup is the step of a relation.Lookup.
 type lookup struct {
 	relation.Lookup
-	memberFields
+	nestedFields
 	key      *expr.Expr // over the rows before the lookup
 	number   int        // from 1
 	identity []int      // columns that tell rows of tables apart; nil for streams
@@ -29,50 +29,50 @@ func (s *stage) layOutLookup(op relation.Lookup, n *relation.Node) {
 		l.identity = s.columns.all(n.Key)
 	}
 	l.key = s.columns.expr(op.Key)
-	s.columns.decode(op.As, "lookup "+op.As.Name, &l.memberFields)
+	s.columns.decode(op.As, "lookup "+op.As.Name, &l.nestedFields)
 	s.steps, s.lookups = append(s.steps, l), append(s.lookups, l)
 }
 
-func (p *lookup) build(b *building) error {
-	c := operators.LookupConfig{Key: b.layout.value(p.key), Inner: !p.Left, Columns: b.layout.all(p.columns)}
+func (l *lookup) build(b *builder) error {
+	c := operators.LookupConfig{Key: b.layout.value(l.key), Inner: !l.Left, Columns: b.layout.all(l.columns)}
 	cached := lookupBytes / len(b.plan.Namespaces) / (b.total + 1)
 	for range b.total + 1 {
-		c.Tables = append(c.Tables, lookupcache.New(b.values, p.KV, p.paths, cached))
+		c.Tables = append(c.Tables, lookupcache.New(b.values, l.KV, l.paths, cached))
 	}
 	if !b.stage.rows.OverTables() {
-		b.add("lookup", p.title(), operators.NewLookup(c))
+		b.add("lookup", l.title(), operators.NewLookup(c))
 		return nil
 	}
 	width := len(b.stage.ungroupedColumns())
-	b.add("lookup", p.title(), tables.NewLookup(c, b.layout.all(p.identity), b.stage.unnests, width))
+	b.add("lookup", l.title(), tables.NewLookup(c, b.layout.all(l.identity), b.stage.unnests, width))
 	b.Endless = append(b.Endless, b.last)
 	return nil
 }
 
-func (p *lookup) text(*stage) []string { return []string{"look up " + p.title()} }
+func (l *lookup) text(*stage) []string { return []string{"look up " + l.title()} }
 
-func (p *lookup) kind() string {
-	if p.Left {
+func (l *lookup) kind() string {
+	if l.Left {
 		return "left"
 	}
 	return "inner"
 }
 
-func (p *lookup) title() string {
-	return fmt.Sprintf("%s in kv %s as %s, %s", p.key.String(), p.KV, memberText(p.As.Name), p.kind())
+func (l *lookup) title() string {
+	return fmt.Sprintf("%s in kv %s as %s, %s", l.key.String(), l.KV, quoteName(l.As.Name), l.kind())
 }
 
-func (p *lookup) nodes(*stage) []explain.Node {
+func (l *lookup) nodes(*stage) []explain.Node {
 	id := "lookup"
-	if p.number > 1 {
-		id += fmt.Sprint(p.number)
+	if l.number > 1 {
+		id += fmt.Sprint(l.number)
 	}
-	fields := make([]string, len(p.paths))
-	for i, path := range p.paths {
-		fields[i] = p.As.Path.Concat(path).String()
+	fields := make([]string, len(l.paths))
+	for i, path := range l.paths {
+		fields[i] = l.As.Path.Concat(path).String()
 	}
-	return []explain.Node{{ID: id, Kind: "lookup", Text: p.title(), Detail: map[string]any{
-		"kv": p.KV, "key": p.key.String(), "as": p.As.Name, "type": p.kind(), "fields": fields,
+	return []explain.Node{{ID: id, Kind: "lookup", Text: l.title(), Detail: map[string]any{
+		"kv": l.KV, "key": l.key.String(), "as": l.As.Name, "type": l.kind(), "fields": fields,
 	}}}
 }
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestLookupBound is what Compile makes of lookups: names, columns and problems.
-func TestLookupBound(t *testing.T) {
+// TestLookupColumns is what Compile makes of lookups: names, columns and problems.
+func TestLookupColumns(t *testing.T) {
 	t.Parallel()
 	plan, _, problems := Names{Topics: specTopics{}}.Compile(context.Background(), []byte(`{"name":"q","source":{"topic":"flights","event_time":"t"},"lookup":{"kv":"airports","key":"o","as":"airport"},"filter":"airport.size > x and airport.name in [\"a\", \"b\"] and has(airport.name) and airport.name startsWith y",
 		"group_by":["airport.name","z"],"window":{"tumbling":5},"aggregate":[{"fn":"sum","field":"airport.size","filter":[{"field":"airport.b","op":"exists"}]},{"fn":"max_by","field":"w","by":"airport[\"c d\"]"}]}`))

@@ -21,17 +21,17 @@ const stepRows = "rows"
 // use. So a stage without "select" and groups decodes and keeps only those fields.
 type stageOutput struct {
 	*stage
-	passed   []int          // columns of the batches of the stage, by output column
-	computed []derived      // columns that the stage adds to its batches at the end
-	named    map[string]int // columns of computed, by what they stand for
+	passed   []int           // columns of the batches of the stage, by output column
+	computed []derivedColumn // columns that the stage adds to its batches at the end
+	named    map[string]int  // columns of computed, by what they stand for
 }
 
 // derived is a column of a stage's batches with one value that is computed, or with a whole row.
-type derived struct {
+type derivedColumn struct {
 	column  int
-	name    string     // of the member, for messages
-	value   *expr.Expr // nil = missing; in a whole row, the record to which members are added
-	members []member   // of a whole row
+	name    string        // of the member, for messages
+	value   *expr.Expr    // nil = missing; in a whole row, the record to which members are added
+	members []outputField // of a whole row
 }
 
 // newStageOutput returns the output of a stage. All members of "select" are computed, so that whether a row fails does
@@ -39,13 +39,13 @@ type derived struct {
 func newStageOutput(s *stage) *stageOutput {
 	o := &stageOutput{stage: s, named: map[string]int{}}
 	for _, m := range s.selects {
-		o.compute(codecs.MemberPath(m.Name).String(), derived{name: m.Name, value: m.Expr})
+		o.compute(codecs.MemberPath(m.Name).String(), derivedColumn{name: m.Name, value: m.Expr})
 	}
 	return o
 }
 
 // compute returns the column of the batches with the values of d. Calls with the same what get the same column.
-func (o *stageOutput) compute(what string, d derived) int {
+func (o *stageOutput) compute(what string, d derivedColumn) int {
 	if d.value != nil && d.members == nil {
 		if column, is := d.value.IsField(); is {
 			return column
@@ -60,7 +60,7 @@ func (o *stageOutput) compute(what string, d derived) int {
 }
 
 // pass is like compute, and returns the output column.
-func (o *stageOutput) pass(what string, d derived) int { return o.passColumn(o.compute(what, d)) }
+func (o *stageOutput) pass(what string, d derivedColumn) int { return o.passColumn(o.compute(what, d)) }
 
 // passColumn returns the output column for a column of the batches.
 func (o *stageOutput) passColumn(column int) int {
@@ -81,44 +81,44 @@ func (o *stageOutput) column(path codecs.Path, from relation.Origin) int {
 		return o.passColumn(o.key[from.Index])
 	case relation.FromNumber:
 		number := expr.Literal(codecs.IntValue(int64(from.Index)))
-		return o.pass("number "+number.String(), derived{name: relation.UnionEntry, value: number})
+		return o.pass("number "+number.String(), derivedColumn{name: relation.UnionEntry, value: number})
 	case relation.FromRow:
 		return o.pass("row", o.wholeRow())
 	case relation.FromNothing:
 		return o.missing()
 	case relation.FromError:
-		return o.lacking(path)
+		return o.absentField(path)
 	}
 	what, name := path.String(), expr.PathText(path)
 	if from.Cast != codecs.NoLogical {
 		name += " as " + from.Cast.String()
 		what = name
 	}
-	return o.pass(what, derived{name: name, value: o.columns.expr(from.Value)})
+	return o.pass(what, derivedColumn{name: name, value: o.columns.expr(from.Value)})
 }
 
 // missing returns the output column that has no value in any row.
-func (o *stageOutput) missing() int { return o.pass("missing", derived{name: "(missing)"}) }
+func (o *stageOutput) missing() int { return o.pass("missing", derivedColumn{name: "(missing)"}) }
 
 // lacking returns the output column for a field that the stage cannot have. If it passes on the rows of other stages,
 // these get such a column too. Nothing reads it there, but the rows that release 0.4 has stored include it.
-func (o *stageOutput) lacking(path codecs.Path) int {
+func (o *stageOutput) absentField(path codecs.Path) int {
 	record, within := o.rows.Resolve(path).Split()
 	for _, from := range o.sources {
-		for i := 0; from.record == record && i < len(from.entries); i++ {
-			from.entries[i].output.lacking(within)
+		for i := 0; from.record == record && i < len(from.inputs); i++ {
+			from.inputs[i].output.absentField(within)
 		}
 	}
 	return o.missing()
 }
 
 // wholeRow returns how a whole output row is put together.
-func (o *stageOutput) wholeRow() derived {
+func (o *stageOutput) wholeRow() derivedColumn {
 	if o.rows.Members != nil {
-		return derived{name: "(row)", members: o.members(o.rows.Members)}
+		return derivedColumn{name: "(row)", members: o.members(o.rows.Members)}
 	}
 	record := expr.Column(o.record(), "the row", expr.KindOther)
-	return derived{name: "(row)", value: record, members: o.members(o.rows.Added())}
+	return derivedColumn{name: "(row)", value: record, members: o.members(o.rows.Added())}
 }
 
 // storedNames returns a name for each output column, which stays the same as long as the column means the same. The
@@ -130,7 +130,7 @@ func (o *stageOutput) storedNames() (names []string) {
 		before, l = o.ungroupedColumns(), o.layout
 	}
 	for _, column := range o.passed {
-		if i := slices.IndexFunc(o.computed, func(d derived) bool { return d.column == column }); i >= 0 {
+		if i := slices.IndexFunc(o.computed, func(d derivedColumn) bool { return d.column == column }); i >= 0 {
 			names = append(names, o.computed[i].name)
 		} else if o.rows.RanksStream() {
 			names = append(names, fmt.Sprint("column ", l.at(column)))
@@ -142,7 +142,7 @@ func (o *stageOutput) storedNames() (names []string) {
 }
 
 // operator returns the column as operators compute it.
-func (d *derived) operator(l layout) operators.Computed {
+func (d *derivedColumn) operator(l layout) operators.Computed {
 	var value dataflow.Expr = stages.Missing{}
 	if d.value != nil {
 		value = stages.Member{Name: d.name, Expr: l.value(d.value)}
@@ -164,7 +164,7 @@ type produced struct {
 	lanes   lanes
 }
 
-func (o *stageOutput) build(b *building) error {
+func (o *stageOutput) build(b *builder) error {
 	var computed []operators.Computed
 	for i := range o.computed {
 		computed = append(computed, o.computed[i].operator(b.layout))
@@ -196,7 +196,7 @@ func (o *stageOutput) build(b *building) error {
 }
 
 // latest adds the operator that keeps the newest row of each key, and returns the places of its columns.
-func (b *building) latest(name string, c stages.LatestConfig) (places []int) {
+func (b *builder) latest(name string, c stages.LatestConfig) (places []int) {
 	b.add(name, "the newest row of each key", stages.NewLatest(c))
 	b.Endless = append(b.Endless, b.last)
 	for i := range c.Columns {

@@ -15,9 +15,9 @@ import (
 	"leat/queries/spec"
 )
 
-// overRows is the step of a relation.Over. Its stage has one source, which reads other stages. So the columns of the
+// overStep is the step of a relation.Over. Its stage has one source, which reads other stages. So the columns of the
 // calls follow all that the rows have before the step.
-type overRows struct {
+type overStep struct {
 	id        string
 	input     *relation.Node
 	key       []int // of a table
@@ -40,7 +40,7 @@ type overCall struct {
 }
 
 func (s *stage) layOutOver(op relation.Over, n *relation.Node) {
-	o := &overRows{input: n.Inputs[0]}
+	o := &overStep{input: n.Inputs[0]}
 	if o.input.IsTable() {
 		o.key = s.columns.all(o.input.Key)
 	} else {
@@ -82,7 +82,7 @@ func (s *stage) layOutOver(op relation.Over, n *relation.Node) {
 
 // furthest adds a call for the furthest value that a bound has had up to the current row, and returns its column. The
 // rows with null in the order get a partition of their own, so that their bound stays null.
-func (o *overRows) furthest(bound *expr.Expr, in *columns) *expr.Expr {
+func (o *overStep) furthest(bound *expr.Expr, in *columns) *expr.Expr {
 	if o.calls == nil {
 		o.partition = append(slices.Clip(o.partition), o.order[0].rank.NullTest())
 	}
@@ -95,7 +95,7 @@ func (o *overRows) furthest(bound *expr.Expr, in *columns) *expr.Expr {
 	return expr.Column(c.column, bound.String(), expr.KindAny)
 }
 
-func (s *stage) addOver(o *overRows) {
+func (s *stage) addOver(o *overStep) {
 	o.id, s.overs, s.steps = "over", append(s.overs, o), append(s.steps, o)
 	if len(s.overs) > 1 {
 		o.id = fmt.Sprint("over_", len(s.overs))
@@ -103,7 +103,7 @@ func (s *stage) addOver(o *overRows) {
 }
 
 // aheadMs returns how far event time has to move on after a row of a stream until its frames are complete.
-func (o *overRows) aheadMs() (ms int64) {
+func (o *overStep) aheadMs() (ms int64) {
 	for _, c := range o.calls {
 		if end := c.Frame.End; !o.input.IsTable() && c.HasFrame() && end.Kind == relation.Following {
 			ms = max(ms, end.Offset)
@@ -113,15 +113,15 @@ func (o *overRows) aheadMs() (ms int64) {
 }
 
 // inputNames returns the names of the columns that the rows have before the step.
-func (o *overRows) inputNames(s *stage) []string {
+func (o *overStep) inputNames(s *stage) []string {
 	return slices.Clip(s.ungroupedColumns()[:s.layout.at(o.calls[0].column)])
 }
 
-func (o *overRows) build(b *building) error {
+func (o *overStep) build(b *builder) error {
 	c := over.Config{Names: o.inputNames(b.stage)}
 	if o.input.Order == relation.Partitioned {
 		b.add("over", "in the order of event times", stages.NewMerge(c.Names))
-		b.behind = 0
+		b.laneCount = 0
 	}
 	for _, e := range o.partition {
 		c.Partition = append(c.Partition, b.layout.value(e))
@@ -205,7 +205,7 @@ func exprTexts(list []*expr.Expr) (texts []string) {
 }
 
 // title describes the partitions and their order.
-func (o *overRows) title() string {
+func (o *overStep) title() string {
 	var order []string
 	for i, k := range o.order {
 		order = append(order, k.rank.String())
@@ -252,10 +252,10 @@ func (c *overCall) frameText() string {
 		bounds[1], [...]string{"", " exclude current row", " exclude group", " exclude ties"}[c.Frame.Exclude])
 }
 
-func (o *overRows) members() (lines []string) {
+func (o *overStep) members() (lines []string) {
 	for i := range o.calls {
 		c := &o.calls[i]
-		lines = append(lines, memberText(c.Name)+" = "+c.callText())
+		lines = append(lines, quoteName(c.Name)+" = "+c.callText())
 		if c.HasFrame() {
 			lines[i] += " " + c.frameText()
 		}
@@ -263,10 +263,10 @@ func (o *overRows) members() (lines []string) {
 	return lines
 }
 
-func (o *overRows) nodes(*stage) []explain.Node {
+func (o *overStep) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: o.id, Kind: "over", Text: o.title() + ": " + strings.Join(o.members(), ", ")}}
 }
 
-func (o *overRows) text(*stage) []string {
+func (o *overStep) text(*stage) []string {
 	return append([]string{"over " + o.title()}, o.members()...)
 }

@@ -19,7 +19,7 @@ import (
 // of a record has the members of a row. Its key has the identity of the row, and its stamp the event time.
 
 // buildResults adds the operators that turn the records of a result log into the rows of a stream or of a table.
-func (s *source) buildResults(b *building) error {
+func (s *sourceStep) buildResults(b *builder) error {
 	from := &b.stage.Sources[s.number]
 	if c := from.resultKeys(); c.Parts != nil || c.Whole >= 0 {
 		b.add("decode", "keys", operators.NewResultKeys(c))
@@ -31,7 +31,7 @@ func (s *source) buildResults(b *building) error {
 	times := operators.NewEventTime(c)
 	b.Times = append(b.Times, times)
 	b.add("event_time", "of the rows", times)
-	return s.buildOwn(b)
+	return s.buildSubsteps(b)
 }
 
 // resultKeys says which columns come from the keys of the records.
@@ -64,8 +64,8 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 	return c
 }
 
-// ofResults adapts the table of a source to the records that operators.ResultKeys makes.
-func (s *Source) ofResults(c *tables.Config) {
+// configureResultsTable adapts the table of a source to the records that operators.ResultKeys makes.
+func (s *Source) configureResultsTable(c *tables.Config) {
 	c.Keys, c.KeyPaths = []int{s.resultKeys().Whole}, nil
 	c.FromRecordKey, c.ByRecord, c.Withdrawable, c.Rewritten = false, false, false, false
 }

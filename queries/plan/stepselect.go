@@ -16,7 +16,7 @@ import (
 )
 
 // member is one member of an output row.
-type member struct {
+type outputField struct {
 	Name string
 	Expr *expr.Expr // over the rows of the source, the joined rows or the grouped ones
 }
@@ -28,7 +28,7 @@ func (s *stage) layOutOutput(op relation.Project) {
 		s.beginRanking(top)
 	}
 	for _, o := range op.Outputs {
-		s.selects = append(s.selects, member{o.Name, s.columns.expr(o.Expr)})
+		s.selects = append(s.selects, outputField{o.Name, s.columns.expr(o.Expr)})
 	}
 	switch {
 	case op.Outputs != nil || s.groups != nil || !s.Final: // the readers of a stage say what they need
@@ -41,12 +41,12 @@ func (s *stage) layOutOutput(op relation.Project) {
 	if s.groups != nil || s.rows.OverTables() {
 		s.key = s.columns.all(s.rows.Selected().Key)
 	}
-	var last step = &outputRows{stage: s}
+	var last step = &resultStep{stage: s}
 	if !s.Final {
 		s.output = newStageOutput(s)
 		last = s.output
 	} else if s.rows.Changes == relation.Retract {
-		last = &outputRows{s, s.rows.FixedMembers()}
+		last = &resultStep{s, s.rows.FixedMembers()}
 	}
 	if s.ranked != nil {
 		s.ranked.layOutOrder()
@@ -65,9 +65,9 @@ func (s *stage) value(path codecs.Path, at relation.Position) *expr.Expr {
 }
 
 // members returns some members of the output rows.
-func (s *stage) members(names []string) (list []member) {
+func (s *stage) members(names []string) (list []outputField) {
 	for _, name := range names {
-		list = append(list, member{name, s.value(codecs.MemberPath(name), nil)})
+		list = append(list, outputField{name, s.value(codecs.MemberPath(name), nil)})
 	}
 	return list
 }
@@ -84,20 +84,20 @@ func (s *stage) record() int {
 // passesRecords reports whether the whole output rows are the records as the log has them.
 func (s *stage) passesRecords() bool {
 	from := s.sources[0]
-	return from.from != nil && from.fields.Format == nil && !from.from.Debezium && s.join == nil && !s.unnests &&
+	return from.topic != nil && from.fields.Format == nil && !from.topic.Debezium && s.join == nil && !s.unnests &&
 		!s.rows.OverTables() && s.rows.Added() == nil && s.extension == nil
 }
 
-// outputRows is the step that makes the output rows.
-type outputRows struct {
+// resultStep is the step that makes the output rows.
+type resultStep struct {
 	*stage
 	fixed []bool // see relation.Node.FixedMembers; nil if no row is retracted
 }
 
-func (o *outputRows) build(b *building) error {
+func (o *resultStep) build(b *builder) error {
 	p := b.stage
 	o.buildConsolidator(b)
-	project := operators.NewProject(o.keepKeysApart(b.plan, o.resultMembers(b.layout)), b.total)
+	project := operators.NewProject(o.makeKeysPrintable(b.plan, o.resultMembers(b.layout)), b.total)
 	// The key of a record begins with the start of the window or with null, see output.GroupOf.
 	switch rows, key := o.rows, b.layout.all(o.key); {
 	case rows.Windowed:
@@ -131,36 +131,36 @@ func (o *outputRows) build(b *building) error {
 	return nil
 }
 
-func (o *outputRows) nodes(p *stage) []explain.Node {
-	return append(p.selectNodes(), explain.Node{ID: stepResults, Kind: "results", Text: "emit " + p.emitText()})
+func (o *resultStep) nodes(s *stage) []explain.Node {
+	return append(s.selectNodes(), explain.Node{ID: stepResults, Kind: "results", Text: "emit " + s.emitText()})
 }
 
 // selectNodes returns the node of "select", if the stage has one.
-func (p *stage) selectNodes() []explain.Node {
-	if p.selects == nil {
+func (in *stage) selectNodes() []explain.Node {
+	if in.selects == nil {
 		return nil
 	}
-	outputs := make([]map[string]string, len(p.selects))
-	for i, s := range p.selects {
+	outputs := make([]map[string]string, len(in.selects))
+	for i, s := range in.selects {
 		outputs[i] = map[string]string{"as": s.Name, "text": s.Expr.String()}
 	}
-	return []explain.Node{{ID: "select", Kind: "project", Text: strings.Join(p.selectLines(), ", "),
+	return []explain.Node{{ID: "select", Kind: "project", Text: strings.Join(in.selectLines(), ", "),
 		Detail: map[string]any{"members": outputs}}}
 }
 
-func (o *outputRows) text(p *stage) []string {
-	return append([]string{"emit " + p.emitText()}, p.selectLines()...)
+func (o *resultStep) text(s *stage) []string {
+	return append([]string{"emit " + s.emitText()}, s.selectLines()...)
 }
 
-func (p *stage) selectLines() (lines []string) {
-	for _, s := range p.selects {
-		lines = append(lines, memberText(s.Name)+" = "+s.Expr.String())
+func (in *stage) selectLines() (lines []string) {
+	for _, s := range in.selects {
+		lines = append(lines, quoteName(s.Name)+" = "+s.Expr.String())
 	}
 	return lines
 }
 
 // resultMembers returns the members of the output rows, none for whole records.
-func (o *outputRows) resultMembers(l layout) []operators.Member {
+func (o *resultStep) resultMembers(l layout) []operators.Member {
 	list := l.members(o.selects)
 	if list == nil {
 		for i, name := range o.groupedNames() {
@@ -170,50 +170,50 @@ func (o *outputRows) resultMembers(l layout) []operators.Member {
 	return list
 }
 
-func (p *stage) selectText() string {
-	if p.selects == nil {
+func (s *stage) selectText() string {
+	if s.selects == nil {
 		return "*"
 	}
-	texts := make([]string, len(p.selects))
-	for i, o := range p.selects {
+	texts := make([]string, len(s.selects))
+	for i, o := range s.selects {
 		texts[i] = o.Name + "=" + o.Expr.String()
 	}
 	return strings.Join(texts, ", ")
 }
 
-func (p *stage) emitText() string {
-	if p.rows.OverTables() {
-		return p.changesText()
+func (s *stage) emitText() string {
+	if s.rows.OverTables() {
+		return s.changesText()
 	}
 	when := "once a window"
-	if p.Window != nil && p.Window.Running {
+	if s.Window != nil && s.Window.Running {
 		when = "once a group, when it ends"
 	}
-	if p.EveryMs > 0 {
-		when = "changes every " + spec.FormatDuration(p.EveryMs) + " and " + when
-	} else if p.rows.IsTable() {
+	if s.EveryMs > 0 {
+		when = "changes every " + spec.FormatDuration(s.EveryMs) + " and " + when
+	} else if s.rows.IsTable() {
 		when = "changes and " + when
 	}
-	if top := p.ranked; top != nil && p.Window != nil {
+	if top := s.ranked; top != nil && s.Window != nil {
 		when += ", " + top.title()
 	}
-	if p.rows.Changes == relation.Retract {
+	if s.rows.Changes == relation.Retract {
 		when += ", and withdraw what no longer holds"
 	}
 	switch {
-	case p.Window != nil && p.selects == nil:
-		return when + ": " + strings.Join(p.groupedNames(), ", ")
-	case p.Window != nil:
+	case s.Window != nil && s.selects == nil:
+		return when + ": " + strings.Join(s.groupedNames(), ", ")
+	case s.Window != nil:
 		return when
-	case p.join != nil && !p.join.filtersLeft():
+	case s.join != nil && !s.join.filtersLeft():
 		return "each joined row"
-	case p.selects == nil && p.with != nil:
+	case s.selects == nil && s.with != nil:
 		var with []string
-		for _, m := range p.with {
-			with = append(with, memberText(m.Name))
+		for _, m := range s.with {
+			with = append(with, quoteName(m.Name))
 		}
 		return "the record with " + strings.Join(with, ", ")
-	case p.selects == nil:
+	case s.selects == nil:
 		return "the record"
 	}
 	return "each row"
@@ -227,8 +227,8 @@ func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 	return recordkey.Printable(v), err
 }
 
-// keepKeysApart makes the members of the results printable if their type is that of key() or decoded_key().
-func (o *outputRows) keepKeysApart(p *Plan, members []operators.Member) []operators.Member {
+// makeKeysPrintable makes the members of the results printable if their type is that of key() or decoded_key().
+func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []operators.Member {
 	readsKeys := func(s Source) bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
 	if o.names.Records06 || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
 		return members
@@ -247,7 +247,7 @@ func (o *outputRows) keepKeysApart(p *Plan, members []operators.Member) []operat
 const consolidatorNumber = 253
 
 // buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.
-func (o *outputRows) buildConsolidator(b *building) {
+func (o *resultStep) buildConsolidator(b *builder) {
 	if !o.rows.OverTables() || o.rows.Consolidated {
 		return
 	}

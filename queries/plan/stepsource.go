@@ -16,22 +16,22 @@ import (
 )
 
 // source is the step that reads a topic or the output of stages, with the fields that its stage uses.
-type source struct {
+type sourceStep struct {
 	rows   *relation.Node    // the relation.Source
 	read   *relation.Node    // the rows that it gets: a relation.Scan, Values, Union or Latest
 	record relation.ColumnID // of these rows
 	number int               // in its stage
 
-	from      *sourcebind.Source // without columns; nil if it reads stages or constants
+	topic     *sourcebind.Source // without columns; nil if it reads stages or constants
 	index     int                // in Plan.Sources
 	versioned bool               // it is the table on the right side of a stream's join
 
 	values *constants // nil unless it reads them
 
-	entries  []*stage     // that it reads; nil for a topic and for constants
-	taken    [][]int      // by column, then by entry: the output column
-	compared []*expr.Expr // the values of the key of a relation.Latest, with one notation for equal times
-	key      []int        // columns of the key, if the rows of stages are a table
+	inputs       []*stage     // that it reads; nil for a topic and for constants
+	inputColumns [][]int      // by column, then by entry: the output column
+	compared     []*expr.Expr // the values of the key of a relation.Latest, with one notation for equal times
+	key          []int        // columns of the key, if the rows of stages are a table
 
 	columns   *columns
 	fields    expr.Fields  // has the paths and the attributes that are read
@@ -47,16 +47,16 @@ type source struct {
 }
 
 // newSource returns the step of a relation.Source, without any columns. earlier are the stages that it may read.
-func newSource(rows *relation.Node, number int, earlier []*stage, failure *layoutFailure) *source {
+func newSource(rows *relation.Node, number int, earlier []*stage, failure *layoutFailure) *sourceStep {
 	chain := rows.Chain()
-	s := &source{rows: rows, read: chain[len(chain)-1], number: number, eventTime: -1}
+	s := &sourceStep{rows: rows, read: chain[len(chain)-1], number: number, eventTime: -1}
 	s.record = s.read.Resolve(codecs.Path{})
 	s.columns = newColumns(failure, func(_ codecs.Path, name string) int {
 		s.added = append(s.added, name)
 		return addedBase + len(s.added) - 1
 	})
 	if scan, is := s.read.Op.(relation.Scan); is {
-		s.from, s.fields, s.columns.decoded[s.record] = scan.From.(*sourcebind.Source), *scan.Fields, s.field
+		s.topic, s.fields, s.columns.decoded[s.record] = scan.From.(*sourcebind.Source), *scan.Fields, s.field
 	} else if values, is := s.read.Op.(relation.Values); is {
 		s.readValues(values)
 	} else {
@@ -66,21 +66,21 @@ func newSource(rows *relation.Node, number int, earlier []*stage, failure *layou
 }
 
 // field returns the column with a field of the records.
-func (s *source) field(path codecs.Path) int {
+func (s *sourceStep) field(path codecs.Path) int {
 	column, err := s.fields.Column(path)
 	s.columns.failure.note(err)
 	return column
 }
 
 // parse returns an expression over the records that the plan adds itself.
-func (s *source) parse(text string) *expr.Expr {
+func (s *sourceStep) parse(text string) *expr.Expr {
 	e, err := expr.Parse(text, &s.fields)
 	s.columns.failure.note(err)
 	return e
 }
 
 // layOutKeyAndFilter lays out the nodes of the source that come before a relation.Unnest.
-func (s *source) layOutKeyAndFilter(names *Names) {
+func (s *sourceStep) layOutKeyAndFilter(names *Names) {
 	rest, keyed := s.layOutAsTable(), s.rows
 	for _, n := range rest {
 		if relation.Is[relation.Unnest](n) || relation.Is[relation.Expand](n) {
@@ -88,7 +88,7 @@ func (s *source) layOutKeyAndFilter(names *Names) {
 		}
 	}
 	switch {
-	case s.from == nil && s.rows.OverTables():
+	case s.topic == nil && s.rows.OverTables():
 		s.key = s.columns.all(keyed.Key)
 		for i := 0; relation.Is[relation.Latest](s.read) && i < len(s.key); i++ {
 			s.compared = append(s.compared, s.columns.expr(s.read.KeyValue(s.read.Key[i])).Key())
@@ -102,15 +102,15 @@ func (s *source) layOutKeyAndFilter(names *Names) {
 }
 
 // describe returns the source with the positions of its columns.
-func (s *source) describe() Source {
-	d, l := Source{isStage: s.from == nil}, s.layout
+func (s *sourceStep) describe() Source {
+	d, l := Source{isStage: s.topic == nil}, s.layout
 	d.AllowedLateness = s.rows.Op.(relation.Source).LatenessMs
-	if s.from != nil {
-		d.Source = *s.from
+	if s.topic != nil {
+		d.Source = *s.topic
 	}
-	d.SetColumns(arranged(l, 0, s.fields.Paths), arranged(l, len(s.fields.Paths), s.fields.Meta))
+	d.SetColumns(byPosition(l, 0, s.fields.Paths), byPosition(l, len(s.fields.Paths), s.fields.Meta))
 	d.packedPaths = s.packedPaths()
-	d.EventTime, d.isTable, d.gained = l.at(s.eventTime), s.table != nil || s.versioned, map[int]string{}
+	d.EventTime, d.isTable, d.addedNames = l.at(s.eventTime), s.table != nil || s.versioned, map[int]string{}
 	for i := range d.Meta {
 		d.Meta[i].Field = l.at(d.Meta[i].Field)
 	}
@@ -120,36 +120,36 @@ func (s *source) describe() Source {
 		d.computed[l.at(c.column)] = c.expr.String()
 	}
 	if s.values != nil {
-		d.gained[l.at(s.values.serial)] = relation.Serial
+		d.addedNames[l.at(s.values.serial)] = relation.Serial
 	}
-	for _, own := range s.ownSteps() {
+	for _, own := range s.substeps() {
 		switch own := own.(type) {
 		case *table:
 			for _, c := range own.computed {
-				d.gained[l.at(c.column)] = c.expr.String()
+				d.addedNames[l.at(c.column)] = c.expr.String()
 			}
 		case *asTable:
-			d.gained[l.at(own.serial)] = relation.Serial
+			d.addedNames[l.at(own.serial)] = relation.Serial
 		case *expand:
-			d.gained[l.at(own.operand)], d.gained[l.at(own.ordinal)] = "(unnested)", "(ordinal)"
+			d.addedNames[l.at(own.operand)], d.addedNames[l.at(own.ordinal)] = "(unnested)", "(ordinal)"
 			for _, column := range own.columns {
-				d.gained[l.at(column)] = "(element)"
+				d.addedNames[l.at(column)] = "(element)"
 			}
 		case *unnest:
 			if own.Index != nil {
-				d.gained[l.at(own.index)] = own.Index.Name
+				d.addedNames[l.at(own.index)] = own.Index.Name
 			}
-			d.gained[l.at(own.whole)] = "the row"
+			d.addedNames[l.at(own.whole)] = "the row"
 			for i, column := range own.columns {
-				d.gained[l.at(column)] = own.As.Path.Concat(own.paths[i]).String()
+				d.addedNames[l.at(column)] = own.As.Path.Concat(own.paths[i]).String()
 			}
 		}
 	}
 	return d
 }
 
-// ownSteps returns the steps of the source with that of its table.
-func (s *source) ownSteps() []step {
+// substeps returns the steps of the source with that of its table.
+func (s *sourceStep) substeps() []step {
 	if s.table == nil {
 		return s.steps
 	}
@@ -157,35 +157,35 @@ func (s *source) ownSteps() []step {
 }
 
 // sourceID returns the ID of the step that reads a source.
-func (p *stage) sourceID(source int) string {
+func (s *stage) sourceID(source int) string {
 	switch {
-	case len(p.Sources) == 1:
+	case len(s.Sources) == 1:
 		return "source"
 	case source < 2:
 		return [...]string{"left", "right"}[source]
 	}
-	return "source_" + p.join.steps[source-1].label()
+	return "source_" + s.join.steps[source-1].label()
 }
 
-func (s *source) build(b *building) (err error) {
+func (s *sourceStep) build(b *builder) (err error) {
 	b.layout = s.layout
 	switch {
-	case s.from != nil:
+	case s.topic != nil:
 		err = s.buildTopic(b)
 	case s.values != nil:
 		s.buildValues(b)
-		err = s.buildOwn(b)
+		err = s.buildSubsteps(b)
 	default:
 		s.buildInput(b)
-		err = s.buildOwn(b)
+		err = s.buildSubsteps(b)
 	}
 	b.ends = append(b.ends, b.last)
 	b.last, b.layout = b.ends[0], b.stage.layout
 	return err
 }
 
-func (s *source) buildOwn(b *building) error {
-	for _, own := range s.ownSteps() {
+func (s *sourceStep) buildSubsteps(b *builder) error {
+	for _, own := range s.substeps() {
 		if err := own.build(b); err != nil {
 			return err
 		}
@@ -195,7 +195,7 @@ func (s *source) buildOwn(b *building) error {
 
 // buildTopic adds the operators that turn the records of the source into rows with event times. Its partitions are
 // numbered after those of the earlier sources.
-func (s *source) buildTopic(b *building) error {
+func (s *sourceStep) buildTopic(b *builder) error {
 	from, first, partitions := &b.stage.Sources[s.number], len(b.Times), b.lanes[s.number].Count
 	decoders := make([]codecs.Decoder, b.total)
 	for i := range partitions {
@@ -226,7 +226,7 @@ func (s *source) buildTopic(b *building) error {
 	} else if from.isTable {
 		s.buildVersions(b, first)
 	}
-	err := s.buildOwn(b)
+	err := s.buildSubsteps(b)
 	if s.table == nil {
 		s.buildTimes(b, partitions)
 	}
@@ -234,7 +234,7 @@ func (s *source) buildTopic(b *building) error {
 }
 
 // buildTimes adds the operators that give the rows their event times.
-func (s *source) buildTimes(b *building, partitions int) {
+func (s *sourceStep) buildTimes(b *builder, partitions int) {
 	from := &b.stage.Sources[s.number]
 	if t := s.computedAt(s.eventTime); t != nil {
 		b.add("event_time", from.timeName(), operators.NewCompute(s.layout.computed([]computed{*t})))
@@ -249,7 +249,7 @@ func (s *source) buildTimes(b *building, partitions int) {
 }
 
 // computedAt returns the computed column with a number, nil if that column is something else.
-func (s *source) computedAt(column int) *computed {
+func (s *sourceStep) computedAt(column int) *computed {
 	if i := slices.IndexFunc(s.computed, func(c computed) bool { return c.column == column }); i >= 0 {
 		return &s.computed[i]
 	}
@@ -257,28 +257,28 @@ func (s *source) computedAt(column int) *computed {
 }
 
 // computedKeys returns the computed columns that a join compares.
-func (s *source) computedKeys() []computed {
+func (s *sourceStep) computedKeys() []computed {
 	return slices.DeleteFunc(slices.Clone(s.computed), func(c computed) bool { return c.column == s.eventTime })
 }
 
-func (s *source) text(p *stage) []string {
-	from := &p.Sources[s.number]
+func (s *sourceStep) text(in *stage) []string {
+	from := &in.Sources[s.number]
 	if from.Writer != nil {
 		return from.resultLines()
 	}
 	lines := []string{"read topic " + from.Topic + " from " + from.startText() + from.untilText()}
-	if s.from == nil {
+	if s.topic == nil {
 		lines[0] = "read " + s.stageNames()
 	}
 	if from.Format != nil {
 		lines = append(lines, "format: "+from.Format.String())
 	}
-	for _, own := range s.ownSteps() {
-		for _, n := range own.nodes(p) {
+	for _, own := range s.substeps() {
+		for _, n := range own.nodes(in) {
 			lines = append(lines, n.ID+": "+n.Text)
 		}
 	}
-	if s.from != nil {
+	if s.topic != nil {
 		lines = append(lines, "event time: "+from.timeText())
 	}
 	if from.IdleTimeout > 0 {
@@ -293,13 +293,13 @@ func (s *source) text(p *stage) []string {
 	return lines
 }
 
-func (s *source) nodes(p *stage) []explain.Node {
-	node := p.Sources[s.number].node(p.sourceID(s.number))
-	if s.from == nil {
-		node = s.inputNode(p)
+func (s *sourceStep) nodes(in *stage) []explain.Node {
+	node := in.Sources[s.number].node(in.sourceID(s.number))
+	if s.topic == nil {
+		node = s.inputNode(in)
 	}
-	for _, own := range s.ownSteps() {
-		for _, n := range own.nodes(p) {
+	for _, own := range s.substeps() {
+		for _, n := range own.nodes(in) {
 			node.Detail[n.ID] = n.Text
 		}
 	}

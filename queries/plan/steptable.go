@@ -32,30 +32,30 @@ type table struct {
 }
 
 // layOutTable lays out a relation.Scan of a table. as03 says that the state has the columns of release 0.3.
-func (s *source) layOutTable(as03 bool) {
+func (s *sourceStep) layOutTable(as03 bool) {
 	t := &table{number: s.number, key: s.read.Key}
-	if s.from.Writer != nil {
+	if s.topic.Writer != nil {
 		s.field(codecs.MemberPath(rowformat.WholeIdentity))
 	}
 	for _, c := range t.key {
 		column, e := s.columns.operand(relation.Output{Column: c, Expr: s.read.KeyValue(c)}, &t.computed)
 		s.columns.placed[c.ID], t.keys = column, append(t.keys, column)
 		key := e.Key()
-		if d := s.from.SQLTable; d != nil {
+		if d := s.topic.SQLTable; d != nil {
 			key = cmp.Or(d.ComparedKey(c.Path, column), key)
 		}
 		// The database keeps the values of its primary key apart, and the keys of the records spell them.
-		if key != e && !s.from.ByPrimaryKey {
+		if key != e && !s.topic.ByPrimaryKey {
 			column = s.columns.add(codecs.MemberPath(c.Name), "key of "+e.String())
 			t.computed = append(t.computed, computed{column, key})
 		}
 		t.compared = append(t.compared, column)
 	}
-	if as03 && !s.from.Debezium && len(t.key) == 1 && t.key[0].IsField() {
+	if as03 && !s.topic.Debezium && len(t.key) == 1 && t.key[0].IsField() {
 		// Nothing reads this column, but the stored rows have it.
 		s.parse(lower.RecordKey)
 	}
-	if s.from.Debezium {
+	if s.topic.Debezium {
 		s.field(debezium.Op) // see stage.records
 		for _, c := range t.key {
 			if c.IsField() {
@@ -66,7 +66,7 @@ func (s *source) layOutTable(as03 bool) {
 	s.table = t
 }
 
-func (t *table) build(b *building) error {
+func (t *table) build(b *builder) error {
 	from := &b.stage.Sources[t.number]
 	c := tables.Config{
 		Keys: b.layout.all(t.compared), Before: b.layout.all(t.before), Computed: b.layout.computed(t.computed),
@@ -95,7 +95,7 @@ func (t *table) build(b *building) error {
 		}
 	}
 	if from.Writer != nil {
-		from.ofResults(&c)
+		from.configureResultsTable(&c)
 	}
 	op := tables.New(c)
 	for p := range c.Partitions {
@@ -104,12 +104,12 @@ func (t *table) build(b *building) error {
 	b.tables[t.number] = op
 	b.add("table", t.title(), op)
 	b.Endless = append(b.Endless, b.last)
-	b.behind = 0
+	b.laneCount = 0
 	return nil
 }
 
 // readsOnlyRecordKey reports whether the key of a row depends on nothing but key().
-func (t *table) readsOnlyRecordKey(from *source) bool {
+func (t *table) readsOnlyRecordKey(from *sourceStep) bool {
 	read := slices.Clone(t.keys)
 	for _, c := range t.computed {
 		read = append(slices.DeleteFunc(read, func(column int) bool { return column == c.column }), c.expr.Columns()...)
@@ -125,9 +125,9 @@ func (t *table) nodes(*stage) []explain.Node {
 
 func (t *table) text(*stage) []string { return nil } // see source.text
 
-func (t *table) title() string { return newestText(t.key) }
+func (t *table) title() string { return latestRowText(t.key) }
 
-func newestText(key []relation.Column) string {
+func latestRowText(key []relation.Column) string {
 	names := make([]string, len(key))
 	for i, c := range key {
 		names[i] = c.Name
@@ -136,24 +136,24 @@ func newestText(key []relation.Column) string {
 }
 
 // changesText describes what a query over tables emits.
-func (p *stage) changesText() string {
+func (s *stage) changesText() string {
 	text := "the rows that are new, and withdraw those that are gone"
-	if top := p.ranked; top != nil {
+	if top := s.ranked; top != nil {
 		text += ", of " + top.title()
 	}
-	if p.EveryMs > 0 {
-		text += ", every " + spec.FormatDuration(p.EveryMs)
+	if s.EveryMs > 0 {
+		text += ", every " + spec.FormatDuration(s.EveryMs)
 	}
 	return text
 }
 
 // records describes the records of a source that is a table of either kind.
-func (p *stage) records(source int) tables.Records {
-	from := &p.Sources[source]
+func (s *stage) records(source int) tables.Records {
+	from := &s.Sources[source]
 	r := tables.Records{
 		Topic: from.Topic, Paths: from.Paths, Op: -1, Rows: from.DecoderOf, Envelopes: from.EnvelopeDecoder,
 		KeyFormat: from.KeyFormat, Flat: !from.Debezium || from.Options != nil && from.Options.Flat,
-		Keys06: p.names.Records06,
+		Keys06: s.names.Records06,
 	}
 	if r.OfSource = from.Described != nil; r.OfSource {
 		return r
@@ -163,7 +163,7 @@ func (p *stage) records(source int) tables.Records {
 	}
 	// A query that reads the mark of deleted rows decides itself what becomes of them.
 	member := codecs.Step{Member: debezium.DeletedMember}
-	r.Rewritten = !slices.ContainsFunc(from.Paths, func(p codecs.Path) bool { return slices.Contains(p.Steps(), member) })
+	r.Rewritten = !slices.ContainsFunc(from.Paths, func(s codecs.Path) bool { return slices.Contains(s.Steps(), member) })
 	if d := from.SQLTable; d != nil { // the rows of a table must not depend on the columns that a statement reads
 		c := d.ColumnAt(codecs.NewPath(member))
 		r.Rewritten = c == nil || c.Inferred || d.HasSchema
@@ -201,7 +201,7 @@ func (s *Source) hasKafkaTimes() bool {
 }
 
 // buildVersions adds the operator that reads the records of the table in a stream's join.
-func (s *source) buildVersions(b *building, first int) {
+func (s *sourceStep) buildVersions(b *builder, first int) {
 	from, keys := &b.stage.Sources[s.number], s.layout.all(b.stage.join.keysOf(s.number))
 	c := tables.VersionsConfig{
 		Records: b.stage.records(s.number), Keys: keys, KeyPaths: from.pathsAt(keys),

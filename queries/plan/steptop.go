@@ -15,8 +15,8 @@ import (
 	"leat/queries/spec"
 )
 
-// rankedRows is the step of a relation.TopN.
-type rankedRows struct {
+// topStep is the step of a relation.TopN.
+type topStep struct {
 	*stage
 	relation.TopN
 	windows *relation.Window // in which it ranks rows that are not grouped; nil if there are none
@@ -27,7 +27,7 @@ type rankedRows struct {
 // beginRanking adds the columns that the operator sets in the rows of a stream, so that "select" can read them.
 func (s *stage) beginRanking(op relation.TopN) {
 	w, _ := relation.Find[relation.Windows](s.rows)
-	r := &rankedRows{stage: s, TopN: op, windows: w.Window}
+	r := &topStep{stage: s, TopN: op, windows: w.Window}
 	s.ranked, s.storesRows = r, s.storesRows || w.Window != nil || op.TTLMs > 0
 	switch {
 	case w.Window != nil:
@@ -42,7 +42,7 @@ func (s *stage) beginRanking(op relation.TopN) {
 }
 
 // layOutOrder finds the values by which rows are ranked, in the rows before "select".
-func (r *rankedRows) layOutOrder() {
+func (r *topStep) layOutOrder() {
 	for _, c := range r.By {
 		r.by = append(r.by, r.value(c.Path, r.At).Rank())
 	}
@@ -61,10 +61,10 @@ func (s *stage) rankedWindow() *relation.Window {
 }
 
 // title describes the ranking.
-func (r *rankedRows) title() string {
+func (r *topStep) title() string {
 	var by, per []string
 	for i, f := range r.By {
-		by = append(by, memberText(f.Name))
+		by = append(by, quoteName(f.Name))
 		if f.Descending {
 			by[i] = "-" + by[i]
 		}
@@ -73,7 +73,7 @@ func (r *rankedRows) title() string {
 		}
 	}
 	for _, f := range r.Per {
-		per = append(per, memberText(f.Name))
+		per = append(per, quoteName(f.Name))
 	}
 	text := fmt.Sprint("the first ", r.N)
 	if r.Offset > 0 {
@@ -97,9 +97,9 @@ func (r *rankedRows) title() string {
 }
 
 // extent says which rows of a ranking are kept.
-func (r *rankedRows) extent() *top.Config { return &top.Config{N: r.N, Offset: r.Offset, Ties: r.Ties} }
+func (r *topStep) extent() *top.Config { return &top.Config{N: r.N, Offset: r.Offset, Ties: r.Ties} }
 
-func (r *rankedRows) build(b *building) error {
+func (r *topStep) build(b *builder) error {
 	added := b.layout.all(r.added)
 	c := *r.extent()
 	if r.groups != nil {
@@ -119,7 +119,7 @@ func (r *rankedRows) build(b *building) error {
 	case r.windows != nil:
 		op, endless = r.buildWindows(b, c), false
 	case r.rows.RanksStream():
-		if r.TTLMs > 0 && b.behind > 0 {
+		if r.TTLMs > 0 && b.laneCount > 0 {
 			b.add("top", "in the order of event times", stages.NewMerge(r.ungroupedColumns()[:added[0]]))
 		}
 		op = top.NewStream(top.StreamConfig{Config: c, Identity: added, TTLMs: r.TTLMs, Names: r.ungroupedColumns()})
@@ -143,10 +143,10 @@ func (r *rankedRows) build(b *building) error {
 }
 
 // buildWindows assigns the rows of a stream to windows, and returns the operator that ranks them.
-func (r *rankedRows) buildWindows(b *building, ranking top.Config) *top.Windows {
+func (r *topStep) buildWindows(b *builder, ranking top.Config) *top.Windows {
 	start, end := r.added[0], r.added[1]
 	c := top.WindowsConfig{Config: ranking, Start: b.layout.at(start), End: b.layout.at(end), Names: r.ungroupedColumns()}
-	c.SizeMs, c.EveryMs = lengths(r.windows)
+	c.SizeMs, c.EveryMs = sizeAndSlide(r.windows)
 	c.Calendar = b.assignWindows(r.windows)
 	readsBounds := func(e *expr.Expr) bool {
 		return slices.Contains(e.Columns(), start) || slices.Contains(e.Columns(), end)
@@ -160,12 +160,12 @@ func (r *rankedRows) buildWindows(b *building, ranking top.Config) *top.Windows 
 	return top.NewWindows(c)
 }
 
-func (r *rankedRows) nodes(*stage) []explain.Node {
+func (r *topStep) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "top", Kind: "top", Text: r.title()}}
 }
 
-func (r *rankedRows) text(p *stage) []string {
-	if r.output == nil && p.Window != nil {
+func (r *topStep) text(s *stage) []string {
+	if r.output == nil && s.Window != nil {
 		return nil // see stage.emitText
 	}
 	return []string{"keep " + r.title()}

@@ -16,8 +16,8 @@ import (
 // unnest is the step of a relation.Unnest.
 type unnest struct {
 	relation.Unnest
-	memberFields  // of an element
-	source        *source
+	nestedFields  // of an element
+	source        *sourceStep
 	array         int // column of the arrays
 	record, whole int // columns of the whole record and the whole row; -1 if they are not used
 	index         int // column; -1 = none
@@ -27,17 +27,17 @@ type unnest struct {
 	condition *expr.Expr // nil = all rows pass
 }
 
-func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
+func (s *sourceStep) layOutUnnest(op relation.Unnest, n *relation.Node) {
 	u, row := &unnest{Unnest: op, source: s, record: -1, whole: -1, index: -1}, codecs.Path{}
 	if earlier := len(s.unnests()); earlier > 0 {
 		u.suffix = fmt.Sprint("_", earlier+1)
 	}
 	u.array, _ = s.columns.expr(op.Array).IsField()
-	u.kept = s.usedLater()
+	u.kept = s.columnsUsedLater()
 	if op.Index != nil {
 		u.index = s.columns.define(*op.Index, "index"+u.suffix)
 	}
-	s.columns.decode(op.As, "unnest"+u.suffix, &u.memberFields)
+	s.columns.decode(op.As, "unnest"+u.suffix, &u.nestedFields)
 	s.columns.decoded[n.Resolve(row)] = func(codecs.Path) int {
 		u.record = s.columns.of(n.Inputs[0].Resolve(row))
 		u.whole = s.columns.add(row, "unnest"+u.suffix)
@@ -48,7 +48,7 @@ func (s *source) layOutUnnest(op relation.Unnest, n *relation.Node) {
 }
 
 // unnests returns the unnest steps of the source, outermost first.
-func (s *source) unnests() (list []*unnest) {
+func (s *sourceStep) unnests() (list []*unnest) {
 	for _, own := range s.steps {
 		if u, is := own.(*unnest); is {
 			list = append(list, u)
@@ -57,8 +57,8 @@ func (s *source) unnests() (list []*unnest) {
 	return list
 }
 
-func (u *unnest) build(b *building) error {
-	c := u.source.unnestConfig(b, &memberFields{paths: u.elementPaths(), columns: u.columns})
+func (u *unnest) build(b *builder) error {
+	c := u.source.unnestConfig(b, &nestedFields{paths: u.elementPaths(), columns: u.columns})
 	c.ArrayDecoder = u.arrayDecoder
 	c.Array, c.Record, c.Whole = b.layout.at(u.array), b.layout.at(u.record), b.layout.at(u.whole)
 	c.As, c.KeepEmpty, c.Renumber = u.As.Name, u.KeepEmpty, u.Renumber
@@ -76,10 +76,10 @@ func (u *unnest) build(b *building) error {
 }
 
 // unnestConfig returns the settings for decoding some fields of the elements of arrays.
-func (s *source) unnestConfig(b *building, element *memberFields) operators.UnnestConfig {
+func (s *sourceStep) unnestConfig(b *builder, element *nestedFields) operators.UnnestConfig {
 	c := operators.UnnestConfig{
 		Columns: b.layout.all(element.columns), Record: -1, Whole: -1,
-		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.rows.OverTables() && s.entries != nil,
+		Elements: make([]operators.Elements, b.total+1), Timed: !b.stage.rows.OverTables() && s.inputs != nil,
 	}
 	sources := b.lanes[s.number].sources
 	if s.rows.Order != relation.Partitioned {
@@ -92,9 +92,9 @@ func (s *source) unnestConfig(b *building, element *memberFields) operators.Unne
 }
 
 func (u *unnest) title() string {
-	text := u.Path.String() + " as " + memberText(u.As.Name)
+	text := u.Path.String() + " as " + quoteName(u.As.Name)
 	if u.Index != nil && !u.Index.Hidden {
-		text += ", index " + memberText(u.Index.Name)
+		text += ", index " + quoteName(u.Index.Name)
 	}
 	if u.KeepEmpty {
 		text += ", keep empty"
@@ -114,8 +114,8 @@ func (u *unnest) text(*stage) []string { return nil } // see source.text
 // expand is the step of a relation.Expand. The rows of a stream stay in their partitions, and so have the limits of
 // operators.Unnest. Those of a table are queued, and may be any number.
 type expand struct {
-	memberFields     // of an element
-	source           *source
+	nestedFields     // of an element
+	source           *sourceStep
 	value            *expr.Expr // the array or the count
 	counts           bool
 	operand, ordinal int        // columns
@@ -123,25 +123,25 @@ type expand struct {
 	kept             func() []int
 }
 
-func (s *source) layOutExpand(op relation.Expand) {
+func (s *sourceStep) layOutExpand(op relation.Expand) {
 	e, operand := &expand{source: s, counts: op.Array.Tree == nil}, relation.Output{Expr: op.Array}
 	if e.counts {
 		operand.Expr = op.Count
 	}
 	e.operand, e.value = s.columns.operand(operand, &e.computed)
-	e.kept = s.usedLater()
+	e.kept = s.columnsUsedLater()
 	e.ordinal = s.columns.define(op.Ordinal, "ordinal")
-	s.columns.decode(op.Element, "element", &e.memberFields)
+	s.columns.decode(op.Element, "element", &e.nestedFields)
 	s.steps = append(s.steps, e)
 }
 
-func (e *expand) build(b *building) error {
+func (e *expand) build(b *builder) error {
 	if e.computed != nil {
 		b.add("unnest", e.value.String(), operators.NewCompute(b.layout.computed(e.computed)))
 	}
 	operand, kept := b.layout.at(e.operand), e.kept()
 	if !e.source.rows.OverTables() {
-		c := e.source.unnestConfig(b, &e.memberFields)
+		c := e.source.unnestConfig(b, &e.nestedFields)
 		c.Array, c.Counts, c.DropsArray = operand, e.counts, !slices.Contains(kept, e.operand)
 		c.Index = &operators.UnnestIndex{Column: b.layout.at(e.ordinal), First: 1}
 		b.add("unnest", e.title(), operators.NewUnnest(c))

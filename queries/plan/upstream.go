@@ -126,7 +126,7 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 	case u.bound == firstInGroup && isSession(w):
 		watermark = min(watermark, oldest)
 	case u.bound == firstInGroup:
-		size, every := lengths(w)
+		size, every := sizeAndSlide(w)
 		calendar := calendarOperator(w.Calendar, every)
 		_, start := windows.TumblingWindow(calendar.At(watermark).Minus(size), every)
 		watermark = calendar.Begin(start)

@@ -63,11 +63,11 @@ func (n Names) linter(p *Plan) *lint.Linter {
 		}
 		for _, from := range s.sources {
 			source := p.lintSource(s, from)
-			for _, entry := range from.entries {
-				source.From = append(source.From, l.Stages[slices.Index(p.stages, entry)])
+			for _, input := range from.inputs {
+				source.From = append(source.From, l.Stages[slices.Index(p.stages, input)])
 			}
 			described.Sources = append(described.Sources, source)
-			if from.from != nil {
+			if from.topic != nil {
 				l.Sources = append(l.Sources, source)
 			}
 		}
@@ -77,13 +77,13 @@ func (n Names) linter(p *Plan) *lint.Linter {
 }
 
 // lintSource describes a source of stage in, except for the stages that it reads.
-func (p *Plan) lintSource(in *stage, from *source) *lint.Source {
+func (p *Plan) lintSource(in *stage, from *sourceStep) *lint.Source {
 	d := &lint.Source{Awaited: from.awaited, Versioned: from.versioned, TTLMs: in.tableTTL(from.number)}
 	if from.number > 0 {
 		kind := in.join.steps[from.number-1].Type
 		d.DropsUnmatched = kind == relation.Inner || kind == relation.Semi
 	}
-	if from.from == nil {
+	if from.topic == nil {
 		return d
 	}
 	s := &p.Sources[from.index]
@@ -112,17 +112,17 @@ func (s *stage) awaitedEvent() string {
 
 // NoticeMistakes warns where a new query does not seem to match the records of its topics.
 func (n Names) NoticeMistakes(ctx context.Context, p *Plan) spec.Warnings {
-	return n.linter(p).NoticeMistakes(ctx)
+	return n.linter(p).CheckNewQuery(ctx)
 }
 
 // NoticeChanges returns the warnings about a running query that come and go as its topics grow.
 func (n Names) NoticeChanges(ctx context.Context, p *Plan) spec.Warnings {
-	return n.linter(p).NoticeChanges(ctx)
+	return n.linter(p).CheckRunningQuery(ctx)
 }
 
 // NoticeNames warns about names, values and times that the query expects and the given records lack.
 func (p *Plan) NoticeNames(ctx context.Context, given func(topic string) []log.Record) spec.Warnings {
-	return Names{}.linter(p).NoticeNames(ctx, given)
+	return Names{}.linter(p).CheckRecords(ctx, given)
 }
 
 // ExpectsKinds reports whether NoticeValues can return warnings.
@@ -131,7 +131,7 @@ func (p *Plan) ExpectsKinds() bool { return Names{}.linter(p).ExpectsKinds() }
 // NoticeValues warns about the kinds of values in the newest records. Unless settled is true, later records may change
 // the warnings. n needs Topics and Records.
 func (n Names) NoticeValues(ctx context.Context, p *Plan) (warnings spec.Warnings, settled bool) {
-	return n.linter(p).NoticeValues(ctx)
+	return n.linter(p).CheckValueKinds(ctx)
 }
 
 // InfersFloats reports whether NoticeRounding can return warnings.
@@ -140,7 +140,7 @@ func (p *Plan) InfersFloats() bool { return Names{}.linter(p).InfersFloats() }
 // NoticeRounding warns about columns that were inferred as floats and round some numbers. added is the largest number
 // of records that any partition has received since the last call. n needs Topics and Records.
 func (n Names) NoticeRounding(ctx context.Context, p *Plan, added int64) spec.Warnings {
-	return n.linter(p).NoticeRounding(ctx, added)
+	return n.linter(p).CheckRounding(ctx, added)
 }
 
 // TableGaps finds the stream joins whose table has no valid rows at the event times of the stream. n needs Topics and
@@ -159,7 +159,7 @@ func (n Names) WriterWarnings(ctx context.Context, writer *Plan) spec.Warnings {
 
 // MissingBeginnings warns about each table that would lack rows if the query began now.
 func (p *Plan) MissingBeginnings(topics Topics, records output.Reader) spec.Warnings {
-	return Names{Topics: topics, Records: records}.linter(p).MissingBeginnings()
+	return Names{Topics: topics, Records: records}.linter(p).MissingRows()
 }
 
 // MissingVersions warns about each table in as_of whose history may be incomplete.

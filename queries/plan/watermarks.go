@@ -14,7 +14,7 @@ func (s *stage) waits() bool { return s.join != nil && !s.rows.OverTables() || s
 
 func (s *stage) waitsBesideJoins() bool {
 	return s.Window != nil && !s.Window.Endless() || s.storesRows ||
-		slices.ContainsFunc(s.sources, func(from *source) bool { return from.read.Merges() })
+		slices.ContainsFunc(s.sources, func(from *sourceStep) bool { return from.read.Merges() })
 }
 
 // Waits reports whether rows wait for the watermark, and by how much at most it has to move on after a row, in ms.
@@ -75,11 +75,11 @@ func (p *Plan) HasOnlyInnerJoins() bool {
 }
 
 // tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
-func (p *stage) tableTTL(source int) (ms int64) {
-	if p.rows.OverTables() || !p.sources[source].versioned {
+func (s *stage) tableTTL(source int) (ms int64) {
+	if s.rows.OverTables() || !s.sources[source].versioned {
 		return 0
 	}
-	return p.join.steps[source-1].BeforeMs
+	return s.join.steps[source-1].BeforeMs
 }
 
 // FollowsLogTime reports whether the watermark of the source follows from append times alone. A partition without

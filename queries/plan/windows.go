@@ -59,7 +59,7 @@ func calendarDetail(c *relation.Calendar, detail map[string]any) {
 }
 
 // lengths returns the size of tumbling and hopping windows, and the time between their starts.
-func lengths(w *relation.Window) (size, every int64) {
+func sizeAndSlide(w *relation.Window) (size, every int64) {
 	if w.HoppingMs > 0 {
 		return w.HoppingMs, w.EveryMs
 	}
@@ -70,8 +70,8 @@ func lengths(w *relation.Window) (size, every int64) {
 func isSession(w *relation.Window) bool { return w.SessionMs > 0 || w.Running }
 
 // assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.
-func (b *building) assignWindows(w *relation.Window) *dataflow.Calendar {
-	size, every := lengths(w)
+func (b *builder) assignWindows(w *relation.Window) *dataflow.Calendar {
+	size, every := sizeAndSlide(w)
 	calendar := calendarOperator(w.Calendar, every)
 	switch {
 	case calendar != nil:
@@ -96,7 +96,7 @@ func windowText(w *relation.Window) string {
 	case w.Calendar != nil:
 		return calendarText(w.Calendar)
 	}
-	size, every := lengths(w)
+	size, every := sizeAndSlide(w)
 	if every == size {
 		return "tumbling " + spec.FormatDuration(size)
 	}

@@ -91,18 +91,18 @@ func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (
 		if s.Final {
 			warnings = append(warnings, l.idleWarnings(query)...)
 		}
-		warnings = append(warnings, l.staticWarnings(s, query)...)
+		warnings = append(warnings, l.emptyStaticWarnings(s, query)...)
 		warnings = append(warnings, l.watermarkWarnings(ctx, s, query, remedy)...)
 	}
-	return append(warnings, silenceWarnings(l.Query)...)
+	return append(warnings, unemittedGroupWarnings(l.Query)...)
 }
 
 // RecordWarnings returns the warnings about a new plan that follow from the records of its topics.
 func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
 	if l.Records == nil {
-		return l.NoticeMistakes(ctx)
+		return l.CheckNewQuery(ctx)
 	}
-	return slices.Concat(l.NoticeMistakes(ctx), l.MissingBeginnings(), l.delayWarnings(ctx))
+	return slices.Concat(l.CheckNewQuery(ctx), l.MissingRows(), l.delayWarnings(ctx))
 }
 
 func (l *Linter) subject() advice.Subject {
@@ -118,8 +118,8 @@ func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
 	return warnings
 }
 
-// staticWarnings warns about static sides of joins whose files have not been loaded yet.
-func (l *Linter) staticWarnings(in *Stage, query advice.Subject) (warnings spec.Warnings) {
+// emptyStaticWarnings warns about static sides of joins whose files have not been loaded yet.
+func (l *Linter) emptyStaticWarnings(in *Stage, query advice.Subject) (warnings spec.Warnings) {
 	for _, s := range in.Sources {
 		empty := s.Source != nil && s.Static && !l.Limited
 		for p := int32(0); empty && p < s.Info.Partitions; p++ {
@@ -150,8 +150,8 @@ func (l *Linter) idleWarnings(query advice.Subject) spec.Warnings {
 	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}
 }
 
-// silenceWarnings warns about running groups that are written late, or never.
-func silenceWarnings(q *lower.Query) spec.Warnings {
+// unemittedGroupWarnings warns about running groups that are written late, or never.
+func unemittedGroupWarnings(q *lower.Query) spec.Warnings {
 	const changesToSee = `"emit": "changes" writes the current rows`
 	switch {
 	case !q.Running() || q.Rows.IsTable() || q.Topics()[0].UntilEnd:

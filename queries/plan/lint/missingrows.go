@@ -11,9 +11,9 @@ import (
 	"leat/queries/spec"
 )
 
-// MissingBeginnings returns a warning for each table that lacks rows if it is read from its start now. Compaction loses
+// MissingRows returns a warning for each table that lacks rows if it is read from its start now. Compaction loses
 // no rows, and leaves the first offset of a partition as it is.
-func (l *Linter) MissingBeginnings() (warnings spec.Warnings) {
+func (l *Linter) MissingRows() (warnings spec.Warnings) {
 	const missing = "so the table lacks the rows that have not changed since"
 	for _, s := range l.Sources {
 		ttl := s.TTLMs
@@ -73,7 +73,7 @@ func (l *Linter) isCompacted(name string) bool {
 	return false
 }
 
-// missingResults returns the warnings of MissingBeginnings for a source that reads another query.
+// missingResults returns the warnings of MissingRows for a source that reads another query.
 func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
 	w := s.Writer
 	at, err := l.Topics.Partition(s.Topic, 0)

@@ -27,7 +27,7 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	for k := 0; k < len(l.Sinks) && q == l.Query && i == 0 && q.Rows.Members == nil; k++ {
 		for _, n := range l.Sinks[k].Needs {
 			if !slices.Contains(q.Rows.Added(), n.Value.Str) {
-				s.Needs = append(s.Needs, sample.Need{Member: n.Value.Str, Option: needing(n)})
+				s.Needs = append(s.Needs, sample.Need{Member: n.Value.Str, Option: sinkOptionOf(n)})
 				s.Members = rowformat.ColumnNames(l.Row)
 			}
 		}
@@ -35,8 +35,8 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	return s
 }
 
-// needing returns the name of the member of "sink" that contains a node.
-func needing(n *spec.Node) string {
+// sinkOptionOf returns the name of the member of "sink" that contains a node.
+func sinkOptionOf(n *spec.Node) string {
 	for n.Parent.Parent.Parent != nil {
 		n = n.Parent
 	}
@@ -55,9 +55,9 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 	return list
 }
 
-// NoticeMistakes returns the warnings about a new query that does not seem to fit what its topics have. Without
+// CheckNewQuery returns the warnings about a new query that does not seem to fit what its topics have. Without
 // l.Records, they follow from the kinds of the topics alone.
-func (l *Linter) NoticeMistakes(ctx context.Context) (warnings spec.Warnings) {
+func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
 			warnings = append(warnings, text)
@@ -75,13 +75,13 @@ func (l *Linter) NoticeMistakes(ctx context.Context) (warnings spec.Warnings) {
 	if l.Records == nil {
 		return warnings
 	}
-	values, _ := l.noticeValues(ctx, l.reader().Last, true)
+	values, _ := l.checkValueKinds(ctx, l.reader().Last, true)
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader().Outer, true)))
 }
 
-// NoticeChanges returns the warnings about a running query that come and go as its topics grow: its TableGaps, and
+// CheckRunningQuery returns the warnings about a running query that come and go as its topics grow: its TableGaps, and
 // those about the newest changes of the sources with an envelope, such as a column that has been renamed.
-func (l *Linter) NoticeChanges(ctx context.Context) (warnings spec.Warnings) {
+func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
 			warnings = append(warnings, topic.Changes(ctx, l.reader(), false)...)
@@ -90,8 +90,8 @@ func (l *Linter) NoticeChanges(ctx context.Context) (warnings spec.Warnings) {
 	return append(warnings, gapWarnings(l.TableGaps(ctx))...)
 }
 
-// NoticeNames returns warnings about names, values and times that the query expects and the given records do not have.
-func (l *Linter) NoticeNames(ctx context.Context, given func(topic string) []log.Record) (warnings spec.Warnings) {
+// CheckRecords returns warnings about names, values and times that the query expects and the given records do not have.
+func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []log.Record) (warnings spec.Warnings) {
 	records := func(topic string) (values [][]byte) {
 		for _, r := range given(topic) {
 			values = append(values, r.Value)
@@ -103,25 +103,25 @@ func (l *Linter) NoticeNames(ctx context.Context, given func(topic string) []log
 			warnings = append(warnings, topic.Names(ctx, records)...)
 		}
 	}
-	values, _ := l.noticeValues(ctx, records, false)
+	values, _ := l.checkValueKinds(ctx, records, false)
 	withoutRecords := *l // it only adds what the spec shows
 	withoutRecords.Records = nil
-	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, given, true)), withoutRecords.NoticeMistakes(ctx))
+	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, given, true)), withoutRecords.CheckNewQuery(ctx))
 }
 
-// ExpectsKinds reports whether NoticeValues can have warnings.
+// ExpectsKinds reports whether CheckValueKinds can have warnings.
 func (l *Linter) ExpectsKinds() bool {
 	return slices.ContainsFunc(l.Query.All, func(q *lower.Query) bool { return q.Join != nil || q.Expected.ArrayCalls != nil })
 }
 
-// NoticeValues returns warnings about the kinds of values in the last records of the sources. Later records may change
+// CheckValueKinds returns warnings about the kinds of values in the last records of the sources. Later records may change
 // them, unless settled is true. n needs Topics and Records.
-func (l *Linter) NoticeValues(ctx context.Context) (warnings spec.Warnings, settled bool) {
-	return l.noticeValues(ctx, l.reader().Last, false)
+func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, settled bool) {
+	return l.checkValueKinds(ctx, l.reader().Last, false)
 }
 
-// noticeValues is sample.Values.Notice for all stages.
-func (l *Linter) noticeValues(
+// checkValueKinds is sample.Values.Notice for all stages.
+func (l *Linter) checkValueKinds(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {
 	settled = true

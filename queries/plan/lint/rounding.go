@@ -22,14 +22,14 @@ func (s *Source) inferredFloats() (paths []codecs.Path) {
 	return paths
 }
 
-// InfersFloats reports whether NoticeRounding can have warnings.
+// InfersFloats reports whether CheckRounding can have warnings.
 func (l *Linter) InfersFloats() bool {
 	return slices.ContainsFunc(l.Sources, func(s *Source) bool { return s.inferredFloats() != nil })
 }
 
-// NoticeRounding returns a warning for each column of inferred floats that has longer numbers in the last records of
+// CheckRounding returns a warning for each column of inferred floats that has longer numbers in the last records of
 // its topic. added is the most records that a partition has got since the last call. n needs Topics and Records.
-func (l *Linter) NoticeRounding(ctx context.Context, added int64) (warnings spec.Warnings) {
+func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		paths, table := s.inferredFloats(), s.SQLTable
 		if paths == nil {

@@ -22,42 +22,42 @@ type Brokers interface {
 // bindBroker checks a sink with a connection, and resolves its formats. It makes no request for a query with pins,
 // which has to run while the registry is down.
 func (b *binder) bindBroker(s *sink.Sink) {
-	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.spec.Flawed {
+	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.query.Flawed {
 		return
 	}
 	if b.Targets != nil {
-		warnings, err := b.Brokers.Probe(b.ctx, b.spec.Name, s, b.inputTopics())
+		warnings, err := b.Brokers.Probe(b.ctx, b.query.Name, s, b.inputTopics())
 		if err != nil {
-			b.Add(b.spec.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeInvalid, "%v", err)
+			b.Add(b.query.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeInvalid, "%v", err)
 			return
 		}
 		b.Warnings = append(b.Warnings, warnings...)
 	}
-	formats := b.Brokers.Formats(b.spec.Name, &s.Target)
-	b.sinkFormat(s, formats)
+	formats := b.Brokers.Formats(b.query.Name, &s.Target)
+	b.bindFormat(s, formats)
 	if s.KeyFormat.Name != "" && b.Found() == 0 {
-		b.keyFormat(s, formats)
+		b.bindKeyFormat(s, formats)
 	}
 }
 
 // inputTopics returns the topics that the query reads, also through other queries.
 func (b *binder) inputTopics() (topics []string) {
-	for _, s := range b.spec.Topics() {
+	for _, s := range b.query.Topics() {
 		topics = append(topics, s.Topic)
 	}
-	for i := range b.spec.Reads {
-		topics = append(topics, b.spec.Reads[i].Topics...)
+	for i := range b.query.Reads {
+		topics = append(topics, b.query.Reads[i].Topics...)
 	}
 	return topics
 }
 
-// keyFormat resolves the format of the keys of a sink.
-func (b *binder) keyFormat(s *sink.Sink, formats sink.Formats) {
-	at := b.spec.Sink.Member("key_format")
+// bindKeyFormat resolves the format of the keys of a sink.
+func (b *binder) bindKeyFormat(s *sink.Sink, formats sink.Formats) {
+	at := b.query.Sink.Member("key_format")
 	keyOf := func(row *codecs.Type) *codecs.Type { return keyType(s, row) }
 	f, err := b.formatFor(formats, s.KeyFormat, b.sources.ResultType(), keyOf)
 	if member, is := errors.AsType[*codecs.MemberError](err); is {
-		b.noPlace(at, s.KeyFormat.Name, member)
+		b.reportMissingField(at, s.KeyFormat.Name, member)
 	} else if err != nil {
 		b.sources.AddFault(at, err)
 	} else {

@@ -16,32 +16,32 @@ import (
 	"leat/queries/spec"
 )
 
-// sinkFormat resolves the format of a sink.
-func (b *binder) sinkFormat(s *sink.Sink, formats sink.Formats) {
+// bindFormat resolves the format of a sink.
+func (b *binder) bindFormat(s *sink.Sink, formats sink.Formats) {
 	if s.Format.Name == "" {
 		return
 	}
 	if formats == nil {
-		b.Add(b.spec.Sink.Member("format"), fault.Unprocessable, spec.CodeUnsupported,
+		b.Add(b.query.Sink.Member("format"), fault.Unprocessable, spec.CodeUnsupported,
 			"format %q is not available in this version", s.Format.Name)
 		return
 	}
 	s.Format.SchemasOf = b.SchemasOf
 	row := codecs.UnknownType()
-	if b.Found() == 0 && !b.spec.Flawed {
+	if b.Found() == 0 && !b.query.Flawed {
 		row = b.sources.ResultType()
 	} else if s.Format.Schema == "" {
 		return // the schema may be derived from the rows, whose type is unknown because of a problem
 	}
-	at := cmp.Or(b.spec.Sink.Member("schema"), b.spec.Sink.Member("format"))
+	at := cmp.Or(b.query.Sink.Member("schema"), b.query.Sink.Member("format"))
 	f, err := b.formatFor(formats, s.Format, row, func(t *codecs.Type) *codecs.Type { return b.withWithdrawals(s, t) })
 	var member *codecs.MemberError
 	switch {
 	case errors.As(err, &member):
-		b.noPlace(at, s.Format.Name, member)
+		b.reportMissingField(at, s.Format.Name, member)
 		return
 	case err != nil:
-		b.sources.AddFault(cmp.Or(sourcebind.MessageNode(b.spec.Sink, err), at), err)
+		b.sources.AddFault(cmp.Or(sourcebind.MessageNode(b.query.Sink, err), at), err)
 		return
 	}
 	b.addFormat(f)
@@ -63,15 +63,15 @@ func (b *binder) formatFor(
 ) (f codecs.RowFormat, err error) {
 	types := []*codecs.Type{row}
 	format.Hints = b.sources.SinkHints(format, row)
-	if b.Found() == 0 && !b.spec.Flawed {
+	if b.Found() == 0 && !b.query.Flawed {
 		if unknown := b.sources.ResultTypeWithoutEnvelopes(); unknown != nil {
 			types = []*codecs.Type{unknown, row}
 		}
-		if b.spec.Statement != nil {
-			all, nested := b.sources.PassedTypes(b.spec.Statement.Query)
+		if b.query.Statement != nil {
+			all, nested := b.sources.PassedTypes(b.query.Statement.Query)
 			types = append(types, nested)
 			format.Passed = written(all)
-			b.noteLack(formats, format)
+			b.checkExtensionFields(formats, format)
 		}
 		for i := range types {
 			types[i] = written(types[i])
@@ -118,9 +118,9 @@ func withoutNullElements(row *codecs.Type) (_ *codecs.Type, arrays []string) {
 	return &dense, arrays
 }
 
-// noPlace reports a member of the output row that the schema of the sink has no field for.
-func (b *binder) noPlace(at *spec.Node, format string, err *codecs.MemberError) {
-	if n := b.memberNode(err.Path); n != nil {
+// reportMissingField reports a member of the output row that the schema of the sink has no field for.
+func (b *binder) reportMissingField(at *spec.Node, format string, err *codecs.MemberError) {
+	if n := b.fieldNode(err.Path); n != nil {
 		at = n
 	}
 	kind, hint := fault.Unprocessable, ""
@@ -135,7 +135,7 @@ func (b *binder) noPlace(at *spec.Node, format string, err *codecs.MemberError) 
 
 // unknownTypeAdvice says how a member of the output row gets a type.
 func (b *binder) unknownTypeAdvice() string {
-	if b.spec.Statement != nil {
+	if b.query.Statement != nil {
 		return `cast the value, as with x::text or (x->>'a')::bigint, register a schema for the topic of the sink, or ` +
 			`name the subject of the records that are read in the option "schema" of their table`
 	}
@@ -146,7 +146,7 @@ func (b *binder) unknownTypeAdvice() string {
 
 // withWithdrawals extends the type of the output rows to withdrawals, if the sink writes these as rows.
 func (b *binder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
-	if b.spec.Rows.Changes != relation.Retract || s.Keys != nil || s.OmitsWithdrawals {
+	if b.query.Rows.Changes != relation.Retract || s.Keys != nil || s.OmitsWithdrawals {
 		return row
 	}
 	more := *row
@@ -159,36 +159,36 @@ func (b *binder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	return &more
 }
 
-// memberNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.
-func (b *binder) memberNode(path string) *spec.Node {
+// fieldNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.
+func (b *binder) fieldNode(path string) *spec.Node {
 	is := func(name string) bool {
 		rest, ok := strings.CutPrefix(path, codecs.MemberPath(codecs.FieldName(name)).String())
 		return ok && (rest == "" || rest[0] == '.' || rest[0] == '[')
 	}
-	for i := range b.spec.Select {
-		if is(b.spec.Select[i].Name) {
-			return b.spec.Select[i].At
+	for i := range b.query.Select {
+		if is(b.query.Select[i].Name) {
+			return b.query.Select[i].At
 		}
 	}
-	if b.spec.Window == nil || b.spec.Select != nil {
+	if b.query.Window == nil || b.query.Select != nil {
 		return nil
 	}
-	for _, f := range b.spec.GroupBy {
+	for _, f := range b.query.GroupBy {
 		if is(f.Text) {
 			return f.At
 		}
 	}
-	for i := range b.spec.Aggregate {
-		if is(b.spec.Aggregate[i].Name) {
-			return b.spec.Aggregate[i].At
+	for i := range b.query.Aggregate {
+		if is(b.query.Aggregate[i].Name) {
+			return b.query.Aggregate[i].At
 		}
 	}
 	return nil
 }
 
-// noteLack calls NoteMissingField for the rows of a statement. Their jsonb fits any message when the query is created, so
+// checkExtensionFields calls NoteMissingField for the rows of a statement. Their jsonb fits any message when the query is created, so
 // the sink would otherwise skip each row that has an extension there.
-func (b *binder) noteLack(formats sink.Formats, format codecs.FormatSpec) {
+func (b *binder) checkExtensionFields(formats sink.Formats, format codecs.FormatSpec) {
 	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
 		return
 	}

@@ -11,8 +11,8 @@ import (
 
 // rowIdentity returns how a reader of the output rows can tell them apart. The rows change.
 func (b *binder) rowIdentity() *sink.Identity {
-	id, members := &sink.Identity{}, b.spec.Rows.Members
-	whole := members == nil || b.spec.Rows.WholePairs()
+	id, members := &sink.Identity{}, b.query.Rows.Members
+	whole := members == nil || b.query.Rows.WholePairs()
 	find := func(is func(name string) bool) {
 		if at := slices.IndexFunc(members, is); at >= 0 {
 			id.Paths = append(id.Paths, codecs.MemberPath(members[at]))
@@ -20,14 +20,14 @@ func (b *binder) rowIdentity() *sink.Identity {
 			id.Partial = true
 		}
 	}
-	if b.spec.Rows.Windowed {
+	if b.query.Rows.Windowed {
 		find(b.isWindowBound)
 	}
 	for _, part := range b.neededParts() {
-		switch c := b.spec.Identity()[part]; {
+		switch c := b.query.Identity()[part]; {
 		case !whole:
-			find(func(name string) bool { return b.names(memberField(name), part) })
-		case c.Hidden || expr.IsMeta(c.Path) || !b.passesOn(c):
+			find(func(name string) bool { return b.covers(fieldNamed(name), part) })
+		case c.Hidden || expr.IsMeta(c.Path) || !b.preserves(c):
 			id.Partial = true
 		default:
 			id.Paths = append(id.Paths, c.Path)
@@ -35,7 +35,7 @@ func (b *binder) rowIdentity() *sink.Identity {
 	}
 	if !whole {
 		id.InDeletions = []string{}
-		for i, fixed := range b.spec.Rows.FixedMembers() {
+		for i, fixed := range b.query.Rows.FixedMembers() {
 			if fixed {
 				id.InDeletions = append(id.InDeletions, members[i])
 			}
@@ -46,7 +46,7 @@ func (b *binder) rowIdentity() *sink.Identity {
 
 // isWindowBound reports whether a member of the output row is a bound of the window that does not change.
 func (b *binder) isWindowBound(name string) bool {
-	groups, _ := relation.Find[relation.Aggregate](b.spec.Rows)
-	e, _ := b.spec.Rows.Value(codecs.MemberPath(name)) // each member has one
+	groups, _ := relation.Find[relation.Aggregate](b.query.Rows)
+	e, _ := b.query.Rows.Value(codecs.MemberPath(name)) // each member has one
 	return e.Yields(groups.Start) || e.Yields(groups.End) && groups.Window.Fixed()
 }

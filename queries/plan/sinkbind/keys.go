@@ -80,7 +80,7 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 		switch {
 		case s.Columns && s.Members == nil:
 			e, err = expr.Field(row, key.Path)
-			if key.Expr != "" || !isMember(key.Path) {
+			if key.Expr != "" || !isTopLevelField(key.Path) {
 				err = fmt.Errorf(`the key of a table consists of members of the row, and %q is none: give it a name in `+
 					`"select"`, key.Text)
 			}
@@ -110,8 +110,8 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 	s.Paths = row.Paths
 }
 
-// isMember reports whether a path names a member of the row itself.
-func isMember(path codecs.Path) bool {
+// isTopLevelField reports whether a path names a member of the row itself.
+func isTopLevelField(path codecs.Path) bool {
 	steps := path.Steps()
 	return len(steps) == 1 && steps[0].Member != "" && steps[0] == codecs.Step{Member: steps[0].Member}
 }

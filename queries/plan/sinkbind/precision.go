@@ -43,7 +43,7 @@ func PrecisionWarnings(
 	}
 	if slices.ContainsFunc(sources, func(s *sourcebind.Source) bool { return s.Details }) {
 		add(groupedFineTimes(b), "in group keys, distinct rows, min() and max(); "+last)
-		add(coarseKeys(sinks, row), `in the key of the sink, so rows within one millisecond replace each other: unless the rows `+
+		add(truncatedKeyFields(sinks, row), `in the key of the sink, so rows within one millisecond replace each other: unless the rows `+
 			`change, "keep_types" of the sink keeps all digits`)
 	}
 	return warnings
@@ -66,13 +66,13 @@ func fineTimes(s *sourcebind.Source) (names []string) {
 		case len(path.Steps()) > 0:
 			names = append(names, path.String())
 		default:
-			names = append(names, fineMembers(t)...)
+			names = append(names, fineTimeFields(t)...)
 		}
 	}
 	return names
 }
 
-func fineMembers(row *codecs.Type) (names []string) {
+func fineTimeFields(row *codecs.Type) (names []string) {
 	for _, f := range row.Fields {
 		if hasFineTimes(f.Type) {
 			names = append(names, f.Name)
@@ -107,12 +107,12 @@ func groupedFineTimes(b *sourcebind.Binding) (names []string) {
 	return names
 }
 
-// coarseKeys returns the fine times in the key of a table, unless they keep their details.
-func coarseKeys(sinks []sink.Sink, row *codecs.Type) []string {
+// truncatedKeyFields returns the fine times in the key of a table, unless they keep their details.
+func truncatedKeyFields(sinks []sink.Sink, row *codecs.Type) []string {
 	if len(sinks) == 0 || !sinks[0].Columns || sinks[0].HasDetailedKeys() {
 		return nil
 	}
-	return slices.DeleteFunc(fineMembers(row), func(name string) bool {
+	return slices.DeleteFunc(fineTimeFields(row), func(name string) bool {
 		return !slices.ContainsFunc(sinks[0].Paths, codecs.MemberPath(name).Equal)
 	})
 }

@@ -18,38 +18,38 @@ import (
 
 // checkRetractions checks that rows can be withdrawn.
 func (b *binder) checkRetractions() {
-	if b.spec.Rows.Changes != relation.Retract || b.spec.Flawed || b.Found() > 0 {
+	if b.query.Rows.Changes != relation.Retract || b.query.Flawed || b.Found() > 0 {
 		return
 	}
-	if b.spec.Rows.OverTables() {
-		b.uniqueKey()
+	if b.query.Rows.OverTables() {
+		b.checkUniqueKey()
 	}
-	members, fixed := b.spec.Rows.Members, b.spec.Rows.FixedMembers()
+	members, fixed := b.query.Rows.Members, b.query.Rows.FixedMembers()
 	known := map[string]bool{}
 	for i, name := range members {
 		known[name] = fixed[i]
 		if name == operators.WithdrawnMember {
-			n := cmp.Or(b.spec.SQL, b.spec.At.Member("select"), b.spec.At.Member("aggregate"))
+			n := cmp.Or(b.query.SQL, b.query.At.Member("select"), b.query.At.Member("aggregate"))
 			if n == nil {
-				n = b.spec.Sources[0].At
+				n = b.query.Sources[0].At
 			}
 			b.Invalid(n, "%q marks withdrawn rows: give this member another name", name)
 		}
 	}
-	if b.spec.Sink == nil {
+	if b.query.Sink == nil {
 		return
 	}
 	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool { return s.Log == output.Results })
 	if b.Sinks[i].Columns && b.Sinks[i].Key == nil {
-		b.Invalid(b.spec.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
+		b.Invalid(b.query.Sink, `rows of this query may be withdrawn, and are then deleted from the table by their "key", `+
 			`which is missing`)
 	}
-	if members == nil || b.spec.SQL != nil && b.Found() > 0 {
+	if members == nil || b.query.SQL != nil && b.Found() > 0 {
 		return
 	}
 	for k, part := range b.Sinks[i].Key {
 		key := &b.Sinks[i].Keys[k]
-		if b.spec.Rows.WholePairs() && slices.ContainsFunc(b.elementsOf(*key), b.isOutsideIdentity) {
+		if b.query.Rows.WholePairs() && slices.ContainsFunc(b.elementsOf(*key), b.isOutsideIdentity) {
 			b.Invalid(key.At, `rows of this query may be withdrawn, so a key may only use what tells them apart, and %q `+
 				`is something else`, key.Text)
 			continue

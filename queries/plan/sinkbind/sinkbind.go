@@ -53,12 +53,12 @@ type binder struct {
 	*spec.Reporter
 	ctx     context.Context
 	sources *sourcebind.Binding
-	spec    *lower.Query // with types
+	query   *lower.Query // with types
 }
 
 // Bind binds the sinks of a query whose sources have been bound. It adds its problems to those of sources.
 func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Result {
-	b := &binder{Config: config, Reporter: sources.Reporter, ctx: ctx, sources: sources, spec: sources.Query}
+	b := &binder{Config: config, Reporter: sources.Reporter, ctx: ctx, sources: sources, query: sources.Query}
 	b.bindSinks()
 	b.checkRetractions()
 	return b.Result
@@ -68,7 +68,7 @@ func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Resul
 // Records06 of config.
 func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
-	return config.sinksOf(q, r), r.Problems()
+	return config.parseSinks(q, r), r.Problems()
 }
 
 // DetailUse says which codecs.Detail the results of a parsed query can use. typedCaller means that the caller of the
@@ -81,7 +81,7 @@ func DetailUse(kinds sink.Kinds, q *lower.Query, typedCaller bool) sourcebind.De
 	return sourcebind.DetailUse{Records: to.Format.Name != "", Columns: typedCaller || to.Columns || to.Parquet}
 }
 
-func (c Config) sinksOf(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
+func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 	taken := map[string]bool{}
 	for _, s := range q.Topics() {
 		taken[s.Topic] = true
@@ -140,28 +140,28 @@ func followsPartitions(q *lower.Query) bool {
 
 // bindSinks resolves the sinks of the query. Missing topics are created later.
 func (b *binder) bindSinks() {
-	b.Sinks = b.sinksOf(b.spec, &spec.Reader{Reporter: b.Reporter})
+	b.Sinks = b.parseSinks(b.query, &spec.Reader{Reporter: b.Reporter})
 	for i := range b.Sinks {
 		s := &b.Sinks[i]
 		b.refuseOwned(s)
 		if s.Log != output.Results {
 			continue
 		}
-		s.SetPins(b.Pins[min(len(b.spec.Topics()), len(b.Pins)):])
+		s.SetPins(b.Pins[min(len(b.query.Topics()), len(b.Pins)):])
 		if s.Connection != "" {
 			b.bindBroker(s)
 			continue
 		}
-		b.sinkFormat(s, b.Formats)
+		b.bindFormat(s, b.Formats)
 		b.warnLongNames(s)
-		if s.Keyed() && s.Keys == nil && !b.spec.Flawed && b.Found() == 0 {
+		if s.Keyed() && s.Keys == nil && !b.query.Flawed && b.Found() == 0 {
 			s.Identity = b.rowIdentity()
 		}
 		if b.Targets == nil {
 			continue
 		}
-		if err := b.Targets.Check(b.spec.Name, s.Target); err != nil {
-			b.AddName(b.spec.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeUnsupported, "%v", err)
+		if err := b.Targets.Check(b.query.Name, s.Target); err != nil {
+			b.AddName(b.query.Sink.Member(s.Kind), fault.Unprocessable, spec.CodeUnsupported, "%v", err)
 		}
 	}
 }
@@ -177,12 +177,12 @@ func (b *binder) refuseOwned(s *sink.Sink) {
 	if topic.Mirrored {
 		rule = bus.NoMirrorWriters
 	}
-	at := b.spec.Sink
+	at := b.query.Sink
 	switch s.Log {
 	case output.Late:
-		at = b.spec.Late.At
+		at = b.query.Late.At
 	case output.Dead:
-		at = b.spec.OnError.At
+		at = b.query.OnError.At
 	}
 	b.sources.AddFault(at.Member("topic"), bus.OwnedError(s.Topic, rule))
 }

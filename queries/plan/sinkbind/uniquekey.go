@@ -18,16 +18,16 @@ import (
 	"leat/queries/spec"
 )
 
-// uniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
+// checkUniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
 // all that tells rows apart.
-func (b *binder) uniqueKey() {
+func (b *binder) checkUniqueKey() {
 	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool { return s.Log == output.Results })
 	if i < 0 || b.Sinks[i].Key == nil {
 		return
 	}
-	to, identity := &b.Sinks[i], b.spec.Identity()
+	to, identity := &b.Sinks[i], b.query.Identity()
 	first := &to.Keys[0]
-	if b.spec.Rows.Numbered() && b.spec.SQL == nil {
+	if b.query.Rows.Numbered() && b.query.SQL == nil {
 		b.Invalid(first.At, `several rows of the stream may have the same %q, and the first to leave would delete the `+
 			`others: add "group_by": [%[1]q] and aggregates, or read the source as a table with that key`, first.Text)
 		return
@@ -39,12 +39,12 @@ func (b *binder) uniqueKey() {
 	needed := b.neededParts()
 	for _, part := range needed {
 		switch {
-		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.names(key, part) }):
+		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) }):
 		case b.acceptedBy04(keys, identity[part]):
 		case identity[part].Name == relation.UnionEntry:
 			b.Warnings = append(b.Warnings, fmt.Sprintf("the sink has one row for each %q, so if several tables "+
 				"of the union have rows with the same one, they replace and delete each other there", first.Text))
-		case b.spec.SQL != nil:
+		case b.query.SQL != nil:
 			b.Invalid(first.At, "several rows of this statement may have the same %q: %s", first.Text,
 				b.sqlKeyAdvice(to, needed))
 			return
@@ -58,9 +58,9 @@ func (b *binder) uniqueKey() {
 // neededParts returns the indexes of the fields of the identity that tell output rows apart. The others are null in all
 // of them, or only tell apart two rows whose keys are null.
 func (b *binder) neededParts() (parts []int) {
-	nulls := b.spec.Rows.Nulls()
-	for part, c := range b.spec.Identity() {
-		if !c.IsPresent() && (b.spec.Rows.Grouped || !nulls.Has(c.ID)) {
+	nulls := b.query.Rows.Nulls()
+	for part, c := range b.query.Identity() {
+		if !c.IsPresent() && (b.query.Rows.Grouped || !nulls.Has(c.ID)) {
 			parts = append(parts, part)
 		}
 	}
@@ -69,7 +69,7 @@ func (b *binder) neededParts() (parts []int) {
 
 // elementsOf returns the elements of a part of a sink's key that is an array, such as [id, line], or else that part.
 func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
-	if key.Expr == "" || slices.Contains(b.spec.Rows.Members, key.Text) {
+	if key.Expr == "" || slices.Contains(b.query.Rows.Members, key.Text) {
 		return []spec.Field{key}
 	}
 	e, err := expr.Parse(key.Expr, &expr.Fields{})
@@ -88,16 +88,16 @@ func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 
 // isOutsideIdentity reports whether a field of whole joined rows is none of those that tell them apart.
 func (b *binder) isOutsideIdentity(field spec.Field) bool {
-	return !slices.ContainsFunc(b.spec.Identity(), func(of relation.Column) bool {
+	return !slices.ContainsFunc(b.query.Identity(), func(of relation.Column) bool {
 		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
 	})
 }
 
 // names reports whether a field of the output row is, or contains, a part of what tells rows over tables apart.
-func (b *binder) names(field spec.Field, part int) bool {
-	rows, identity := b.spec.Rows, b.spec.Identity()
+func (b *binder) covers(field spec.Field, part int) bool {
+	rows, identity := b.query.Rows, b.query.Identity()
 	if rows.Members == nil || rows.WholePairs() {
-		return field.Expr == "" && identity[part].Path.Equal(field.Path) && b.passesOn(identity[part])
+		return field.Expr == "" && identity[part].Path.Equal(field.Path) && b.preserves(identity[part])
 	}
 	name := field.Text
 	if !slices.Contains(rows.Members, name) && field.Expr == "" { // see bindKey
@@ -120,28 +120,28 @@ func (b *binder) names(field spec.Field, part int) bool {
 	})
 }
 
-// passesOn reports whether whole rows have a column of the identity at its path. A step may have replaced it.
-func (b *binder) passesOn(c relation.Column) bool {
-	return c.IsField() && b.spec.Rows.Selected().Reaches(c)
+// preserves reports whether whole rows have a column of the identity at its path. A step may have replaced it.
+func (b *binder) preserves(c relation.Column) bool {
+	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
 // acceptedBy04 reports whether release 0.4 takes the key of a sink for a part of the identity of whole records, because
 // it has the same path. If so, the query gets a warning that a step has replaced the field.
 func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	same := func(key spec.Field) bool { return key.Expr == "" && part.IsField() && key.Path.Equal(part.Path) }
-	if b.spec.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
+	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
 		return false
 	}
 	b.Notices = append(b.Notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in the `+
 		`sink, and replace or delete each other there: give the value another name in "as", and run %s`,
-		part.Name, howto.RebuildQuery.For(b.spec.Name)))
+		part.Name, howto.RebuildQuery.For(b.query.Name)))
 	return true
 }
 
 // keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all
 // parts that it has to have.
 func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
-	identity := b.spec.Identity()
+	identity := b.query.Identity()
 	switch {
 	case identity[part].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
@@ -152,24 +152,24 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 		return `: give it a name with "index" in "unnest"`
 	case identity[part].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
-	case b.spec.Rows.Selected().EitherKey:
+	case b.query.Rows.Selected().EitherKey:
 		return fmt.Sprintf(`, or be that of either side, as with the member "id": "%s ?? %s" in "select"`,
 			identity[0].Name, identity[1].Name)
 	}
 	needed = slices.DeleteFunc(slices.Clone(needed), func(part int) bool { return identity[part].Hidden })
-	fields, selects := b.keyMembers(to, needed)
+	fields, selects := b.keyFields(to, needed)
 	text := `: write "key": ` + keyText(to, fields)
 	switch {
 	case selects == nil:
-	case b.spec.Select == nil:
-		text += `, with ` + advice.Select(b.wholeMembers(), selects)
+	case b.query.Select == nil:
+		text += `, with ` + advice.Select(b.defaultFields(), selects)
 	default:
 		text += `, and add ` + strings.Join(selects, ", ") + ` to "select"`
 	}
 	if side := b.testedSide(part); side != "" {
 		text += fmt.Sprintf(`; or, for the rows without a partner, test %s == nil in "filter"`, side)
 	}
-	if b.readsFirstOfEach() {
+	if b.readsTopOne() {
 		text += `; or, for a key of the fields in "per", write them in "group_by" instead of "top", with aggregates like ` +
 			`"newest": "max_by(id, created)"`
 	}
@@ -178,11 +178,11 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 
 // sqlKeyAdvice is like keyAdvice for a query with "sql".
 func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
-	query, option := advice.For(b.spec.Name, b.spec.Query, b.spec.SQLPins()), `"key"`
+	query, option := advice.For(b.query.Name, b.query.Query, b.query.SQLPins()), `"key"`
 	if query.IsSQL {
 		option = "sink.key"
 	}
-	fields, selects := b.keyMembers(to, needed)
+	fields, selects := b.keyFields(to, needed)
 	if selects != nil {
 		return "SELECT the keys of its tables or all that it groups by, and name them in " + option + "; or GROUP BY the " +
 			"key of the sink, with a scale if it is numeric, as in id::numeric(20,0), and as text if it is jsonb"
@@ -197,10 +197,10 @@ func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	return "write " + query.Spell(advice.Set(option, key))
 }
 
-// readsFirstOfEach reports whether the rows are the first one for each value of "per" in a "top".
-func (b *binder) readsFirstOfEach() bool {
-	from := b.spec.Sources[0].From
-	if b.spec.Join != nil || b.spec.Window != nil || len(from) != 1 {
+// readsTopOne reports whether the rows are the first one for each value of "per" in a "top".
+func (b *binder) readsTopOne() bool {
+	from := b.query.Sources[0].From
+	if b.query.Join != nil || b.query.Window != nil || len(from) != 1 {
 		return false
 	}
 	return from[0].Top != nil && from[0].Top.N == 1 && from[0].Top.Per != nil
@@ -208,27 +208,27 @@ func (b *binder) readsFirstOfEach() bool {
 
 var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
-// keyMembers returns fields of the output rows that have some parts of the identity, and the members that "select"
+// keyFields returns fields of the output rows that have some parts of the identity, and the members that "select"
 // needs for them.
-func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
-	identity, members := b.spec.Identity(), b.spec.Rows.Members
+func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
+	identity, members := b.query.Identity(), b.query.Rows.Members
 	for _, part := range parts {
 		field := spec.Field{Text: identity[part].Name, Path: identity[part].Path}
 		if !identity[part].IsField() {
 			field.Expr = field.Text
 		}
-		at := slices.IndexFunc(members, func(name string) bool { return b.names(memberField(name), part) })
+		at := slices.IndexFunc(members, func(name string) bool { return b.covers(fieldNamed(name), part) })
 		if at >= 0 {
-			field = memberField(members[at])
-		} else if !b.names(field, part) || to.Columns && !isMember(field.Path) {
+			field = fieldNamed(members[at])
+		} else if !b.covers(field, part) || to.Columns && !isTopLevelField(field.Path) {
 			field = spec.Field{}
 		}
 		fields = append(fields, field)
 	}
 	lacks := func(f spec.Field) bool { return f.Text == "" }
-	replaces := b.spec.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" has to have all parts
+	replaces := b.query.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" has to have all parts
 	if replaces {
-		members = b.wholeMembers()
+		members = b.defaultFields()
 	}
 	for i, part := range parts {
 		if !lacks(fields[i]) && (!replaces || slices.Contains(members, fields[i].Text)) {
@@ -243,23 +243,23 @@ func (b *binder) keyMembers(to *sink.Sink, parts []int) (fields []spec.Field, se
 			name += "_id"
 		}
 		value := identity[part].Name
-		if b.spec.Window == nil && identity[part].IsField() {
+		if b.query.Window == nil && identity[part].IsField() {
 			value = expr.FieldText(identity[part].Path)
 		}
-		fields[i], selects = memberField(name), append(selects, fmt.Sprintf("%q: %q", name, value))
+		fields[i], selects = fieldNamed(name), append(selects, fmt.Sprintf("%q: %q", name, value))
 	}
 	return fields, selects
 }
 
-// wholeMembers returns the members of the rows of a query without "select", nil if they are not known.
-func (b *binder) wholeMembers() []string {
-	if members := b.spec.Rows.Members; members != nil {
+// defaultFields returns the members of the rows of a query without "select", nil if they are not known.
+func (b *binder) defaultFields() []string {
+	if members := b.query.Rows.Members; members != nil {
 		return members
 	}
-	return rowformat.ColumnNames(b.spec.Rows.RowType())
+	return rowformat.ColumnNames(b.query.Rows.RowType())
 }
 
-func memberField(name string) spec.Field {
+func fieldNamed(name string) spec.Field {
 	return spec.Field{Text: name, Path: codecs.MemberPath(name)}
 }
 
@@ -281,11 +281,11 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 // testedSide returns the name of the side of a join that has a part of the identity, if the filter requires one of its
 // fields to be null. That does not prove that the side is missing, but is often meant so. Otherwise it returns "".
 func (b *binder) testedSide(part int) string {
-	if b.spec.Join == nil || b.spec.Rows.Grouped || b.spec.FiltersLeft() {
+	if b.query.Join == nil || b.query.Rows.Grouped || b.query.FiltersLeft() {
 		return ""
 	}
-	if side, tested := b.spec.Rows.Nulls().HasFieldBeside(b.spec.Identity()[part].ID); tested {
-		return b.spec.Sides()[side]
+	if side, tested := b.query.Rows.Nulls().HasFieldBeside(b.query.Identity()[part].ID); tested {
+		return b.query.Sides()[side]
 	}
 	return ""
 }

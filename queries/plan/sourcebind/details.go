@@ -8,10 +8,10 @@ import (
 )
 
 // sourceFormat returns the format of a source. It sets q.Details if the sink has a use for them.
-func (c *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.Format, error) {
-	allowed := (c.Details.Records || c.Details.Columns) && !s.Debezium && c.allowsDetails()
-	q.Details = allowed && c.Details.Records
-	f, err := c.Formats.Source(c.ctx, *q)
+func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.Format, error) {
+	allowed := (b.Details.Records || b.Details.Columns) && !s.Debezium && b.allowsDetails()
+	q.Details = allowed && b.Details.Records
+	f, err := b.Formats.Source(b.ctx, *q)
 	if err != nil || f == nil || !allowed || q.Details {
 		return f, err
 	}
@@ -22,13 +22,13 @@ func (c *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 	if !q.Details {
 		return f, nil
 	}
-	return c.Formats.Source(c.ctx, *q)
+	return b.Formats.Source(b.ctx, *q)
 }
 
 // allowsDetails is false if release 0.6 may have to read the state of the query.
-func (c *Binding) allowsDetails() bool {
-	q := c.parsed
-	return !c.Records06 || !q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)
+func (b *Binding) allowsDetails() bool {
+	q := b.parsed
+	return !b.Records06 || !q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)
 }
 
 func mayHaveState(n *relation.Node) bool {

@@ -13,20 +13,20 @@ import (
 
 // envelopeOptions returns how the values of a source are converted, nil if it has no envelope or if the query keeps the
 // meaning that it had in release 0.3.
-func (c *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
+func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
-	if s.Envelope == "" || knownTo03 && c.As03 {
+	if s.Envelope == "" || knownTo03 && b.As03 {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
 	// A query that reads _id["$oid"] converts such values itself.
-	c.parsed.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
+	b.parsed.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
 	return o
 }
 
 // envelope tells expressions what is known of the converted values of a source whose format has been resolved. last
 // says that the last stage reads it.
-func (c *Binding) envelope(s *topicSource, last bool) {
+func (b *Binding) bindEnvelope(s *topicSource, last bool) {
 	if s.Debezium {
 		s.FormatID += " in debezium"
 	}
@@ -44,22 +44,22 @@ func (c *Binding) envelope(s *topicSource, last bool) {
 	if pinned := s.Options.Pinned; pinned != nil {
 		fields.Row, fields.Envelope.Milliseconds = s.Options.Converted(pinned), debezium.HasAvroTimes(pinned)
 	}
-	if c.withoutRowTypes && last {
+	if b.withoutRowTypes && last {
 		fields.Row = nil
-	} else if c.PresentTypes && s.Info.Name != "" {
-		fields.Row = cmp.Or(s.Sampled().RowType(c.ctx, sample.Reader{Topics: c.Topics, Records: c.Records}), fields.Row)
+	} else if b.PresentTypes && s.Info.Name != "" {
+		fields.Row = cmp.Or(s.Sampled().RowType(b.ctx, sample.Reader{Topics: b.Topics, Records: b.Records}), fields.Row)
 	}
-	c.hasRowTypes = c.hasRowTypes || last && fields.Row != nil
+	b.hasRowTypes = b.hasRowTypes || last && fields.Row != nil
 	s.FormatID += " " + s.Options.String()
 	if s.spec.EventTime != nil {
-		s.Instants = eventTimes(s.Instants)
+		s.Instants = envelopeInstants(s.Instants)
 	}
 }
 
 // eventTimes returns the format of the event times of a source with an envelope. A date or timestamp without a time
 // zone is in UTC unless the source names another zone. A spec with a unit reads the number that was sent, which counts
 // from 1970 in UTC.
-func eventTimes(written codecs.Instants) codecs.Instants {
+func envelopeInstants(written codecs.Instants) codecs.Instants {
 	if written.Zone == nil || written.Unit != codecs.UnstatedUnit {
 		written.Zone = time.UTC
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // ProtobufFeatures reports what the schemas of the sources have.
-func (c *Binding) ProtobufFeatures() (hasAny, hasExtensions bool) {
-	for _, s := range c.sources {
+func (b *Binding) ProtobufFeatures() (hasAny, hasExtensions bool) {
+	for _, s := range b.sources {
 		hasAny = hasAny || s.Protobuf().HasAny
 		hasExtensions = hasExtensions || s.Protobuf().HasExtensions
 	}

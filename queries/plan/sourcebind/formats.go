@@ -13,44 +13,44 @@ import (
 )
 
 // format resolves the format of a source.
-func (c *Binding) format(s *topicSource) {
-	s.Debezium, s.Options = s.spec.Envelope != "", c.envelopeOptions(s.spec)
+func (b *Binding) bindFormat(s *topicSource) {
+	s.Debezium, s.Options = s.spec.Envelope != "", b.envelopeOptions(s.spec)
 	if s.Info.Name == "" {
 		return // the problem has been reported
 	}
 	if s.spec.Lines != nil {
 		f := *s.spec.Lines
-		f.Typed = s.SQLTable == nil && !c.DescribesTable // the columns of a table have their own types
+		f.Typed = s.SQLTable == nil && !b.DescribesTable // the columns of a table have their own types
 		s.Format, s.fields.Format, s.FormatID, s.HasLines = &f, &f, fmt.Sprint(f.String(), f.Typed), true
 		return
 	}
-	if c.Formats == nil {
+	if b.Formats == nil {
 		if format := s.spec.At.Member("format"); format != nil && s.spec.Format != codecs.FormatJSON {
-			c.Unsupported(format, `"format"`)
+			b.Unsupported(format, `"format"`)
 		}
 		if schema := s.spec.At.Member("schema"); schema != nil {
-			c.Unsupported(schema, `"schema"`)
+			b.Unsupported(schema, `"schema"`)
 		}
 		if message := s.spec.At.Member("message"); message != nil {
-			c.Unsupported(message, `"message"`)
+			b.Unsupported(message, `"message"`)
 		}
 		return
 	}
 	q := codecs.FormatSpec{
-		Topic: s.Topic, Name: s.spec.Format, Schema: s.spec.Schema, SchemasOf: c.SchemasOf, Exact: s.Options != nil,
+		Topic: s.Topic, Name: s.spec.Format, Schema: s.spec.Schema, SchemasOf: b.SchemasOf, Exact: s.Options != nil,
 	}
-	if s.Index < len(c.Pins) {
-		q.Pin = c.Pins[s.Index]
+	if s.Index < len(b.Pins) {
+		q.Pin = b.Pins[s.Index]
 	}
-	c.setMessage(&q, s)
-	f, err := c.sourceFormat(&q, s)
+	b.setMessage(&q, s)
+	f, err := b.sourceFormat(&q, s)
 	if err != nil {
-		c.noFormat(s.spec, err)
+		b.reportFormatError(s.spec, err)
 		return
 	}
 	s.Format, s.FormatID = f, formatID(f, q)
 	s.Details = q.Details
-	s.replacedMessage = c.replacedMessage(s, q)
+	s.replacedMessage = b.replacedMessage(s, q)
 	s.Message = q.Message
 	s.UnpacksAny = q.UnpackAny && s.Protobuf().HasAny
 	if !s.Debezium { // otherwise the schema is that of the envelope
@@ -78,18 +78,18 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	return fmt.Sprintf("%q %t %q", id, q.SchemasOf != nil, q.SchemasOf)
 }
 
-// noFormat reports why there is no format for a source.
-func (c *Binding) noFormat(s *spec.Source, err error) {
-	c.AddFault(cmp.Or(MessageNode(s.At, err), s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
+// reportFormatError reports why there is no format for a source.
+func (b *Binding) reportFormatError(s *spec.Source, err error) {
+	b.AddFault(cmp.Or(MessageNode(s.At, err), s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
 }
 
 // AddFault reports an error of Formats as a problem at a node.
-func (c *Binding) AddFault(at *spec.Node, err error) {
+func (b *Binding) AddFault(at *spec.Node, err error) {
 	kind, code := fault.KindOf(err), spec.CodeInvalid
 	if f := fault.As(err); f != nil && kind != fault.Invalid {
 		code = f.Code
 	}
-	c.Add(at, kind, code, "%v", err)
+	b.Add(at, kind, code, "%v", err)
 }
 
 // FormatText returns the name of the format of the source's records.
@@ -101,27 +101,27 @@ func (s *Source) FormatText() string {
 }
 
 // bindKeyFormat resolves the format of the record keys of a source.
-func (c *Binding) bindKeyFormat(s *topicSource) {
+func (b *Binding) bindKeyFormat(s *topicSource) {
 	f := s.Format
-	if s.HasLines && c.Formats != nil && !c.Records06 {
+	if s.HasLines && b.Formats != nil && !b.Records06 {
 		var err error
-		q := codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: c.SchemasOf, Keys: true}
-		if f, err = c.Formats.Source(c.ctx, q); err != nil {
-			c.noFormat(s.spec, err)
+		q := codecs.FormatSpec{Topic: s.Topic, Name: codecs.FormatJSON, SchemasOf: b.SchemasOf, Keys: true}
+		if f, err = b.Formats.Source(b.ctx, q); err != nil {
+			b.reportFormatError(s.spec, err)
 		}
 	}
 	s.KeyFormat, _ = f.(recordkey.Format)
-	if s.KeyFormat != nil && c.KeySchemas != nil {
-		s.KeyFormat = s.KeyFormat.WithKeySubjects(c.KeySubjects[s.Topic])
+	if s.KeyFormat != nil && b.KeySchemas != nil {
+		s.KeyFormat = s.KeyFormat.WithKeySubjects(b.KeySubjects[s.Topic])
 	}
 	switch {
-	case s.KeyFormat == nil || c.Records06 || s.SQLTable != nil:
-	case c.KeySchemas == nil:
+	case s.KeyFormat == nil || b.Records06 || s.SQLTable != nil:
+	case b.KeySchemas == nil:
 		var err error
 		if s.fields.KeyType, err = s.KeyFormat.KeyType(); err != nil {
-			c.noFormat(s.spec, err)
+			b.reportFormatError(s.spec, err)
 		}
-	case slices.Contains(c.KeySchemas, s.Topic):
+	case slices.Contains(b.KeySchemas, s.Topic):
 		s.fields.KeyType = codecs.UnknownType()
 	}
 }

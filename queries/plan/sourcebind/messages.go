@@ -30,11 +30,11 @@ func (s *Source) Protobuf() codecs.ProtobufFacts {
 }
 
 // setMessage sets the members of q that select the message of a source, and the expansion of its rows.
-func (c *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
+func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Message = s.spec.Message
-	q.OmitExtensions = c.Records06 || c.PlainProtobuf || c.Request != nil && c.Request.OmitsExtensions
-	q.UnpackAny = c.UnpackAny
-	q.Hints = c.hints(s.Topic)
+	q.OmitExtensions = b.Records06 || b.PlainProtobuf || b.Request != nil && b.Request.OmitsExtensions
+	q.UnpackAny = b.UnpackAny
+	q.Hints = b.hints(s.Topic)
 	switch {
 	case q.Hints == nil:
 	case s.Debezium: // the query names the fields of rows, not those of the envelope
@@ -42,31 +42,31 @@ func (c *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	case s.SQLTable != nil:
 		q.Hints.Named = s.SQLTable.StoredPaths
 		q.Hints.Checked = true
-	case c.Request != nil:
-		q.Hints.Named = c.Request.NamedPaths
+	case b.Request != nil:
+		q.Hints.Named = b.Request.NamedPaths
 	}
 	if q.Hints != nil {
 		fields := q.Hints.Named
-		q.Hints.Named = func() []codecs.Path { return append(slices.Clip(fields()), typeHint(c.requiredType(s))) }
+		q.Hints.Named = func() []codecs.Path { return append(slices.Clip(fields()), typeHint(b.requiredType(s))) }
 	}
 }
 
 // hints returns the hints for a topic, nil if its message must not be inferred.
-func (c *Binding) hints(topic string) *codecs.MessageHints {
-	if c.History == nil || c.Pins != nil || c.Records06 {
+func (b *Binding) hints(topic string) *codecs.MessageHints {
+	if b.History == nil || b.Pins != nil || b.Records06 {
 		return nil
 	}
-	query := c.parsed.Name
-	if c.Request != nil {
-		query = c.Request.Reader
+	query := b.parsed.Name
+	if b.Request != nil {
+		query = b.Request.Reader
 	}
 	return &codecs.MessageHints{
 		Previous: func() string {
-			pin, _ := c.History.Pin(query, topic)
+			pin, _ := b.History.Pin(query, topic)
 			return pin
 		},
-		Named:   func() []codecs.Path { return c.NamedFields()[topic] },
-		Records: func() [][]byte { return c.History.Newest(c.ctx, topic) },
+		Named:   func() []codecs.Path { return b.NamedFields()[topic] },
+		Records: func() [][]byte { return b.History.Newest(b.ctx, topic) },
 	}
 }
 

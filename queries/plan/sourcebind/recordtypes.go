@@ -23,15 +23,15 @@ func typeName(f codecs.Format) string {
 func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
 
 // requiredType returns the record_type() that the query requires wherever it reads the topic of s, or "".
-func (c *Binding) requiredType(s *topicSource) string {
+func (b *Binding) requiredType(s *topicSource) string {
 	switch {
 	case s.SQLTable != nil:
-		return c.parsed.Statement.Tables.RequiredType(s.spec.SQLName)
-	case c.Request != nil:
-		return c.Request.Usage().RecordType
+		return b.parsed.Statement.Tables.RequiredType(s.spec.SQLName)
+	case b.Request != nil:
+		return b.Request.Usage().RecordType
 	}
 	var names []string
-	for _, stage := range c.parsed.AllStages() {
+	for _, stage := range b.parsed.AllStages() {
 		filter, _ := stage.Steps["filter"].(*spec.Filter)
 		for i := range stage.Sources {
 			if from := &stage.Sources[i]; from.Topic == s.Topic && from.Message == "" {
@@ -53,16 +53,16 @@ func typeRequiredBy(f *spec.Filter) string {
 }
 
 // replacedMessage returns Source.replacedMessage for a source whose format has been resolved from q.
-func (c *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
+func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
 		return ""
 	}
-	pin, found := c.History.Pin(c.parsed.Name, s.Topic)
+	pin, found := b.History.Pin(b.parsed.Name, s.Topic)
 	if !found {
 		return ""
 	}
 	q.Pin, q.Hints = pin, nil
-	before, err := c.Formats.Source(c.ctx, q)
+	before, err := b.Formats.Source(b.ctx, q)
 	if err != nil || typeName(before) == typeName(s.Format) {
 		return ""
 	}

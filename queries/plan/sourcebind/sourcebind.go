@@ -82,18 +82,18 @@ type Binding struct {
 
 // Bind binds the sources of a parsed query. It also accepts a query that has problems, and finds further ones.
 func Bind(ctx context.Context, config Config, parsed *lower.Query) *Binding {
-	c := &Binding{Config: config, ctx: ctx, parsed: parsed}
-	c.lower()
-	return c
+	b := &Binding{Config: config, ctx: ctx, parsed: parsed}
+	b.lower()
+	return b
 }
 
 // lower sets Query, Zones and Reporter.
-func (c *Binding) lower() {
-	c.Reporter, c.Zones = c.parsed.Reporter(), maps.Clone(c.parsed.Zones)
-	c.topics, c.sources = c.parsed.Topics(), map[int]*topicSource{}
-	settings := c.Settings
-	settings.Rules = c.Zones
-	c.Query = c.parsed.WithTypes(lower.Options{Settings: settings, Catalog: c, Existing: c.Existing}, c.Reporter)
+func (b *Binding) lower() {
+	b.Reporter, b.Zones = b.parsed.Reporter(), maps.Clone(b.parsed.Zones)
+	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}
+	settings := b.Settings
+	settings.Rules = b.Zones
+	b.Query = b.parsed.WithTypes(lower.Options{Settings: settings, Catalog: b, Existing: b.Existing}, b.Reporter)
 }
 
 // topicSource is a source that is being described.
@@ -104,52 +104,52 @@ type topicSource struct {
 }
 
 // Describe implements lower.Catalog.
-func (c *Binding) Describe(stage *spec.Query, source int, fields *expr.Fields) any {
+func (b *Binding) Describe(stage *spec.Query, source int, fields *expr.Fields) any {
 	from := &stage.Sources[source]
-	index := slices.IndexFunc(c.topics, func(t *spec.Source) bool {
+	index := slices.IndexFunc(b.topics, func(t *spec.Source) bool {
 		return t == from || t.Shared != "" && t.Shared == from.Shared
 	})
-	if s := c.sources[index]; s != nil {
+	if s := b.sources[index]; s != nil {
 		*fields = s.fields
 		return &s.Source
 	}
 	s := &topicSource{Source: Unbound(from), spec: from, fields: *fields}
 	if from.SQLName != "" {
-		s.SQLTable = c.parsed.Statement.Tables.Named(from.SQLName)
+		s.SQLTable = b.parsed.Statement.Tables.Named(from.SQLName)
 	}
 	s.Index = index
 	switch {
 	case s.SQLTable != nil && s.SQLTable.IsServed():
 	case from.Writer != nil:
-		c.readQuery(s)
+		b.bindQueryResults(s)
 	case from.Described != nil:
-		c.findTopic(s)
-		c.readTable(s)
+		b.findTopic(s)
+		b.bindDatabaseTable(s)
 	default:
-		c.findTopic(s)
-		c.format(s)
-		c.bindKeyFormat(s)
-		c.envelope(s, stage == c.parsed.Query && from.Shared == "" && !s.ConvertsColumns())
+		b.findTopic(s)
+		b.bindFormat(s)
+		b.bindKeyFormat(s)
+		b.bindEnvelope(s, stage == b.parsed.Query && from.Shared == "" && !s.ConvertsColumns())
 	}
 	if s.ConvertsColumns() {
 		s.typeColumns()
 	}
-	c.sources[index], *fields = s, s.fields
+	b.sources[index], *fields = s, s.fields
 	return &s.Source
 }
 
 // findTopic looks up the topic of a source.
-func (c *Binding) findTopic(s *topicSource) {
+func (b *Binding) findTopic(s *topicSource) {
 	if s.Topic == "" {
 		return // already reported by Parse
 	}
-	topic, ok := c.Topics.Topic(s.Topic)
+	topic, ok := b.Topics.Topic(s.Topic)
 	if !ok || topic.Internal {
 		hint := ""
-		if c.parsed.At.Member("with").Member(s.Topic) != nil {
+		if b.parsed.At.Member("with").Member(s.Topic) != nil {
 			hint = fmt.Sprintf(`: the stage of that name is read with {"query": %q}`, s.Topic)
 		}
-		c.Add(s.spec.TopicNode(), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", s.Topic, hint)
+		b.Add(s.spec.TopicNode(), fault.NotFound, spec.CodeUnknownTopic, "there is no topic %q%s", s.Topic, hint)
 		return
 	}
 	s.Info = topic
@@ -160,7 +160,7 @@ func (c *Binding) findTopic(s *topicSource) {
 	for _, m := range s.spec.At.Member("start").Member("offset").Children {
 		partition, err := strconv.ParseInt(m.Name, 10, 32)
 		if err == nil && int32(partition) >= topic.Partitions {
-			c.AddName(m, fault.Invalid, spec.CodeInvalid, "topic %q has no partition %d: it has %d, from 0", topic.Name,
+			b.AddName(m, fault.Invalid, spec.CodeInvalid, "topic %q has no partition %d: it has %d, from 0", topic.Name,
 				partition, topic.Partitions)
 		}
 	}

@@ -23,13 +23,13 @@ func hasPrimaryKey(s *spec.Source) bool {
 		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && rowformat.ColumnName(f.Path) == name })
 }
 
-// readTable describes a source that reads the topic of a source.
-func (c *Binding) readTable(s *topicSource) {
+// bindDatabaseTable describes a source that reads the topic of a source.
+func (b *Binding) bindDatabaseTable(s *topicSource) {
 	fields, table := &s.fields, s.Described
 	var present *codecs.Type
-	if c.PresentTypes && c.Tables != nil {
-		if now, err := c.Tables.SourceTable(table.Topic); err != nil {
-			c.AddFault(s.spec.At, err)
+	if b.PresentTypes && b.Tables != nil {
+		if now, err := b.Tables.SourceTable(table.Topic); err != nil {
+			b.AddFault(s.spec.At, err)
 		} else if now != nil && s.spec.Table != nil { // a table only has rows that fit the plan
 			present = tablechange.WithDigitsOf(table, now)
 		} else if now != nil {
@@ -48,10 +48,10 @@ func (c *Binding) readTable(s *topicSource) {
 	fields.Envelope = &expr.Changes{OfSource: true, OfTables: true, Milliseconds: true, Zone: fields.Zone}
 }
 
-// readQuery describes a source that reads the results of another query.
-func (c *Binding) readQuery(s *topicSource) {
+// bindQueryResults describes a source that reads the results of another query.
+func (b *Binding) bindQueryResults(s *topicSource) {
 	w := s.Writer
-	s.Format = rowformat.Results(c.ctx, w, c.PresentRows, c.PresentTypes)
+	s.Format = rowformat.Results(b.ctx, w, b.PresentRows, b.PresentTypes)
 	s.fields.Format = s.Format
 	if w.Evolves {
 		s.fields.Envelope = &expr.Changes{OfTables: w.OfTables, Milliseconds: w.OfTables, Zone: s.fields.Zone}

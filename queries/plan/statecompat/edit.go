@@ -15,8 +15,8 @@ import (
 // query of one stage may. waiting says that the state may have rows which have not been emitted yet.
 func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	alike := slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
-		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, convertAlike) &&
-			(!waiting || computesAlike(a, b))
+		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, sameConversion) &&
+			(!waiting || sameOutputInputs(a, b))
 	})
 	var changed []string
 	for _, after := range next.Stages {
@@ -44,7 +44,7 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 		}
 	}
 	// A stage that has not changed may store other columns, because it passes on only what later stages use.
-	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.storesAlike(old) {
+	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.sameStateLayout(old) {
 		return pointers
 	}
 	if changed == nil { // a topic that stages have shared is now read in different ways, or the other way round
@@ -64,7 +64,7 @@ func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	case "having":
 		return !old.Rows.IsTable() // with changes, the state also has the rows that may have to be withdrawn
 	}
-	if old.Rows.OverTables() || next.Rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, convertAlike) {
+	if old.Rows.OverTables() || next.Rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, sameConversion) {
 		return false
 	}
 	switch member {
@@ -76,7 +76,7 @@ func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 		// The first rows of a stream are stored with their ranks, and are never ranked again.
 		return old.Ranking != nil && next.Ranking != nil && !old.Ranking.PerWindow &&
 			old.Ranking.Plain && next.Ranking.Plain &&
-			(!old.Rows.RanksStream() || ranksAlike(old.Ranking, next.Ranking))
+			(!old.Rows.RanksStream() || sameRanking(old.Ranking, next.Ranking))
 	}
 	return false
 }
@@ -89,9 +89,9 @@ func (p *Plan) hasSchema() bool {
 	return slices.ContainsFunc(p.Sinks, func(to sink.Sink) bool { return to.HasSchema() })
 }
 
-// ranksAlike reports whether two steps compare rows in the same way, within the same rankings. A member counts as the
+// sameRanking reports whether two steps compare rows in the same way, within the same rankings. A member counts as the
 // same if it keeps its name or its expression.
-func ranksAlike(old, next *Ranking) bool {
+func sameRanking(old, next *Ranking) bool {
 	if len(old.By) != len(next.By) || len(old.Per) != len(next.Per) {
 		return false
 	}
@@ -109,9 +109,9 @@ func ranksAlike(old, next *Ranking) bool {
 	return true
 }
 
-// computesAlike reports whether the first rows of a stream that an old stage has stored have the fields from which the
+// sameOutputInputs reports whether the first rows of a stream that an old stage has stored have the fields from which the
 // next one computes its members. That matters only for rows that have not been emitted yet.
-func computesAlike(old, next *Stage) bool {
+func sameOutputInputs(old, next *Stage) bool {
 	if !next.Rows.RanksStream() {
 		return true
 	}
@@ -120,8 +120,8 @@ func computesAlike(old, next *Stage) bool {
 	return !slices.ContainsFunc(next.OutputInputs, differs)
 }
 
-// convertAlike reports whether two sources convert the same values. Otherwise the keys in a state would not match.
-func convertAlike(a, b *sourcebind.Source) bool {
+// sameConversion reports whether two sources convert the same values. Otherwise the keys in a state would not match.
+func sameConversion(a, b *sourcebind.Source) bool {
 	none := &debezium.Options{}
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny
 }

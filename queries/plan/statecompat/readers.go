@@ -6,22 +6,22 @@ import (
 	"leat/queries/plan/sourcebind"
 )
 
-// ReadsAlike reports whether the state of a query still fits after the queries that it reads were edited. old is its
+// SameInputs reports whether the state of a query still fits after the queries that it reads were edited. old is its
 // plan from before, with the same spec.
-func (p *Plan) ReadsAlike(old *Plan) bool {
+func (p *Plan) SameInputs(old *Plan) bool {
 	if nodes, err := old.StatefulNodes(); err == nil && len(nodes) == 0 && !p.Changes {
 		return true
 	}
-	return p.storesAlike(old) && slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
+	return p.sameStateLayout(old) && slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
 		return a.Table == b.Table && slices.Equal(a.FieldNames(), b.FieldNames()) && slices.Equal(a.Meta, b.Meta) &&
-			typedAlike(a, b) &&
+			sameColumnTypes(a, b) &&
 			(a.Writer == nil || a.Writer.Partitioned == b.Writer.Partitioned && a.Writer.WindowMs == b.Writer.WindowMs)
 	})
 }
 
-// ComparesAlike reports whether the state of a query still fits the enums and the citext of the queries that it reads.
-// old is as for ReadsAlike.
-func (p *Plan) ComparesAlike(old *Plan) bool {
+// SameCollations reports whether the state of a query still fits the enums and the citext of the queries that it reads.
+// old is as for SameInputs.
+func (p *Plan) SameCollations(old *Plan) bool {
 	return old.IsStateless() || slices.EqualFunc(old.Sources, p.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || b.SQLTable == nil || a.SQLTable.ComparesLike(b.SQLTable, a.Paths)
 	})

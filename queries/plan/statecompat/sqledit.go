@@ -29,7 +29,7 @@ func (p *Plan) TablesDiffer(other *Plan) bool {
 		return false
 	}
 	retyped := func(s *sourcebind.Source) bool { // other estimates may have led to another order of the sources
-		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool { return o.Topic == s.Topic && typedAlike(s, o) })
+		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool { return o.Topic == s.Topic && sameColumnTypes(s, o) })
 	}
 	return !slices.Equal(a.Columns, b.Columns) || !p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) ||
 		slices.ContainsFunc(p.Sources, retyped)
@@ -37,12 +37,12 @@ func (p *Plan) TablesDiffer(other *Plan) bool {
 
 func (p *Plan) readsSameTables(other *Plan) bool {
 	return p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, func(a, b *sourcebind.Source) bool {
-		return a.Topic == b.Topic && a.Table == b.Table && typedAlike(a, b)
+		return a.Topic == b.Topic && a.Table == b.Table && sameColumnTypes(a, b)
 	})
 }
 
-// typedAlike reports whether the columns that the first source reads have the same types of SQL in the second.
-func typedAlike(a, b *sourcebind.Source) bool {
+// sameColumnTypes reports whether the columns that the first source reads have the same types of SQL in the second.
+func sameColumnTypes(a, b *sourcebind.Source) bool {
 	if a.SQLTable == nil || b.SQLTable == nil {
 		return a.SQLTable == b.SQLTable
 	}
@@ -84,25 +84,25 @@ func (p *Plan) continuesStatement(old *Plan) bool {
 		old.readsSameTables(p) && p.sameSteps(old, except...)
 }
 
-// ComputesLike reports whether a query gives the same results with other declarations of its tables, and stores the
+// SameComputation reports whether a query gives the same results with other declarations of its tables, and stores the
 // same state. old is the plan of the same spec with the earlier ones.
-func (p *Plan) ComputesLike(old *Plan) bool {
+func (p *Plan) SameComputation(old *Plan) bool {
 	a, b := p.Query.Statement, old.Query.Statement
 	before, errBefore := old.StatefulNodes()
 	after, errAfter := p.StatefulNodes()
 	return errBefore == nil && errAfter == nil && reflect.DeepEqual(before, after) &&
 		slices.Equal(a.Columns, b.Columns) && a.SamePlan(b.Query) && p.sameSteps(old) &&
-		slices.EqualFunc(p.Sources, old.Sources, decodesAlike)
+		slices.EqualFunc(p.Sources, old.Sources, sameDecoding)
 }
 
-func decodesAlike(a, b *sourcebind.Source) bool {
+func sameDecoding(a, b *sourcebind.Source) bool {
 	return a.Topic == b.Topic && a.Table == b.Table && a.FormatID == b.FormatID && a.EventTime == b.EventTime &&
-		slices.EqualFunc(a.Paths, b.Paths, codecs.Path.Equal) && typedAlike(a, b) &&
+		slices.EqualFunc(a.Paths, b.Paths, codecs.Path.Equal) && sameColumnTypes(a, b) &&
 		(a.SQLTable == nil || a.SQLTable.ReadsRecordsLike(b.SQLTable))
 }
 
-// HasPaceOf reports whether a plan that ComputesLike another also has its idle options.
-func (p *Plan) HasPaceOf(old *Plan) bool {
+// SameIdleOptions reports whether a plan that SameComputation another also has its idle options.
+func (p *Plan) SameIdleOptions(old *Plan) bool {
 	return slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || a.SQLTable.HasPaceOf(b.SQLTable)
 	})

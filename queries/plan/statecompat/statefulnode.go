@@ -45,8 +45,8 @@ func (n StatefulNode) Accepts(other StatefulNode, staticTypes bool) bool {
 		slices.EqualFunc(n.Filters, other.Filters, sameName)
 }
 
-// storesAlike reports whether the operators of a plan can continue with the state of those of an old one.
-func (p *Plan) storesAlike(old *Plan) bool {
+// sameStateLayout reports whether the operators of a plan can continue with the state of those of an old one.
+func (p *Plan) sameStateLayout(old *Plan) bool {
 	before, errBefore := old.StatefulNodes()
 	after, errAfter := p.StatefulNodes()
 	return errBefore == nil && errAfter == nil && slices.EqualFunc(after, before, StatefulNode.fits)

@@ -15,9 +15,9 @@ import (
 // When a column gets a wider type, the same spec gets another plan. With lower.Traits.StaticTypes, that plan may have
 // other operators. If it does not, the query can continue with its state.
 
-// ContinuesWidened reports whether a query can continue with the state of an old plan. That has the same spec, and its
+// SurvivesWidening reports whether a query can continue with the state of an old plan. That has the same spec, and its
 // columns may have had narrower types.
-func (p *Plan) ContinuesWidened(old *Plan) bool {
+func (p *Plan) SurvivesWidening(old *Plan) bool {
 	hasSchema := slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Parquet || s.HasSchema() })
 	if hasSchema && p.Query.StaticTypes && !tablechange.RowsAlike(old.Row, p.Row) {
 		return false
@@ -32,7 +32,7 @@ func (p *Plan) ContinuesWidened(old *Plan) bool {
 		!slices.EqualFunc(old.Sources, p.Sources, readsSameRecords) {
 		return false
 	}
-	return !p.Query.StaticTypes || slices.Equal(old.aggregateStates(), p.aggregateStates()) && p.retractsAlike(old)
+	return !p.Query.StaticTypes || slices.Equal(old.aggregateStates(), p.aggregateStates()) && p.canRetract(old)
 }
 
 // readsSameRecords reports whether a source has the same columns as an old one, and has all values of their old types.
@@ -66,9 +66,9 @@ func (p *Plan) aggregateStates() (list []string) {
 // A quotient with up to 16 digits before the point has at least 4 after it, whatever the scale of its operands is.
 const quotientWhole, quotientScale = 16, 4
 
-// retractsAlike reports whether a statement computes the same from the stored rows as an old plan did. Otherwise it
+// canRetract reports whether a statement computes the same from the stored rows as an old plan did. Otherwise it
 // could not retract their results.
-func (p *Plan) retractsAlike(old *Plan) bool {
+func (p *Plan) canRetract(old *Plan) bool {
 	readsTable := slices.ContainsFunc(p.Sources, func(s *sourcebind.Source) bool { return s.Table })
 	if !p.Changes && !readsTable {
 		return true
