@@ -17,8 +17,8 @@ type bound struct {
 	sinks sinkbind.Result
 }
 
-// bind lowers a query with the types of its topics, and checks its sinks. It also finds further problems in a spec that
-// has some already.
+// bind lowers a query with the types of its topics, and checks its sinks. If the spec already has problems, it still
+// looks for further ones.
 func (n Names) bind(ctx context.Context, q *Query) bound {
 	sources := n.bindSources(ctx, q)
 	return bound{sources, sinkbind.Bind(ctx, n.sinkConfig(), sources)}

@@ -12,8 +12,8 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// TestBindingsOfPinnedStatements makes a plain view of each statement. Its text has to stay the same while its tables
-// do, and its explicit text has to be valid after each table has addedNames the columns of all others.
+// TestBindingsOfPinnedStatements makes a plain view of each statement. Its text must stay the same while its tables do.
+// Its explicit text must remain valid after each table has gained the columns of all other tables.
 func TestBindingsOfPinnedStatements(t *testing.T) {
 	t.Parallel()
 	tables := readPinnedTables(t)

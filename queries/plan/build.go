@@ -14,68 +14,68 @@ import (
 	"leat/queries/plan/statecompat"
 )
 
-// building is a graph to which steps add their operators.
+// builder holds a graph while the steps add their operators to it.
 type builder struct {
 	Pipeline
 	plan       *Plan
-	partitions []Partitions // by source of the plan
+	partitions []Partitions // indexed like Plan.Sources
 	values     KeyValues    // for lookups
-	total      int          // number of the partitions of all sources
+	total      int          // the number of partitions of all sources together
 	produced   map[*stage]produced
 
-	// Of the current stage.
+	// These fields describe the stage that is being built.
 	stage     *stage
-	lanes     []lanes // by source
-	ends      []int   // by source: its last node
-	last      int     // node whose output the next step reads
-	layout    layout  // of these rows
-	laneCount int     // number of lanes that these rows belong to; 0 after a join, which mixes them
+	lanes     []lanes // for each source
+	ends      []int   // for each source, the last node of its operators
+	last      int     // the node whose output the next step reads
+	layout    layout  // the layout of that output
+	laneCount int     // the number of lanes in that output; 0 after a join, which mixes the lanes
 
-	tables map[int]*tables.Table // by source that is a table of a topic
-	edits  map[int]*joins.Edits  // by source that is the table of a stream's join
+	tables map[int]*tables.Table // by source number, for topics that are read as tables
+	edits  map[int]*joins.Edits  // by source number, for tables on the right side of a stream join
 }
 
-// add adds an operator that reads the rows of the previous one.
+// add adds an operator that reads the output of the previous one.
 func (b *builder) add(name, text string, op dataflow.Operator) {
 	b.last = b.Graph.Add(name, text, op, b.last)
 }
 
-// Pipeline is the graph of a plan with the parts that the engine uses directly.
+// Pipeline is the operator graph of a plan, with references to the operators that the engine calls directly.
 type Pipeline struct {
 	Graph *dataflow.Graph
 	Times []*operators.EventTime // by source partition
-	// Decoders has the decoders that have to be prepared for each batch, by source partition; nil for others.
+	// Decoders has, for each source partition, the decoder that must be prepared before each batch, or nil.
 	Decoders []codecs.FramedDecoder
-	Endless  []int           // nodes whose state no watermark releases
+	Endless  []int           // nodes whose state is never released by the watermark
 	Tables   []*tables.Table // by source partition; nil for streams
-	// Sessions is the operator of sessions or of groups with "ttl", if the query has a sink to a topic; otherwise nil.
+	// Sessions is the operator of session windows or of groups with "ttl". It is nil unless a sink writes to a topic.
 	Sessions Sessions
-	// SpilledValues are those of the windows and sessions whose aggregates can have any.
+	// SpilledValues has an entry for each window or session operator whose aggregates can spill values to disk.
 	SpilledValues []*aggregates.SpilledValues
-	// Gathers is the node of the groups if changes should be passed on to it while the query catches up; otherwise 0.
+	// Gathers is the aggregation node that should receive changes while the query catches up, or 0 if there is none.
 	Gathers int
-	// Eager are the nodes whose changes should be passed on at once, so that they do not have to be stored.
+	// Eager lists the nodes that should emit their changes at once, so that the changes need not be buffered.
 	Eager []int
-	// Origins says where the steps of the graph belong, by their names.
+	// Origins maps the ID of each step to its stage.
 	Origins map[string]Origin
 
 	stateful []statecompat.StatefulNode
 }
 
-// Origin describes the stage of a step, for its dead letters and late rows.
+// Origin identifies the stage of a step. Dead letters and late rows are labelled with it.
 type Origin struct {
 	Stage   string   // "" for the query itself, and for an implicit stage
-	Grouped []string // the columns of its grouped rows
+	Grouped []string // the column names of the stage's grouped rows
 }
 
-// Sessions is an operator whose groups end after a time without rows.
+// Sessions is an operator whose groups end after a period without rows.
 type Sessions interface {
-	// OldestStart returns the lowest start of the sessions that have not been emitted, MaxTime if there are none. It has
-	// to follow dataflow.Graph.Flush.
+	// OldestStart returns the earliest start of the sessions that have not been emitted, or MaxTime if there are none.
+	// Call it only after dataflow.Graph.Flush.
 	OldestStart() dataflow.Time
 }
 
-// Partitions has the number of partitions of a source, and the number that it had when the query began.
+// Partitions is the current number of partitions of a source (Count), and the number when the query began (Began).
 type Partitions struct{ Count, Began int }
 
 // Build creates the operators of the plan. partitions are in the order of Sources. values is used by lookups.
@@ -94,11 +94,11 @@ func (p *Plan) Build(partitions []Partitions, values KeyValues) (Pipeline, error
 			return Pipeline{}, fmt.Errorf("build query %q: %w", p.Name, err)
 		}
 	}
-	if p.once { // its state is not saved, and so needs no numbers
+	if p.once { // its state is not saved, so the operators need no state numbers
 		b.Graph.OnlyFinal()
 		return b.Pipeline, nil
 	}
-	if p.HasStages() { // there may be more nodes than numbers
+	if p.HasStages() { // there may be more nodes than state numbers
 		b.Graph.NumberConsecutively()
 	}
 	if err := p.numberState(b.Graph, b.stateful); err != nil {
@@ -119,15 +119,15 @@ func (b *builder) addStage(s *stage) error {
 			return err
 		}
 		b.recordStatefulNodes(step)
-		for _, n := range nodes[1:] { // it has no operator of its own
+		for _, n := range nodes[1:] { // these nodes have no operators of their own
 			b.Graph.LeaveBy(b.last, n.ID)
 		}
 	}
 	return nil
 }
 
-// begin makes a stage the current one. Its sources get the settings that callers may have changed in their copy of the
-// plan.
+// begin makes s the current stage. It takes the source settings from Plan.Sources, because callers may have changed
+// them in a copy of the plan.
 func (b *builder) begin(s *stage) {
 	current := *s
 	current.Sources = slices.Clone(s.Sources)

@@ -6,28 +6,29 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// columns numbers the columns of some rows in the order in which steps first use them, so a field that nothing uses is
-// neither decoded nor stored. The rows are those of a source, joined rows or grouped rows. A number never changes, and
-// layout turns it into a position in the batches when all stages have been laid out.
+// columns assigns numbers to the columns of a source, of joined rows or of grouped rows. A column gets its number when
+// a step first uses it, so unused fields are neither decoded nor stored. Numbers never change. After all stages have
+// been laid out, type layout maps them to positions in batches.
 type columns struct {
 	failure *layoutFailure
 	placed  map[relation.ColumnID]int
-	// decoded has a function for each column of the tree whose fields a decoder extracts. It makes a column for a field.
+	// decoded has an entry for each tree column whose nested fields a decoder extracts. The function allocates a column
+	// for one such field.
 	decoded map[relation.ColumnID]func(below codecs.Path) int
-	// other makes a column for any other ID. Only joined rows and constants have such columns.
+	// other allocates a column for an ID that is not in decoded. Only joined rows and constants need it.
 	other func(relation.ColumnID) int
-	// add makes a column that an operator sets. path is its name in joined rows, and name that in other rows.
+	// add allocates a column that an operator fills. Joined rows name it by path, and all other rows by name.
 	add func(path codecs.Path, name string) int
-	// uses has the result of each call of the method of, see source.columnsUsedLater.
+	// uses logs the result of every call of columns.of, see sourceStep.columnsUsedLater.
 	uses []int
-	// lengths has the uses that need only the length of an array, or whether it exists.
+	// lengths logs the uses that need only the length of an array, or whether it exists.
 	lengths []int
 }
 
-// layoutFailure is the first limit that a query exceeds while it is laid out.
+// layoutFailure records the first limit that a query exceeds during layout.
 type layoutFailure struct {
 	err error
-	at  relation.Position // of the expression that exceeds it; nil if that is not known
+	at  relation.Position // the expression that exceeds the limit; nil if unknown
 }
 
 func (f *layoutFailure) note(err error) {
@@ -43,7 +44,7 @@ func newColumns(failure *layoutFailure, add func(codecs.Path, string) int) *colu
 	}
 }
 
-// of returns the number of a column.
+// of returns the number of a column, allocating it if needed, and records the use.
 func (c *columns) of(id relation.ColumnID) int {
 	n := c.place(id)
 	c.uses = append(c.uses, n)
@@ -72,14 +73,14 @@ func (c *columns) all(key []relation.Column) (numbers []int) {
 	return numbers
 }
 
-// define makes a column that an operator sets, and returns its number. name is as for add.
+// define allocates a column that an operator fills, and returns its number. name is passed to add.
 func (c *columns) define(column relation.Column, name string) int {
 	c.placed[column.ID] = c.add(column.Path, name)
 	return c.placed[column.ID]
 }
 
-// inputs makes the columns of an expression, and returns their numbers by the ones in its tree. trees has all
-// expressions that read these inputs, or none.
+// inputs allocates the input columns of e, and returns a function from an input's index to its column number. trees
+// must list either all expressions that read these inputs, or none.
 func (c *columns) inputs(e relation.Expr, trees ...*expr.Expr) func(int) int {
 	numbers, failed := make([]int, len(e.Inputs)), c.failure.err != nil
 	for i, id := range e.Inputs {
@@ -94,17 +95,17 @@ func (c *columns) inputs(e relation.Expr, trees ...*expr.Expr) func(int) int {
 	return func(input int) int { return numbers[input] }
 }
 
-// expr returns an expression over the numbers of the columns; nil if it has no tree.
+// expr rewrites e to refer to columns by their numbers. It returns nil if e has no tree.
 func (c *columns) expr(e relation.Expr) *expr.Expr { return e.Tree.WithColumns(c.inputs(e, e.Tree)) }
 
-// computed is a column with the values of an expression.
+// computed is a column that holds the values of an expression.
 type computed struct {
 	column int
 	expr   *expr.Expr
 }
 
-// operand returns the column with the values of an expression. One that is not just a field gets a column of its own,
-// which is added to list.
+// operand returns the column that holds the values of o. Unless o is a plain field, it allocates a computed column and
+// appends that to list.
 func (c *columns) operand(o relation.Output, list *[]computed) (column int, e *expr.Expr) {
 	e = c.expr(o.Expr)
 	column, is := e.IsField()
@@ -115,8 +116,8 @@ func (c *columns) operand(o relation.Output, list *[]computed) (column int, e *e
 	return column, e
 }
 
-// key is like operand, for a value by which rows are grouped. Operators compare keys by their bytes. Where equal times
-// may be written differently, they get a computed column with one notation for each value, see expr.Expr.Key.
+// key is like operand, for a grouping key. Operators compare keys as bytes, but equal times can be spelled differently.
+// Such a key gets a computed column with a canonical spelling, see expr.Expr.Key.
 func (c *columns) key(o relation.Output, list *[]computed) (column int, e *expr.Expr) {
 	column, e = c.operand(o, list)
 	if key := e.Key(); key != e {
@@ -125,8 +126,8 @@ func (c *columns) key(o relation.Output, list *[]computed) (column int, e *expr.
 	return column, e
 }
 
-// convert returns a column with the values of e, which converts those of a column that operand has just returned. If
-// that one is computed, it gets the conversion itself.
+// convert returns a column for e, which is a conversion of the column that operand has just returned. If that column is
+// computed, e replaces its expression, and no column is added.
 func (c *columns) convert(column int, e *expr.Expr, name string, list *[]computed) int {
 	if last := len(*list) - 1; last >= 0 && (*list)[last].column == column {
 		(*list)[last].expr = e
@@ -137,13 +138,13 @@ func (c *columns) convert(column int, e *expr.Expr, name string, list *[]compute
 	return column
 }
 
-// nestedFields are the fields that a query uses of a member which an operator decodes, such as a looked-up value.
+// nestedFields lists the fields that a query uses within a value that an operator decodes, such as a lookup's result.
 type nestedFields struct {
-	paths   []codecs.Path // within the member
-	columns []int         // by path
+	paths   []codecs.Path // relative to the value
+	columns []int         // the column of each path
 }
 
-// decode makes a column for each field of a member when it is first used. prefix begins the names of these columns.
+// decode arranges that each field nested in member gets a column on first use. The column names begin with prefix.
 func (c *columns) decode(member relation.Column, prefix string, m *nestedFields) {
 	c.decoded[member.ID] = func(below codecs.Path) int {
 		if len(m.paths) == expr.MaxFields {

@@ -8,7 +8,7 @@ import (
 	"leat/queries/plan/statecompat"
 )
 
-// compat describes the plan to package statecompat.
+// compat returns the description of the plan that package statecompat compares.
 func (p *Plan) compat() *statecompat.Plan {
 	d := &statecompat.Plan{
 		Query: p.query, Row: p.Row, Sinks: p.Sinks, Changes: p.Changes, Sources: boundSources(p.Sources),

@@ -17,7 +17,7 @@ func (n Names) Compile(ctx context.Context, body []byte) (*Plan, spec.Warnings, 
 	return n.CompileDraft(ctx, spec.Text(body))
 }
 
-// compileDraft is CompileDraft for one value of Semantics.PlainProtobuf.
+// compileDraft is like CompileDraft, but does not try another value of Semantics.PlainProtobuf.
 func (n Names) compileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
 	n.SQLTables = n.withVerifiedKey(ctx, draft)
 	q, problems := n.parse(draft, lower.BindTo(n.SQLTables))
@@ -42,7 +42,7 @@ func (n Names) compileParsed(
 	switch {
 	case q == nil:
 		return nil, nil, problems
-	case len(problems) > 0: // a plan needs what the spec lacks
+	case len(problems) > 0: // no plan is possible, but binding may find more problems
 		return nil, nil, problems.And(n.bindProtobuf(ctx, q).Problems())
 	}
 	return n.CompileSpec(ctx, q)
@@ -70,17 +70,18 @@ func (n Names) CompileSpec(ctx context.Context, q *Query) (*Plan, spec.Warnings,
 	return p, n.warnings(ctx, p, q, b), nil
 }
 
-// rewrite returns the stages of a query after the passes that apply to it.
+// rewrite applies the tree rewrites that are allowed for q, and returns the resulting stages.
 func (n Names) rewrite(q *Query) []*relation.Node {
 	stages := q.Tree()
-	// An edit of a query that is read can change the kinds of its fields, and so what could be pushed.
+	// Filters are not pushed down if q reads other queries. Editing those can change the kinds of their fields, and with
+	// that which filters could be pushed.
 	if !n.KeepsFilters && !q.Optimized && q.Reads == nil && !n.As03() {
 		stages = relation.PushFilters(stages)
 	}
 	return relation.ShareScans(stages)
 }
 
-// describe adds to a plan what its spec says besides the tree.
+// describe copies into the plan the settings and notices that are not part of the tree.
 func (p *Plan) describe(b bound) {
 	q := b.Query
 	p.query, p.zones, p.sinkFormats = q, b.Zones, b.sinks.RowFormats
@@ -101,12 +102,13 @@ func (p *Plan) describe(b bound) {
 // Query is a parsed query with its relational tree.
 type Query = lower.Query
 
-// Parse parses the text of a query. zones are the time zone rules from its creation, nil for the current ones.
+// Parse parses the text of a query. zones are the time zone rules that were stored with it, or nil for the current
+// rules.
 func Parse(text []byte, zones codecs.ZoneRules) (*Query, spec.Problems) {
 	return Names{Zones: zones}.Parse(text)
 }
 
-// Parse parses the text of a query that may read others, and the topics of sources. It uses only Zones, Others, Tables,
+// Parse parses the text of a query that may read other queries and database tables. It uses only Zones, Others, Tables,
 // SQLTables, Limited, Semantics and, if it is set, Topics. The query is nil only if the text is SQL or not a JSON
 // object.
 func (n Names) Parse(text []byte) (*Query, spec.Problems) { return n.ParseDraft(spec.Text(text)) }
@@ -131,5 +133,5 @@ func (n Names) parse(draft spec.Draft, bind lower.Binder) (*Query, spec.Problems
 	return lower.Parse(draft, env, bind, n.As04())
 }
 
-// Members returns the members of queries that steps and sinks describe, in the order in which rows pass the steps.
+// Members documents the spec fields that belong to steps and sinks, in the order in which rows pass through the steps.
 func Members(sinks sink.Kinds) []spec.Member { return append(lower.Members(), sinks.Description()) }

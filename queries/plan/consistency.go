@@ -9,7 +9,7 @@ import (
 	"leat/queries/spec"
 )
 
-// ReadsAny reports whether the query reads one of some columns of a table, by its name or as a part of whole rows.
+// ReadsAny reports whether the query reads any of the given table columns, either by name or as part of the whole row.
 func (s *Source) ReadsAny(columns []string) bool {
 	return len(columns) > 0 && slices.ContainsFunc(s.Paths, func(path codecs.Path) bool {
 		steps := path.Steps()
@@ -17,7 +17,7 @@ func (s *Source) ReadsAny(columns []string) bool {
 	})
 }
 
-// followed returns the names of the sources whose cuts a source of the plan follows, directly or through a query.
+// followed returns the names of the database sources whose cuts s follows, directly or through another query.
 func (s *Source) followed() []string {
 	switch {
 	case !s.Table:
@@ -30,7 +30,7 @@ func (s *Source) followed() []string {
 	return nil
 }
 
-// followCuts sets Source.Cuts and Plan.follows. It returns warnings about inputs that cannot be read at one moment.
+// followCuts sets Source.Cuts and Plan.follows. It warns about inputs that cannot be read as a consistent snapshot.
 func (p *Plan) followCuts() spec.Warnings {
 	var inputs []spec.Input
 	for i := range p.Sources {
@@ -49,20 +49,21 @@ func (p *Plan) followCuts() spec.Warnings {
 	return spec.OutOfStep(inputs)
 }
 
-// FollowsSource reports whether the query reads the tables of a source, directly or through other queries.
+// FollowsSource reports whether the query reads tables of a database source, directly or through other queries.
 func (p *Plan) FollowsSource() bool { return p.follows != nil }
 
-// FollowsCuts reports whether the query can read its inputs from cut to cut, because none of its rows waits for a
-// watermark. Its bounded sources are read to their ends instead, which a stream could not wait for.
+// FollowsCuts reports whether the query can read its inputs from one cut to the next, which requires that no row waits
+// for a watermark. Bounded sources have no cuts and are read to their ends. A query that emits a stream cannot wait for
+// that.
 func (p *Plan) FollowsCuts() bool {
 	isEndless := func(s Source) bool { return !s.UntilEnd }
 	return !slices.ContainsFunc(p.stages, (*stage).waits) && slices.ContainsFunc(p.Sources, isEndless) &&
 		(p.Changes || !slices.ContainsFunc(p.Sources, func(s Source) bool { return s.UntilEnd }))
 }
 
-// IsInStep reports whether the results of the query at a cut follow from that cut alone, whenever it is reached.
+// IsInStep reports whether the results at a cut depend only on that cut, and not on when the query reaches it.
 func (p *Plan) IsInStep() bool {
-	// The changes of a source's table are read as a stream also in the middle of a transaction.
+	// When a database table is read as a stream, its changes are also read in the middle of a transaction.
 	isApart := func(s Source) bool { return s.UntilEnd || s.Info.Owned && !s.Table }
 	return p.FollowsCuts() && !p.Timed() && p.ChangesEveryMs == 0 && !slices.ContainsFunc(p.Sources, isApart)
 }
@@ -89,11 +90,11 @@ func (p *Plan) outOfStep() map[string]string {
 	return via
 }
 
-// Repeatable reports whether the results and their order follow from the records of the source topics and from the
-// watermark alone. A second run over the same records then writes the same rows, whatever its batches and epochs are.
+// Repeatable reports whether the results and their order depend only on the source records and the watermark. A second
+// run over the same records then writes the same rows, regardless of its batches and epochs.
 //
-// That is not so if rows are emitted before they are final, if they stay in the partitions of their records, if a join
-// pairs them on arrival, or if they depend on a namespace, the clock, a table or the progress of another query.
+// A plan is not repeatable if it emits rows before they are final, keeps rows in their source partitions, or joins rows
+// on arrival. Neither is one that depends on a namespace, the clock, a table or the progress of another query.
 func (p *Plan) Repeatable() bool {
 	isOutside := func(s Source) bool { return s.isTable || s.Cuts || s.Apart || s.Writer != nil }
 	hasChanges := func(s *stage) bool { return s.rows.IsTable() }

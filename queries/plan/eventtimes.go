@@ -11,14 +11,14 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// timeOrigin says how the event time of a source follows from the fields of a row, which may be a row of an earlier
-// query in a chain. The zero value means that this is unknown.
+// timeOrigin describes how the event time of a source is computed from the fields of a row. That row may belong to an
+// upstream query. The zero value means that the origin is unknown.
 type timeOrigin struct {
 	fields []codecs.Path
-	expr   *expr.Expr // its column i is fields[i]; nil if the only field is the event time
+	expr   *expr.Expr // its column i is fields[i]; nil if fields[0] is itself the event time
 }
 
-// timeOrigin returns how the event time of a source follows from its own records.
+// timeOrigin returns how the event time of a source is computed from the records of its topic.
 func (p *Plan) timeOrigin(source int) timeOrigin {
 	s := &p.Sources[source]
 	if s.EventTime >= 0 && s.EventTime < len(s.Paths) {
@@ -32,8 +32,8 @@ func (p *Plan) timeOrigin(source int) timeOrigin {
 	return timeOrigin{}
 }
 
-// computedTime returns the origin of a time that is an expression over a source with these fields. It is unknown if the
-// expression uses anything else, such as the result of a lookup.
+// computedTime returns the origin of the event time e, where fields are the paths of the source's columns. The origin
+// is unknown if e uses anything else, such as the result of a lookup.
 func computedTime(e *expr.Expr, fields []codecs.Path) (o timeOrigin) {
 	columns := slices.Compact(slices.Sorted(slices.Values(e.Columns())))
 	for _, column := range columns {
@@ -46,8 +46,8 @@ func computedTime(e *expr.Expr, fields []codecs.Path) (o timeOrigin) {
 	return o
 }
 
-// before takes an origin in the output rows of a query, and returns it in the rows before the "select" of that query.
-// It can follow one expression in a chain; a time that is computed twice is unknown.
+// before translates an origin in the output rows of writer to the rows before its "select". It can follow only one
+// expression along a chain of queries, so a time that is computed twice has an unknown origin.
 func (o timeOrigin) before(writer *stage) timeOrigin {
 	if _, n := relation.Find[relation.Extend](writer.rows); n != nil {
 		isReplaced := func(field codecs.Path) bool { return n.Resolve(field) != n.Inputs[0].Resolve(field) }
@@ -80,7 +80,7 @@ func (o timeOrigin) before(writer *stage) timeOrigin {
 	return earlier
 }
 
-// selected returns the expression in "select" for the member with which a path begins; nil if there is none.
+// selected returns the "select" expression for the first element of path, or nil if there is none.
 func (s *stage) selected(path []codecs.Step) *expr.Expr {
 	for _, o := range s.selects {
 		if len(path) > 0 && o.Name == path[0].Member {
@@ -90,7 +90,7 @@ func (s *stage) selected(path []codecs.Step) *expr.Expr {
 	return nil
 }
 
-// of returns the event times of records of a source. It leaves out records without one.
+// of returns the event times of the given records of s, skipping records without one.
 func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as codecs.Instants) (times []dataflow.Time) {
 	columns := s.Decode(ctx, o.fields, records)
 	if columns == nil {
@@ -113,8 +113,8 @@ func (o timeOrigin) of(ctx context.Context, s *Source, records [][]byte, as code
 	return times
 }
 
-// eventTimes returns the event times of records. It leaves out those that are invalid or seem to have another unit. Of
-// an unnested array it reads only the first element, and only if the time is a plain field.
+// eventTimes returns the event times of records, skipping those that are invalid or seem to be in another unit. If the
+// time is in an unnested array, it reads only the first element, and only if the time is a plain field.
 func (s *Source) eventTimes(ctx context.Context, from *sourceStep, records []log.Record) (times []dataflow.Time) {
 	b := &dataflow.Batch{Rows: len(records)}
 	for _, r := range records {
@@ -159,14 +159,14 @@ func (s *Source) eventTimes(ctx context.Context, from *sourceStep, records []log
 	return times
 }
 
-// hasOtherUnit reports whether a time seems to count something else than milliseconds.
+// hasOtherUnit reports whether t seems to be in a unit other than milliseconds.
 func hasOtherUnit(t dataflow.Time) bool {
 	unit := codecs.ApparentUnit(codecs.IntValue(int64(t)))
 	return t != 0 && unit != codecs.UnstatedUnit && unit != codecs.Milliseconds
 }
 
-// inFirstElement returns the path in a record of the value that a column has in the first unnested row. ok is false if
-// the column is no field of an element.
+// inFirstElement returns the record path of the value that column has in the first unnested row. ok is false if column
+// is not a field of an array element.
 func (s *sourceStep) inFirstElement(column int) (path codecs.Path, ok bool) {
 	for _, u := range s.unnests() {
 		if i := slices.Index(u.columns, column); i >= 0 {

@@ -33,7 +33,7 @@ func (p *Plan) String() string {
 			line(1, "stage %s", s.Name)
 			indent = 2
 		}
-		var ids []string // of the nodes whose figures follow
+		var ids []string // the nodes whose figures have yet to be printed
 		for _, step := range s.steps {
 			for _, n := range s.nodesOf(step) {
 				ids = append(ids, n.ID)
@@ -64,7 +64,7 @@ func (p *Plan) String() string {
 	return b.String()
 }
 
-// quoteName quotes the name of a member if it could be taken for something else.
+// quoteName quotes a field name unless it is a plain identifier.
 func quoteName(name string) string {
 	if path := codecs.MemberPath(name).String(); path == name {
 		return name
@@ -83,7 +83,7 @@ func (s *stage) closeText() string {
 // stepResults is the ID of the last step.
 const stepResults = "results"
 
-// SinkStep is the step that copies a log of the query. The graph does not have it.
+// SinkStep returns the ID of the step that copies one of the query's logs to its sink. The graph has no such step.
 func SinkStep(of output.Log) string { return "sink_" + string(of) }
 
 // nodes returns the steps of the plan, each after its inputs.
@@ -106,14 +106,14 @@ func (p *Plan) JSON() []byte { return explain.JSON(p.Name, p.nodes()) }
 // Mermaid returns the plan as a flow chart in the Mermaid language.
 func (p *Plan) Mermaid() string { return explain.Mermaid(p.nodes()) }
 
-// Live returns the plan with the figures of its nodes, by their IDs. All output forms of the plan include them.
+// Live returns a copy of the plan with runtime figures, keyed by node ID. String, JSON and Mermaid include them.
 func (p *Plan) Live(figures map[string]explain.Figures) *Plan {
 	live := *p
 	live.figures = figures
 	return &live
 }
 
-// figuresOf returns the figures of a node, nil for a plan without any.
+// figuresOf returns the figures of a node, or nil if the plan is not a result of Live.
 func (p *Plan) figuresOf(id string) *explain.Figures {
 	if p.figures == nil {
 		return nil
@@ -125,7 +125,7 @@ func (p *Plan) figuresOf(id string) *explain.Figures {
 	return &f
 }
 
-// figureLines returns the figures of the given nodes, one line for each that the plan has.
+// figureLines returns a line of figures for each of the given nodes that exists.
 func (p *Plan) figureLines(ids ...string) (lines []string) {
 	if p.figures == nil {
 		return nil

@@ -11,7 +11,7 @@ import (
 	"leat/queries/spec"
 )
 
-// expressionPlaces has, by its pointer, each member of a spec that takes an expression or a path, with %s in its place.
+// expressionPlaces has a spec template for each JSON pointer that takes an expression or a path. %s marks the place.
 var expressionPlaces = func() map[string]string {
 	const (
 		source  = `"source":{"topic":"flights"},`
@@ -63,7 +63,7 @@ func compileAt(t *testing.T, place, expression string) (spec.Warnings, spec.Prob
 	return warnings, problems
 }
 
-// TestEmptyExpressions: an expression without content is a problem of its member.
+// TestEmptyExpressions: an empty expression is reported at its own pointer.
 func TestEmptyExpressions(t *testing.T) {
 	t.Parallel()
 	for place := range expressionPlaces {
@@ -78,7 +78,8 @@ func TestEmptyExpressions(t *testing.T) {
 	}
 }
 
-// TestAlwaysFalseComparisons: a comparison that never holds is a warning, unless a filter has nothing else.
+// TestAlwaysFalseComparisons: a comparison that is never true is a warning. It is an error if the whole filter is never
+// true.
 func TestAlwaysFalseComparisons(t *testing.T) {
 	t.Parallel()
 	const never = `string(a) == 1`

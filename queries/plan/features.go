@@ -31,7 +31,7 @@ func (p *Plan) Features() (needed []feature.Feature) {
 	}
 	for _, q := range p.query.All {
 		needed = append(needed, q.Features...)
-		// In SQL, and with groups, earlier versions accept "emit". Such a plan gets Semantics.Joins06.
+		// Earlier releases accept "emit" in SQL and with groups, so those plans get Semantics.Joins06 and need no feature.
 		need(feature.PairsOnArrival, q.EarlyPairs && !q.Changes)
 	}
 	for _, f := range functions.All() {

@@ -61,8 +61,7 @@ func TestBindFormats(t *testing.T) {
 	}
 }
 
-// TestKeysThatNeverMatch: where schemas tell that the keys of a join are never equal, the
-// answer to the spec warns of it.
+// TestKeysThatNeverMatch: if the schemas show that the keys of a join can never be equal, the query gets a warning.
 func TestKeysThatNeverMatch(t *testing.T) {
 	t.Parallel()
 	side := func(topic, kind string) string {

@@ -10,14 +10,14 @@ import (
 	"leat/queries/spec"
 )
 
-// A join that is relation.Join.Early pairs its rows on arrival if every step that gets its pairs takes them at once and
-// in any order. Otherwise nothing would come sooner, or results would depend on timing.
+// A join marked relation.Join.Early emits pairs on arrival only if every later step processes them at once and in any
+// order. Otherwise no result would come sooner, or the results would depend on timing.
 //
-// The choice decides how the join stores its rows. So a change of these rules needs a field in Semantics.
+// This choice determines how the join stores its rows, so changing these rules requires a new field in Semantics.
 
 // chooseArrival sets joinStep.onArrival, stage.hasPairs and Plan.PairsOnArrival.
 func (p *Plan) chooseArrival() {
-	for _, s := range slices.Backward(p.stages) { // a join depends on those after it
+	for _, s := range slices.Backward(p.stages) { // the choice for a join depends on the joins after it
 		for _, j := range slices.Backward(s.joins()) {
 			j.onArrival = j.asksForArrival(s) && p.whyJoinWaits(s, j) == ""
 			p.PairsOnArrival = p.PairsOnArrival || j.onArrival
@@ -54,8 +54,8 @@ func (p *Plan) whyJoinWaits(s *stage, j *joinStep) string {
 
 const needsOrderedRows = "a later step needs its rows in the order of event time"
 
-// whyStepsWait is whyJoinWaits for the steps of s through which the pairs go. seen has the stages whose readers have
-// been checked.
+// whyStepsWait is like whyJoinWaits, for the steps of s that receive the pairs. seen has the stages whose readers have
+// already been checked.
 func (p *Plan) whyStepsWait(s *stage, steps []step, seen map[*stage]bool) string {
 	for _, next := range steps {
 		switch next := next.(type) {
@@ -78,7 +78,7 @@ func (p *Plan) whyStepsWait(s *stage, steps []step, seen map[*stage]bool) string
 	return ""
 }
 
-// whyReadersWait is whyStepsWait for all stages that read the stage of.
+// whyReadersWait applies whyStepsWait to every stage that reads the given one.
 func (p *Plan) whyReadersWait(of *stage, seen map[*stage]bool) string {
 	if seen[of] {
 		return ""
@@ -104,7 +104,7 @@ func (p *Plan) whyReadersWait(of *stage, seen map[*stage]bool) string {
 	return ""
 }
 
-// whyWaits is whyJoinWaits for the groups that get the pairs.
+// whyWaits is like whyJoinWaits, for an aggregation that receives the pairs.
 func (g *groupStep) whyWaits() string {
 	if !g.Early {
 		return "the groups after it write only final rows"
@@ -117,8 +117,8 @@ func (g *groupStep) whyWaits() string {
 	return ""
 }
 
-// arrivalNotices warns of joins that wait although the query asks for their pairs at once. If the query has changes of
-// groups to write, a join that can never pair on arrival is no surprise.
+// arrivalNotices warns about joins that wait for the watermark although the query asks for pairs on arrival. If the
+// query emits changes of groups, it does not warn about kinds of joins that can never pair on arrival.
 func (p *Plan) arrivalNotices() (notices spec.Warnings) {
 	for _, s := range p.stages {
 		for _, j := range s.joins() {
@@ -132,8 +132,8 @@ func (p *Plan) arrivalNotices() (notices spec.Warnings) {
 	return notices
 }
 
-// needsNoOrder reports whether the results of a stage depend only on the window that each joined row is in, see
-// joins.Config.Unordered. The dead letters of a window may then be in another order, but are the same ones.
+// needsNoOrder reports whether the results of the stage are independent of the order of joined rows within a window,
+// see joins.Config.Unordered. The window then has the same dead letters, though perhaps in another order.
 //
 // An edit that keeps the state cannot change the answer, because it can change neither the windows nor the aggregates.
 func (j *joinStep) needsNoOrder(b *builder) bool {
@@ -141,13 +141,13 @@ func (j *joinStep) needsNoOrder(b *builder) bool {
 		return false
 	}
 	if j.Once || j.Type.Filters() && j.filter != nil {
-		return false // the first matching row is joined, and the first pair for which a filter fails is the dead letter
+		return false // the order decides which row matches first, and which failing pair becomes the dead letter
 	}
 	for _, next := range b.stage.steps[slices.Index(b.stage.steps, step(j))+1:] {
 		switch next := next.(type) {
 		case *filter, *lookup:
 		case *groupStep:
-			list, err := aggregates.Compile(next.specs(b)) // building the groups reports the error
+			list, err := aggregates.Compile(next.specs(b)) // groupStep.build reports the error
 			return err == nil && list.InAnyOrder() && j.fitsPanesOf(next.Window)
 		default:
 			return false
@@ -156,7 +156,7 @@ func (j *joinStep) needsNoOrder(b *builder) bool {
 	return false
 }
 
-// fitsPanesOf reports whether all rows of a window of the join belong to the same windows of the groups.
+// fitsPanesOf reports whether all rows in one window of the join fall into the same aggregation windows of w.
 func (j *joinStep) fitsPanesOf(w *relation.Window) bool {
 	size, every := sizeAndSlide(w)
 	switch {

@@ -18,7 +18,7 @@ func TestChooseArrival(t *testing.T) {
 	)
 	for _, c := range []struct {
 		members string
-		joins   int    // that pair on arrival
+		joins   int    // the number of joins that pair on arrival
 		notice  string // "" if there must be none
 	}{
 		{`"join":{` + sides + `}`, 0, ""},

@@ -8,10 +8,10 @@ import (
 	"leat/queries/sink/records"
 )
 
-// A sink to a topic can keep the key and the headers of each row's record. They pass through the stages as columns that
-// the tree does not have, so no row shows them.
+// A topic sink can preserve the key and the headers of each row's source record. They travel through the stages as
+// hidden columns that are not part of the tree.
 
-// layOutKept adds the columns that the sink keeps to the last stage, and to the stages from which its rows come.
+// layOutKept adds the columns that the sinks preserve to the last stage, and to the stages that its rows come from.
 func (s *stage) layOutKept(sinks []sink.Sink) {
 	keep := func(header string, path codecs.Path) {
 		s.kept = append(s.kept, operators.Kept{Header: header, Column: s.recordAttribute(path)})
@@ -29,13 +29,13 @@ func (s *stage) layOutKept(sinks []sink.Sink) {
 	}
 }
 
-// recordAttribute returns the column with an attribute of the record of each row, see relation.Node.RecordTopics.
+// recordAttribute returns the column with an attribute of each row's source record, see relation.Node.RecordTopics.
 func (s *stage) recordAttribute(path codecs.Path) int {
 	from := s.sources[0]
 	if from.inputs == nil {
 		return s.columns.of(from.record.Field(path))
 	}
-	// The column at path itself is missing in the rows of an entry with "select".
+	// This needs an ID of its own, because the column at path is missing if an input stage has "select".
 	id := from.record.Field(codecs.MemberPath("(record)").Concat(path))
 	if _, placed := from.columns.placed[id]; !placed {
 		from.columns.placed[id] = from.take(path, func(_ int, o *stageOutput) int { return o.passColumn(o.recordAttribute(path)) })

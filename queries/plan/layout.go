@@ -8,11 +8,11 @@ import (
 	"leat/queries/sink"
 )
 
-// Laying out turns the nodes of the tree into steps, and numbers the columns that these use. Stored rows have their
-// columns in the order of first use. So the order in which this file visits nodes, and each step its expressions, must
-// never change.
+// Layout turns the nodes of the tree into steps, and numbers the columns that the steps use. Stored rows keep their
+// columns in the order of first use. So this file must never change the order in which it visits nodes, and no step may
+// change the order in which it visits expressions.
 
-// layOut returns the plan for the stages of a tree. Each relation.Scan is from a *Source.
+// layOut returns the plan for the stages of a tree. Each relation.Scan.From must be a *sourcebind.Source.
 func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutFailure) {
 	var stages []*stage
 	failure := &layoutFailure{}
@@ -33,7 +33,7 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 		return nil, failure
 	}
 	for _, s := range stages {
-		var order []string // only a query without stages is stored with one
+		var order []string // only a query with a single stage stores a column order
 		if len(stages) == 1 {
 			order = n.Columns
 		}
@@ -48,8 +48,8 @@ func (n Names) layOut(tree []*relation.Node, sinks []sink.Sink) (*Plan, *layoutF
 	return newPlan(stages, sinks), nil
 }
 
-// layOutSources lays out the sources of a stage. earlier are the stages that they may read. The keys and filters of
-// all sources come first. That decides the order of the columns of a stage which two of them read.
+// layOutSources lays out the sources of a stage. earlier are the stages that they may read. It handles the keys and
+// filters of all sources first, which fixes the column order of a stage that two of the sources read.
 func (s *stage) layOutSources(earlier []*stage, failure *layoutFailure) {
 	joins, sources := s.rows.Joins()
 	for i, n := range sources {
@@ -106,7 +106,7 @@ func (s *stage) layOutSteps() {
 			s.layOutGroups(op, n)
 		case relation.Extend:
 			s.layOutExtend(op)
-		case relation.Project: // with the Windows before it, and the TopN and the Stage after it
+		case relation.Project: // also lays out the Windows node before it, and the TopN and Stage nodes after it
 			s.layOutOutput(op)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"leat/internal/testenv"
 )
 
-// repeated is n texts made by format of 0, 1, 2, …, joined by commas.
+// repeated formats the numbers from 0 to n-1 with format, and joins the results with commas.
 func repeated(n int, format string) string {
 	parts := make([]string, n)
 	for i := range parts {
@@ -19,7 +19,7 @@ func repeated(n int, format string) string {
 	return strings.Join(parts, ",")
 }
 
-// TestSpecLimits holds every limit of a spec on both sides.
+// TestSpecLimits: each limit of a spec accepts the limit itself, and refuses one more.
 func TestSpecLimits(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -70,7 +70,7 @@ func TestSpecLimits(t *testing.T) {
 	}
 }
 
-// TestTooManyFieldsPosition: the problem points at the member that names the first field beyond the limit.
+// TestTooManyFieldsPosition: the problem points to the expression that names the first field beyond the limit.
 func TestTooManyFieldsPosition(t *testing.T) {
 	t.Parallel()
 	var arrays []string

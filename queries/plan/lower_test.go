@@ -82,7 +82,7 @@ func TestPropertiesOfRows(t *testing.T) {
 	}
 }
 
-// TestJoinWithComputedKey: joined rows cannot name such a key, which is a problem like any other.
+// TestJoinWithComputedKey: joined rows cannot refer to a computed table key, so the query is refused with a problem.
 func TestJoinWithComputedKey(t *testing.T) {
 	t.Parallel()
 	got := problemsOfKey(t, `"join":{"on":[["a","a"]],"left":{"topic":"orders","table":{"key":"id + 1"}},"right":ORDERS}`)

@@ -157,7 +157,7 @@ func (c *adviceChecker) check(text string) (wrong []string) {
 		if placeholder.MatchString(value) || c.fits(text[at[2]:at[3]], value) {
 			continue
 		}
-		// The member may have a name that the user chooses.
+		// The field may have a name that the user chooses.
 		object := leadingJSON(text[max(0, at[0]-1):])
 		if strings.HasPrefix(object, "{") && (c.fits("select", object) || c.fits("aggregate", object) ||
 			c.fits("aggregate", "["+object+"]") || c.fits("with", object)) {
@@ -171,7 +171,7 @@ func (c *adviceChecker) check(text string) (wrong []string) {
 	})
 }
 
-// unchecked has the beginnings of the pieces that are not meant to compile in a spec of their own.
+// unchecked has the prefixes of fragments that are not meant to compile on their own.
 var unchecked = []string{
 	`encode(`, `to_timestamp(`, `lag(…)`, `"sql": `, `"columns": {"id"`, // SQL
 	`char(`, `decimal(10,2)`, // types
@@ -209,7 +209,7 @@ func (c *adviceChecker) isValidCall(name, call string) bool {
 	return c.fits("select", value) || c.fits("aggregate", value) || c.fits("values", value)
 }
 
-// fits reports whether one of the specs compiles when a member is set in one of its objects.
+// fits reports whether any of the specs compiles when name is set to value in one of its objects.
 func (c *adviceChecker) fits(name, value string) bool {
 	fits, known := c.results[name+value]
 	for i := 0; !known && !fits && i < len(c.specs); i++ {

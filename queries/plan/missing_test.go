@@ -14,8 +14,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestSpecsWithMissingOptions compiles specs without each of their members, and with a value of another kind in its place:
-// whatever is missing is a problem or has a default.
+// TestSpecsWithMissingOptions removes each field of each spec in turn, and also replaces it with values of other kinds.
+// Compiling must never panic.
 func TestSpecsWithMissingOptions(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -57,7 +57,7 @@ func TestSpecsWithMissingOptions(t *testing.T) {
 	}
 }
 
-// mutateEachField calls try without each member of a document, and with other values in its place.
+// mutateEachField calls try once with each field of a document removed, and once for each replacement value.
 func mutateEachField(in any, try func()) {
 	switch in := in.(type) {
 	case []any:

@@ -8,7 +8,7 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// TestInvalidUsesOfNow: each misuse of now() has one problem, which says what works.
+// TestInvalidUsesOfNow: each misuse of now() gives exactly one problem, which suggests a valid alternative.
 func TestInvalidUsesOfNow(t *testing.T) {
 	t.Parallel()
 	const (
@@ -39,7 +39,7 @@ func TestInvalidUsesOfNow(t *testing.T) {
 	}
 }
 
-// TestViewAfterTemporalFilter: a query has a view only if its rows can leave.
+// TestViewAfterTemporalFilter: a query has a view only if its filter can retract rows.
 func TestViewAfterTemporalFilter(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

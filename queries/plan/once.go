@@ -10,9 +10,9 @@ import (
 	"leat/queries/spec"
 )
 
-// Once returns a copy of the plan that reads what its topics have, and computes only the final rows of each step. So a
-// row that a continuous query would retract later cannot become a dead letter. The state of such a plan cannot be
-// saved, so it is for engine.RunScratch. It has no limit of its own on its memory.
+// Once returns a copy of the plan that reads up to the current ends of its topics, and computes only the final rows of
+// each step. So a row that a continuous query would retract later cannot become a dead letter. The copy cannot save its
+// state, and is meant for engine.RunScratch. It has no memory limit of its own.
 func (p *Plan) Once() *Plan {
 	once := *p
 	once.once, once.Changes, once.PairsOnArrival, once.MaxStateBytes = true, false, false, 0
@@ -24,7 +24,7 @@ func (p *Plan) Once() *Plan {
 }
 
 // OverAllRecords is like Once, but the plan starts at the first records, and no row is late whatever their order. So
-// windows and joins keep their state until the input ends, unless they go by the append time.
+// windows and joins keep their state until the input ends, unless they use the append time.
 func (p *Plan) OverAllRecords() *Plan {
 	all := p.Once()
 	all.MaxDiskBytes = 0
@@ -42,32 +42,32 @@ func (p *Plan) OverAllRecords() *Plan {
 // IsOnce reports whether the plan is a result of Once.
 func (p *Plan) IsOnce() bool { return p.once }
 
-// maxPruned is the largest number of first rows for which a plan that runs once does not store the others.
+// maxPruned is the largest limit or offset of a top-N for which a one-time plan discards the rows beyond the limit.
 const maxPruned = 100_000
 
-// emitsKeysOnce reports whether the groups or the top of the current stage emit at most one row for each key. A group
-// with a time to live may begin again.
+// emitsKeysOnce reports whether the aggregation or top-N of the current stage emits at most one row per key. That is
+// not so for groups with a TTL, which can expire and start again.
 func (b *builder) emitsKeysOnce() bool {
 	groups, n := relation.Find[relation.Aggregate](b.stage.rows)
 	return b.plan.once && (n == nil || groups.Window.TTLMs == 0)
 }
 
-// replacesOnce reports whether a plan that runs once passes the groups of the current stage on as a table, although a
-// group may begin again. Its later row then has to withdraw the earlier one if it fails "having". Groups that go
-// straight to the results are not replaced: each gets its final row.
+// replacesOnce reports whether a one-time plan passes groups on as a table although they can expire and start again. If
+// the restarted group fails "having", the earlier row has to be withdrawn. This does not apply to groups that go
+// straight to the results: there each one emits its own final row.
 func (b *builder) replacesOnce() bool {
 	passedOn := !b.stage.Final || b.stage.ranked != nil
 	return b.plan.once && !b.emitsKeysOnce() && b.stage.rows.IsTable() && passedOn
 }
 
-// fitsOneWindow reports whether running groups can be computed as those of a window that has all rows. That is faster,
-// because the groups of a window are not encoded for a store, and are dropped together.
+// fitsOneWindow reports whether running groups can be computed as a single window over all rows. That is faster,
+// because a window does not encode its groups for a store, and frees them all at once.
 func (g *groupStep) fitsOneWindow(b *builder) bool {
 	return b.plan.once && g.Window.Endless() && b.laneCount > 0 && !b.stage.rows.OverTables()
 }
 
-// holdUntilEnd adds an operator that passes on only the rows that are not retracted, if the plan runs once. The columns
-// have to include the key.
+// holdUntilEnd adds, in a one-time plan, an operator that emits only the rows that were never retracted. columns must
+// include the key.
 func (b *builder) holdUntilEnd(columns []int, names []string) {
 	if b.plan.once {
 		c := consolidation.Config{Identity: columns, Names: names, OnlyAdds: func() bool { return false }}

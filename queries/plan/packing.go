@@ -15,7 +15,7 @@ import (
 // packingFormat is a format whose decoders accept codecs.Path.WithElements.
 type packingFormat interface{ PacksArrays() }
 
-// DecodedPaths returns Paths with the element paths of the arrays that may be packed.
+// DecodedPaths returns Paths, with element paths added to the arrays that the decoder may pack.
 func (s *Source) DecodedPaths() []codecs.Path {
 	if s.packedPaths != nil {
 		return s.packedPaths
@@ -23,8 +23,8 @@ func (s *Source) DecodedPaths() []codecs.Path {
 	return s.Paths
 }
 
-// planPacking decides whether the rows of the source may have packed arrays. They may not if a step stores or prints
-// all of their columns.
+// planPacking decides whether the rows of the source may contain packed arrays. That is not allowed if a step stores or
+// prints whole rows.
 func (s *sourceStep) planPacking(in *stage) {
 	s.packs = !in.storesRows && !s.versioned && !s.rows.OverTables() && s.rows.Order == relation.Partitioned
 }
@@ -45,8 +45,9 @@ func (s *sourceStep) packedPaths() []codecs.Path {
 	return byPosition(s.layout, 0, paths)
 }
 
-// packedPath returns path, with element paths if its column may be packed. The column is decoded after level unnests.
-// Only the next unnest can use a packed array, because it decodes the array again from its input row for a dead letter.
+// packedPath returns path, with element paths added if column may be packed. level is the number of unnests before the
+// column is decoded. Only the next unnest can consume a packed array, because to write a dead letter it must decode the
+// array again from its input row.
 func (s *sourceStep) packedPath(path codecs.Path, column, level int) codecs.Path {
 	isTime := func(m dataflow.MetaColumn) bool { return m.Field == column }
 	if !s.packs || len(path.Steps()) == 0 || path.Steps()[0].IsIndex || slices.ContainsFunc(s.fields.Meta, isTime) {
@@ -83,7 +84,7 @@ func (u *unnest) elementPaths() (paths []codecs.Path) {
 	return paths
 }
 
-// arrayDecoder is operators.UnnestConfig.ArrayDecoder.
+// arrayDecoder implements operators.UnnestConfig.ArrayDecoder.
 func (u *unnest) arrayDecoder() codecs.Decoder {
 	for _, outer := range u.source.unnests() {
 		if i := slices.Index(outer.columns, u.array); i >= 0 {

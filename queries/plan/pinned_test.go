@@ -18,7 +18,7 @@ import (
 )
 
 // pinnedQuery is a line of testdata/pinned.ndjson.gz: an example, a query that a release has stored, or a graph of the
-// oracle. Its members are named as in the catalogue.
+// oracle. Its JSON fields are named as in the catalogue.
 type pinnedQuery struct {
 	Spec          json.RawMessage   `json:"spec"`
 	Release       string            `json:"release"` // "" for a new query

@@ -1,8 +1,9 @@
-// Package plan compiles a query to a plan that a job can run. Names.Compile has package lower make a relational tree
-// with the types of the topics, checks the sinks against it, rewrites it, and lays it out: each node becomes a step,
-// and each column that is used gets a position. Plan.Build creates the operators of the steps.
+// Package plan compiles a query to a plan that a job can run. Names.Compile binds the sources (package sourcebind) and
+// the sinks (package sinkbind), rewrites the relational tree, and lays it out. Layout turns each node into a step, and
+// gives each used column a position. Plan.Build then creates the operators. The files step*.go have one kind of step
+// each.
 //
-// Laying out and building read nothing but the tree. The spec is used only for messages, sinks and edits.
+// Layout and Build read nothing but the tree. The spec is used only for messages, sinks and edits.
 package plan
 
 import (
@@ -27,23 +28,24 @@ type Plan struct {
 	Name    string
 	Sources []Source         // the topics of all stages, see spec.Query.Topics
 	Window  *relation.Window // of the last stage; nil = no groups
-	Row     *codecs.Type     // type of the output rows as far as it is known; without Fields, their members are unknown
-	Sinks   []sink.Sink      // copy the query's own logs
+	Row     *codecs.Type     // the type of the output rows; it has no Fields if they are unknown
+	Sinks   []sink.Sink      // they copy the query's results, late rows and dead letters
 	// Namespaces has the key-value namespace of each lookup, in all stages.
 	Namespaces []string
-	// Unnests says that a source may return several rows for one record.
+	// Unnests means that a source may produce several rows from one record.
 	Unnests bool
 	// StopOnError makes the query fail instead of writing a dead letter.
 	StopOnError bool
-	// Changes also emits the current rows of open windows, with at least ChangesEveryMs in between. If it is cleared in a
-	// copy of a plan, no stage emits a row of a group before it is final.
+	// Changes means that the query also emits the current rows of open windows, at intervals of at least ChangesEveryMs.
+	// If it is cleared in a copy of the plan, no stage emits a group's row before that is final.
 	Changes        bool
 	ChangesEveryMs int64
-	Tables         bool // the rows of the last stage are those of tables, which change
-	// PairsOnArrival says that a join emits its pairs without waiting for the watermark. If it is cleared in a copy of a
-	// plan, all joins wait, and cannot use the state of the original.
+	Tables         bool // the last stage reads tables, whose rows can change
+	// PairsOnArrival means that a join emits its pairs without waiting for the watermark. If it is cleared in a copy of
+	// the plan, all joins wait, and the copy cannot use the state of the original.
 	PairsOnArrival bool
-	// MaxStateBytes limits the memory of the state, and MaxDiskBytes the keys and values of the keyed state; 0 = no limit.
+	// MaxStateBytes limits the memory of the state. MaxDiskBytes limits the total size of the keys and values in the
+	// keyed state. 0 means no limit.
 	MaxStateBytes, MaxDiskBytes int64
 	// Notices are warnings about numbers in the spec that have another meaning in other languages.
 	Notices spec.Warnings
@@ -52,18 +54,18 @@ type Plan struct {
 	lower.Traits
 
 	once    bool                       // see Once
-	stages  []*stage                   // each after those that it reads
+	stages  []*stage                   // each after the stages that it reads
 	stored  []statecompat.StatefulNode // see Names.StatefulNodes
-	follows []string                   // the sources whose cuts it follows, also through other queries
-	figures map[string]explain.Figures // by the ids of the nodes, see Live; nil = none
+	follows []string                   // the database sources whose cuts it follows, also indirectly
+	figures map[string]explain.Figures // by node ID; nil unless the plan is from Live
 
 	keepsSums     bool                                           // see KeepsIntegerSums
 	labelsSeen    LabelsSeen                                     // see ConsiderLabels
-	upstreamPaths func(topic string, streams bool) []codecs.Path // likewise; may be nil
+	upstreamPaths func(topic string, streams bool) []codecs.Path // see ConsiderLabels; may be nil
 
-	query       *Query             // with types
+	query       *Query             // with the types of its topics
 	zones       codecs.ZoneRules   // see Zones
-	sinkFormats []codecs.RowFormat // of the sink of the results, in the order of sink.Target.SetPins
+	sinkFormats []codecs.RowFormat // for the results, in the order of sink.Target.SetPins
 }
 
 // Topics returns the names of the topics that the query reads.
@@ -75,21 +77,21 @@ func (p *Plan) Topics() []string {
 	return names
 }
 
-// Subject returns the query as the subject of advice.
+// Subject identifies the query and its language, so that messages can word their advice for it.
 func (p *Plan) Subject() advice.Subject {
 	return advice.For(p.query.Name, p.query.Query, p.query.SQLPins())
 }
 
-// Zones are the rules of the time zones that the query names: see Names.
+// Zones returns the rules of the time zones that the query names, see Names.Zones.
 func (p *Plan) Zones() codecs.ZoneRules { return p.zones }
 
-// Columns returns the names of the columns of the rows in the state of the query's steps, nil if these keep no rows.
+// Columns returns the column names of the rows that the last stage stores, or nil if it stores none.
 func (p *Plan) Columns() []string { return p.last().storedColumns() }
 
-// DropsLatest reports whether trimmed results also leave the view.
+// DropsLatest reports whether results that retention trims are also removed from the view.
 func (p *Plan) DropsLatest() bool { return p.query.DropLatest != nil }
 
-// Order returns Names.Columns if the columns are in another order without it, otherwise nil.
+// Order returns Columns if Names.Columns has changed their default order, and otherwise nil.
 func (p *Plan) Order() []string {
 	if p.last().layout.moved == nil {
 		return nil
@@ -97,7 +99,7 @@ func (p *Plan) Order() []string {
 	return p.Columns()
 }
 
-// newPlan returns the plan of some stages that have been laid out.
+// newPlan assembles a plan from stages that have been laid out.
 func newPlan(stages []*stage, sinks []sink.Sink) *Plan {
 	last := stages[len(stages)-1]
 	p := &Plan{
@@ -129,8 +131,8 @@ func (p *Plan) keepsDetails() bool {
 	return slices.ContainsFunc(p.Sources, func(s Source) bool { return s.Details })
 }
 
-// Pins returns texts that select the formats of the sources, and after them those of the sink, again later, see Names.
-// It registers a schema that was derived for the sink.
+// Pins returns strings that identify the formats of the sources, followed by those of the sink. Passing them as
+// Names.Pins selects the same formats again. If a schema was derived for the sink, Pins registers it.
 func (p *Plan) Pins(ctx context.Context) ([]string, error) {
 	var pins []string
 	for i := range p.Sources {
@@ -157,7 +159,7 @@ func registrationError(err error) error {
 	return fault.New(fault.Unprocessable, spec.CodeInvalid, "%w", err).With("pointer", "/sink/format")
 }
 
-// boundSources returns the part of each source that the packages below this one know.
+// boundSources returns pointers to the sourcebind.Source of each source.
 func boundSources(sources []Source) (list []*sourcebind.Source) {
 	for i := range sources {
 		list = append(list, &sources[i].Source)

@@ -14,7 +14,7 @@ import (
 	"leat/queries/spec"
 )
 
-// TestPlanColumns holds that equal paths share a column, whoever asks for them.
+// TestPlanColumns: equal paths share a column, whichever step uses them.
 func TestPlanColumns(t *testing.T) {
 	t.Parallel()
 	plan, _, problems := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds()}.Compile(context.Background(), []byte(`{"name":"q","source":{"topic":"flights","event_time":"t"},
@@ -47,8 +47,8 @@ func TestPlanColumns(t *testing.T) {
 	}
 }
 
-// FuzzParse holds for any text: no panic; either a plan or problems, every one of
-// which points into the text; the same answer again.
+// FuzzParse checks that compiling any text is deterministic and does not panic. The result is either a plan, or
+// problems that all point into the text.
 func FuzzParse(f *testing.F) {
 	names := Names{Topics: specTopics{}, SinkKinds: connectors.SinkKinds(), Formats: formats.New(formatstest.New())}
 	f.Fuzz(func(t *testing.T, text []byte) {

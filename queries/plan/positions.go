@@ -8,23 +8,22 @@ import (
 	"leat/queries/expr"
 )
 
-// layout turns the numbers of columns (see type columns) into their positions in batches. Steps keep numbers, and only
-// Source and the operators get positions. In the zero value each number is the position, as it is in grouped rows.
+// layout maps column numbers (see type columns) to positions in batches. Steps refer to columns by number, while Source
+// and the operators use positions. The zero value is the identity, which is the layout of grouped rows.
 type layout struct {
-	// source is set for the rows of a source. They have its fields, then the attributes of its records, and then the
-	// columns that operators add. Within each of these parts, and in joined rows, columns are in the order of their
-	// numbers.
+	// source is set for the rows of a source. By default, these have three sections: the fields, the record attributes,
+	// and the columns that operators add. Within a section, and in joined rows, columns are ordered by number.
 	source *sourceStep
-	// moved has the position of each column by its index in that order, if the query has stored rows in another one.
+	// moved maps each default position to the actual one. It is nil unless the query has stored rows in another order.
 	moved []int
 }
 
-// addedBase is the first number of the columns that operators add to the rows of a source. It is above that of any
-// field.
+// addedBase is the number of the first column that an operator adds to the rows of a source. All fields have lower
+// numbers.
 const addedBase = expr.MaxFields
 
-// position sets the layouts of a stage. order has the names of the columns in rows that the query has stored with
-// another spec. It is ignored if that spec used other fields.
+// position sets the layouts of a stage and its sources. order lists the columns of the rows that the query stored under
+// an earlier spec. It is ignored if that spec used different fields.
 func (s *stage) position(order []string) {
 	for _, from := range s.sources {
 		from.layout = layout{source: from}
@@ -40,7 +39,7 @@ func (s *stage) position(order []string) {
 	}
 }
 
-// stored returns the names of the columns that a join stores, or of those of the rows that other steps store.
+// storedColumns returns the column names of the rows that a join or another step stores, or nil if no step does.
 func (s *stage) storedColumns() (names []string) {
 	if s.join != nil || s.storesRows {
 		names = s.ungroupedColumns()
@@ -48,8 +47,8 @@ func (s *stage) storedColumns() (names []string) {
 	return names
 }
 
-// ungroupedColumns returns the names of the columns of the rows before they are grouped, by position. With a single
-// source, each name includes the part of the row that the column belongs to, see layout.
+// ungroupedColumns returns the column names before grouping, by position. With a single source, each name also shows
+// the section that its column belongs to, see layout.
 func (s *stage) ungroupedColumns() []string {
 	if s.join != nil {
 		return byPosition(s.layout, 0, s.join.names())
@@ -87,7 +86,7 @@ func permutation(names, order []string) (places []int) {
 	return places
 }
 
-// at returns the position of a column. A negative number stands for no column, and is returned as it is.
+// at returns the position of a column. A negative number means no column, and is returned unchanged.
 func (l layout) at(number int) int {
 	switch s := l.source; {
 	case s == nil || number < addedBase:
@@ -111,7 +110,7 @@ func (l layout) all(numbers []int) []int {
 	return positions
 }
 
-// expr returns an expression that reads batches with this layout; nil for nil.
+// expr rewrites e to refer to columns by position. It returns nil for nil.
 func (l layout) expr(e *expr.Expr) *expr.Expr { return e.WithColumns(l.at) }
 
 // value compiles an expression.
@@ -125,7 +124,7 @@ func (l layout) computed(list []computed) (all []operators.Computed) {
 	return all
 }
 
-// members compiles the members of a row.
+// members compiles the fields of an output row.
 func (l layout) members(list []outputField) (all []operators.Member) {
 	for _, m := range list {
 		all = append(all, operators.Member{Name: m.Name, Expr: l.value(m.Expr)})
@@ -133,8 +132,8 @@ func (l layout) members(list []outputField) (all []operators.Member) {
 	return all
 }
 
-// arranged returns a copy of a list in the order of the positions. The list has an element for each column of one or
-// more whole parts of the rows, in the order of the numbers. first is the number of columns before these.
+// byPosition returns a copy of list that is ordered by column position. list must be in default order, and cover one or
+// more whole sections of the row. first is the number of columns before these sections.
 func byPosition[T any](l layout, first int, list []T) []T {
 	sorted := slices.Clone(list)
 	for i := 0; l.moved != nil && i < len(list); i++ {

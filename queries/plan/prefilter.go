@@ -9,16 +9,17 @@ import (
 	"leat/queries/expr"
 )
 
-// If the first step after a source is a filter, the decoder tests it too. It then makes the JSON text of Avro and
-// Protobuf, and the values of SQL, only for the rows that pass. This changes neither the results nor the dead letters.
+// If the first step after a source is a filter, the decoder evaluates it too. For the rows that fail, it then skips
+// producing JSON text from Avro and Protobuf, and converting values to SQL types. This changes neither the results nor
+// the dead letters.
 
 // prefilter has what a source needs to make a codecs.Prefilter.
 type prefilter struct {
-	condition *expr.Expr // over the positions of the columns
+	condition *expr.Expr // refers to columns by position
 	deferred  []int
 }
 
-// planPrefilter returns the prefilter of a described source, or nil if it has none.
+// planPrefilter returns the prefilter for d, which is the result of s.describe, or nil if it cannot have one.
 func (s *sourceStep) planPrefilter(in *stage, d *Source) *prefilter {
 	_, supports := d.Format.(codecs.PrefilteringFormat)
 	if d.Debezium || d.isTable || d.Writer != nil || !d.ConvertsColumns() && (!supports || d.SQLTable != nil) {
@@ -65,7 +66,7 @@ func (s *sourceStep) firstFilter(in *stage) *filter {
 	return first
 }
 
-// isCheap reports whether a decoder can test a condition. It can neither limit nor interrupt the work for it.
+// isCheap reports whether a condition is cheap enough for a decoder, which can neither limit nor interrupt the work.
 func isCheap(condition *expr.Expr) bool {
 	_, compares := condition.Filter().(dataflow.Selector)
 	return compares || !condition.TestCanFail()
@@ -77,8 +78,8 @@ func isNested(f codecs.Format, path codecs.Path) bool {
 	return err == nil && !t.Anything() && (t.Kinds.Has(codecs.Object) || t.Kinds.Has(codecs.Array))
 }
 
-// Decoder returns a new decoder for the source's records. The second result is the same decoder if it has to be
-// prepared for each batch, otherwise nil. Rows that the first filter of the query drops may have wrong cells.
+// Decoder returns a new decoder for the source's records. The second result is the same decoder if it must be prepared
+// for each batch, and otherwise nil. Rows that the first filter of the query drops may have wrong cells.
 func (s *Source) Decoder() (codecs.Decoder, codecs.FramedDecoder) {
 	if s.prefilter == nil {
 		return s.DecoderOf(s.DecodedPaths())

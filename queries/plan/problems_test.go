@@ -15,8 +15,7 @@ import (
 	"leat/queries/spec"
 )
 
-// specTopics is a Topics of topics with four partitions, of which those of
-// quiet have records in the first two only.
+// specTopics is a fixed set of topics with four partitions. In the topic "quiet", only the first two have records.
 type specTopics struct{}
 
 func (specTopics) Topic(name string) (bus.Topic, bool) {
@@ -63,8 +62,7 @@ func golden(t *testing.T, path string, run func(input string) string) {
 	}
 }
 
-// TestProblemsGolden shows each mistake with all problems it is answered by and the
-// fault they amount to.
+// TestProblemsGolden shows, for each invalid spec, all of its problems and the resulting fault.
 func TestProblemsGolden(t *testing.T) {
 	t.Parallel()
 	kinds := map[fault.Kind]string{fault.Invalid: "400", fault.Unprocessable: "422", fault.NotFound: "404"}

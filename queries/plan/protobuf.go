@@ -11,16 +11,16 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Extensions and the contents of an Any add members to Protobuf messages. This file decides which of them a query sees.
+// Extensions and the contents of an Any add fields to Protobuf messages. This file decides which of them a query sees.
 
-// sinkFit is what a compilation finds out about a sink and these members.
+// sinkFit records during a compilation whether the sink can store these extra fields.
 type sinkFit struct {
-	optional     bool // the query has a sink, and members that Semantics.PlainProtobuf can leave out
-	missingField bool // the schema of the sink has no field for a part of a statement's rows
+	optional     bool // the query has a sink, and fields that Semantics.PlainProtobuf can leave out
+	missingField bool // the sink's schema lacks a field for some part of the output rows
 }
 
-// CompileDraft is like Compile, for a query that may have no text. A new query gets Semantics.PlainProtobuf if only
-// that fits its sink.
+// CompileDraft is like Compile, for a query that may have no text. A new query gets Semantics.PlainProtobuf if its rows
+// fit the sink only with that setting.
 func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.Warnings, spec.Problems) {
 	if n.Existing || n.Pins != nil || n.Records06 {
 		return n.compileDraft(ctx, draft)
@@ -39,8 +39,8 @@ func (n Names) CompileDraft(ctx context.Context, draft spec.Draft) (*Plan, spec.
 		"the sink has no place for them"), nil
 }
 
-// bindProtobuf is like bind, but unpacks each Any if the query reads inside one. Other queries do not get that, because
-// it changes the whole value.
+// bindProtobuf is like bind, but unpacks every Any if the query reads inside one. It does not unpack them for other
+// queries, because that changes the value of the whole Any.
 func (n Names) bindProtobuf(ctx context.Context, q *Query) bound {
 	b := n.bind(ctx, q)
 	if n.Records06 || n.PlainProtobuf {
@@ -60,7 +60,8 @@ func (n Names) bindProtobuf(ctx context.Context, q *Query) bound {
 	return b
 }
 
-// namedFields returns the fields that the spec names, by topic. It binds the spec to formats that have every field.
+// namedFields returns the fields that the spec names, by topic. It finds them by binding the spec to untyped formats
+// that record each path.
 func (n Names) namedFields(ctx context.Context, q *Query) map[string][]codecs.Path {
 	named := map[string][]codecs.Path{}
 	n.Formats = fieldRecorder{n.Formats, named}
@@ -91,7 +92,7 @@ func (fieldRecorder) Sink(context.Context, codecs.FormatSpec, *codecs.Type) (cod
 	return nil, errors.ErrUnsupported
 }
 
-// recordingFormat reports the paths whose types are asked for.
+// recordingFormat calls record for each path whose type is looked up.
 type recordingFormat struct {
 	codecs.Format
 	record func(codecs.Path)

@@ -12,7 +12,7 @@ const (
 	semiJoin   = `"join":{"type":"semi","on":[["a","a"]],"left":ORDERS,"right":LINES},`
 )
 
-// TestFalseKeys: a member is a part of the key only if it has the values of that part, however it is spelled.
+// TestFalseKeys: a field is part of the key only if it has the key column's values, however it is spelled.
 func TestFalseKeys(t *testing.T) {
 	t.Parallel()
 	keyed := func(key string) string { return `"source":{"topic":"orders","table":{"key":` + key + `}},` }

@@ -9,18 +9,18 @@ import (
 	"leat/codecs/recordkey"
 )
 
-// Difference04 says where the results of a query depend on whether it has the arithmetic of release 0.4. It is the zero
-// value if they do not.
+// Difference04 describes where the arithmetic of release 0.4 would change the results of a query. The zero value means
+// nowhere.
 type Difference04 struct {
-	Times   string // the first expression whose times that release treats as texts
-	Divides bool   // it divides decimals
+	Times   string // the first expression in which that release treats times as text
+	Divides bool   // the query divides decimals
 }
 
 // DiffersFrom04 returns the operations of the query that have other results with the arithmetic of release 0.4.
 func (p *Plan) DiffersFrom04(ctx context.Context) (d Difference04) {
 	q := p.query
 	readsTable := func(s Source) bool { return s.Described != nil || s.Writer != nil && s.Writer.OfTables }
-	if !p.ExactKeys && slices.ContainsFunc(p.Sources, readsTable) { // it was lowered without the types of its times
+	if !p.ExactKeys && slices.ContainsFunc(p.Sources, readsTable) { // the query was lowered without the types of its times
 		n := *p.last().names
 		n.Keys = ExactKeys
 		q = n.bindSources(ctx, q).Query
@@ -44,7 +44,7 @@ func (p *Plan) Records06() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool { return s.names.Records06 })
 }
 
-// KeySchemas returns the Semantics.KeySchemas that give the same plan again.
+// KeySchemas returns the value of Semantics.KeySchemas that reproduces this plan.
 func (p *Plan) KeySchemas() (topics []string) {
 	for _, s := range p.stages {
 		for _, from := range s.sources {
@@ -56,7 +56,7 @@ func (p *Plan) KeySchemas() (topics []string) {
 	return topics
 }
 
-// KeySubjects returns the Semantics.KeySubjects for a new state of the query.
+// KeySubjects returns the value of Semantics.KeySubjects for a query that starts with empty state.
 func (p *Plan) KeySubjects(ctx context.Context) (byTopic map[string]recordkey.Subjects, _ error) {
 	for i := range p.Sources {
 		s := &p.Sources[i]

@@ -11,15 +11,15 @@ import (
 type Semantics struct {
 	Dialect Dialect
 	Keys    KeyRule
-	// KeepsFilters means that the joins have all rows of their tables; see Plan.PushesFilters.
+	// KeepsFilters means that no filter is pushed below a join, so joins store all rows. See Plan.PushesFilters.
 	KeepsFilters bool
 	// Beside03 means that a node of release 0.3 may have written the state, whatever the dialect is.
 	Beside03 bool
-	// StrictSessions makes each row late that is older than its watermark, even within an open session. Releases 0.1 and
-	// 0.2 did so.
+	// StrictSessions treats every row behind the watermark as late, even within an open session, as releases 0.1 and 0.2
+	// did.
 	StrictSessions bool
-	// Joins06 gives joins of streams the state of release 0.6. They then wait for the watermark whatever "emit" is, and do
-	// not count the rows without a partner.
+	// Joins06 makes stream joins use the state format of release 0.6. They then wait for the watermark regardless of
+	// "emit", and do not count unmatched rows.
 	Joins06 bool
 	// Records06 selects these rules of release 0.6:
 	//   - Tables trust the schema ID in any record key, and name a key by its decoded value alone.
@@ -31,10 +31,10 @@ type Semantics struct {
 	Records06 bool
 	// PlainProtobuf treats extensions as unknown fields, and unpacks no Any. A new query gets it if its sink needs it.
 	PlainProtobuf bool
-	// KeySchemas has the topics that had a subject for their keys when the query was created. Joins compare their key()
-	// by value. nil looks at the present subjects.
+	// KeySchemas lists the topics that had a registry subject for their keys when the query was created. Joins compare
+	// the key() of these topics by decoded value. nil means that the current subjects are looked up.
 	KeySchemas []string
-	// KeySubjects decides which schemas the keys of each topic are trusted to have. It applies unless KeySchemas is nil.
+	// KeySubjects determines, by topic, which key schemas are trusted. It is ignored if KeySchemas is nil.
 	KeySubjects map[string]recordkey.Subjects
 }
 
@@ -49,7 +49,7 @@ func (s Semantics) settings() expr.Settings {
 	return expr.Settings{Release: s.Dialect.release(), Arithmetic04: s.As04(), Records06: s.Records06}
 }
 
-// Dialect selects the meaning of the members and expressions of a spec.
+// Dialect selects which release's meaning the fields and expressions of a spec have.
 type Dialect int
 
 // The dialects, newest first. The zero value is that of new queries.
@@ -59,7 +59,7 @@ const (
 	Dialect02              // of queries that releases 0.1 and 0.2 stored
 )
 
-// release returns the release whose meaning expressions have.
+// release returns the release whose rules apply to expressions.
 func (d Dialect) release() expr.Release {
 	switch d {
 	case Dialect02:
@@ -70,8 +70,8 @@ func (d Dialect) release() expr.Release {
 	return expr.CurrentRelease
 }
 
-// KeyRule says whether a plan may have the false keys of release 0.4, see package lower. One that may also has the
-// arithmetic of that release, see expr.Settings.As04, so one flag of a stored query stands for both.
+// KeyRule says whether a plan may have the false keys of release 0.4, which are not always unique (see package lower).
+// Such a plan also has the arithmetic of that release, see expr.Settings.As04. So a stored query has one flag for both.
 type KeyRule int
 
 // The rules for keys.

@@ -120,7 +120,7 @@ func TestSinkSpecs(t *testing.T) {
 	}
 }
 
-// busWithIn is a bus with a topic "in" of so many partitions.
+// busWithIn returns a bus with a topic "in" that has the given number of partitions.
 func busWithIn(t *testing.T, partitions int32) *fakebus.Bus {
 	t.Helper()
 	b := fakebus.New()

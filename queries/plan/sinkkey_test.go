@@ -25,7 +25,7 @@ func problemsOfKey(t *testing.T, members string) string {
 	return strings.Join(texts, "\n")
 }
 
-// TestKeyOfUnmatchedRows: the key of a sink needs no part of the identity that the filter requires to be null.
+// TestKeyOfUnmatchedRows: a sink's key may omit the key columns that the filter requires to be null.
 func TestKeyOfUnmatchedRows(t *testing.T) {
 	t.Parallel()
 	join := func(kind, right string) string {
@@ -84,7 +84,7 @@ func TestKeyOfUnmatchedRows(t *testing.T) {
 	}
 }
 
-// TestAdviceAboutKeys: a query whose key is refused is accepted once it has what the message says.
+// TestAdviceAboutKeys: a query whose sink key is refused is accepted after following the advice in the message.
 func TestAdviceAboutKeys(t *testing.T) {
 	t.Parallel()
 	const (

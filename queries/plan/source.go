@@ -16,25 +16,25 @@ import (
 	"leat/queries/spec"
 )
 
-// Source is a source of a stage, with what the layout has decided about it.
+// Source is a bound source, together with the decisions that layout has made about it.
 type Source struct {
 	sourcebind.Source
-	// Cuts means that the table has a state of a database only at certain offsets: those of a bus.Cut, or those at which
-	// the rounds of its Writer end.
+	// Cuts means that the table matches a state of the database only at certain offsets. These are the offsets of a
+	// bus.Cut, or those at which the rounds of Writer end.
 	Cuts bool
-	// Apart means that no step waits for its watermark, although one waits for that of another source. So it does not
-	// hold back the watermark of the query.
+	// Apart means that the source does not hold back the watermark of the query. It is set if no step waits for this
+	// source's watermark, but some step waits for that of another source.
 	Apart bool
 
 	packedPaths  []codecs.Path  // see DecodedPaths
 	prefilter    *prefilter     // nil if there is none
-	sinkDigits   int            // the least precision with which a sink stores a decimal; 0 if none has a limit
-	readerDigits func() int     // the same for the sinks of the queries that read the results; may be nil
+	sinkDigits   int            // the lowest decimal precision among the sinks; 0 if none has a limit
+	readerDigits func() int     // the same for the sinks of downstream queries; may be nil
 	appended     bool           // it is a stream whose event times are the append times of its topic
 	isStage      bool           // it reads stages instead of a topic
-	isTable      bool           // of either kind: keys and headers of records say which rows they replace or delete
-	addedNames   map[int]string // by column: the text of what its steps have added
-	computed     map[int]string // by column: the expression of the event time or of a key of a join
+	isTable      bool           // a table with or without "ttl": record keys and headers identify rows
+	addedNames   map[int]string // by position: the names of the columns that its steps add
+	computed     map[int]string // by position: the expressions of the event time and join keys
 }
 
 // ReadsHeaders reports whether the query uses headers of the records.
@@ -55,7 +55,7 @@ func SourcesOf(q *Query) (list []Source) {
 	return list
 }
 
-// node returns the step that reads the source.
+// node returns the plan node for reading the source.
 func (s *Source) node(id string) explain.Node {
 	if s.Writer != nil {
 		return s.resultsNode(id)
@@ -159,7 +159,7 @@ func (s *Source) columnText(column int) (text string, isExpr bool) {
 	return s.addedNames[column], false
 }
 
-// columnTexts returns the names of the first columns, for dead letters.
+// columnTexts returns the names of the first width columns, for dead letters.
 func (s *Source) columnTexts(width int) (names []string) {
 	for column := range width {
 		text, _ := s.columnText(column)
@@ -177,7 +177,7 @@ func (s *Source) timeName() string {
 	return text
 }
 
-// decodeRecords is like decode for the Paths of the source, and for a batch that has all parts of its records.
+// decodeRecords decodes Paths like Decode, from a batch that also has the keys, headers and times of its records.
 func (s *Source) decodeRecords(ctx context.Context, b *dataflow.Batch) *codecs.Columns {
 	if s.DecodesKeys() {
 		var err error

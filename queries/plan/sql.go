@@ -32,15 +32,15 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 	return nil, sqltable.ErrorOf(problems.Fault())
 }
 
-// fallbackFor returns the names with which a refused statement is planned again, see sqltable.Fallback. ok is false if
-// there is no other plan to try. q may be nil.
+// fallbackFor returns the Names with which to plan a refused statement again, see sqltable.Fallback. ok is false if
+// there is nothing else to try. q may be nil.
 func (n Names) fallbackFor(q *Query) (_ Names, ok bool) {
 	n.SQLTables = sqltable.Fallback(n.SQLTables)
 	return n, q != nil && q.SQL != nil && n.SQLTables != nil
 }
 
-// SQLPins returns the tables that the member "sql" names, nil if the spec has no such member. With them as
-// Names.SQLTables, the spec gets the same plan again.
+// SQLPins returns the tables that "sql" names, or nil if the spec has no "sql". Passing them as Names.SQLTables
+// reproduces the plan.
 func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
 
 // guidNotices returns sample.NoticeGUIDs for the tables of a statement that have a schema.
@@ -54,9 +54,10 @@ func (n Names) guidNotices(p *Plan) (notices []string) {
 	return notices
 }
 
-// The key of a sink has to be a key of the rows. Where that relies on a unique citext, only the plan that compares text
-// can prove it: while a value changes its case, the operators may have both spellings. The statement then keeps the
-// rules of citext, and gets a last step that groups its rows by the key of the sink. See sql.Options.UniqueBy.
+// A sink's key must be unique among the rows. If uniqueness rests on a citext column, only a plan that compares it as
+// plain text can prove that, because operators may hold both spellings while a value changes its case. Such a statement
+// still keeps the rules of citext, and gets a final step that groups its rows by the sink's key. See
+// sql.Options.UniqueBy.
 
 // compileFallback compiles a statement that n refuses. fallback is the result of fallbackFor.
 func (n Names) compileFallback(
@@ -77,8 +78,8 @@ func (n Names) compileFallback(
 	return p, warnings, nil
 }
 
-// withVerifiedKey returns the tables of n, without Planning.UniqueBy if those columns are no longer unique. Grouping by
-// them would then merge rows.
+// withVerifiedKey returns n.SQLTables, but drops Planning.UniqueBy if those columns are no longer unique. Grouping by
+// them would then merge different rows.
 func (n Names) withVerifiedKey(ctx context.Context, draft spec.Draft) sqltable.Resolver {
 	tables := n.SQLTables
 	planning := sqltable.PlanningOf(tables)
@@ -95,8 +96,8 @@ func (n Names) withVerifiedKey(ctx context.Context, draft spec.Draft) sqltable.R
 	return sqltable.ForPlanner(tables, planning.Planner)
 }
 
-// uniqueSinkMembers returns the members in the key of the sink, in the order of the key of the rows. It returns nil if
-// two rows may agree in them.
+// uniqueSinkMembers returns the fields of the sink's key, ordered like the key of the rows. It returns nil if two rows
+// could have the same values in them.
 func (p *Plan) uniqueSinkMembers() (members []string) {
 	rows := p.query.Rows
 	isOptional := func(c relation.Column) bool { return c.IsPresent() || strings.Contains(c.Name, relation.UnionEntry) }

@@ -18,7 +18,7 @@ import (
 // The columns of a topic or a stage are found by compiling a query that only reads it. So formats, schemas and
 // envelopes mean for SQL what they mean in a spec.
 
-// compileReader compiles a query that only reads the table with a name.
+// compileReader compiles reader, a query that does nothing but read the table called name.
 func (n Names) compileReader(ctx context.Context, name string, reader spec.Draft) (*Plan, error) {
 	n.describesTable = true
 	p, _, problems := n.CompileDraft(ctx, reader)
@@ -32,8 +32,8 @@ func (n Names) compileReader(ctx context.Context, name string, reader spec.Draft
 	}
 }
 
-// DescribeTopic gives the table of a topic the columns of its schema, or else those of some records. r says how it
-// is read.
+// DescribeTopic sets the columns of d from the schema of its topic. Without a schema, it infers them from records. r
+// says how the table is read.
 func (n Names) DescribeTopic(
 	ctx context.Context, d *sqltable.Definition, r sqltable.Request, records func() [][]byte,
 ) error {
@@ -58,8 +58,8 @@ func (n Names) DescribeTopic(
 	return nil
 }
 
-// StageTable returns the table for a request of the kind sqltable.Stage. sample returns results of the plan of its
-// draft, and is called only if their types are not known.
+// StageTable returns the table for a request of kind sqltable.Stage. sample runs the stage's plan and returns some
+// results. It is called only if their types are unknown.
 func (n Names) StageTable(
 	ctx context.Context, r sqltable.Request, sample func(*Plan) ([][]byte, error),
 ) (*sqltable.Definition, error) {
@@ -84,9 +84,9 @@ func (n Names) StageTable(
 func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
 	n.Topics = assumedTopics{n.Topics}
 	n.request = &sqltable.Request{Given: d}
-	for _, versioned := range []bool{false, true} { // a table with a key has event times only as a versioned one
+	for _, versioned := range []bool{false, true} { // a keyed table has event times only when it is read as versioned
 		reading := d.Reading(versioned)
-		if c := d.TimeColumn(); c != nil && c.Generated != "" { // the records do not have it
+		if c := d.TimeColumn(); c != nil && c.Generated != "" { // the records lack the time column
 			if _, err := n.compileReader(ctx, d.Name, spec.OfTable(asJSON(reading))); err != nil {
 				return err
 			}
@@ -104,7 +104,7 @@ func (n Names) CheckTable(ctx context.Context, d *sqltable.Definition) error {
 	return nil
 }
 
-// asJSON returns a reading of records that may have any field.
+// asJSON returns a copy of r that reads schemaless JSON, in which any field may exist.
 func asJSON(r spec.Reading) spec.Reading {
 	r.Options = maps.Clone(r.Options)
 	for _, name := range []string{"schema", "message", "columns", "delimiter"} {
@@ -114,7 +114,7 @@ func asJSON(r spec.Reading) spec.Reading {
 	return r
 }
 
-// assumedTopics has a topic of each name.
+// assumedTopics pretends that every topic exists.
 type assumedTopics struct{ Topics }
 
 func (a assumedTopics) Topic(name string) (bus.Topic, bool) {
@@ -122,7 +122,8 @@ func (a assumedTopics) Topic(name string) (bus.Topic, bool) {
 	return cmp.Or(topic, bus.Topic{Name: name, Partitions: 1}), true
 }
 
-// viewNotice returns sqltable.Definition.MessageNotice. A plain view stores no choice, so its columns can change.
+// viewNotice returns the value for sqltable.Definition.MessageNotice. A plain view does not store which message was
+// inferred, so its columns can change.
 func viewNotice(s *Source, d *sqltable.Definition, r *sqltable.Request) string {
 	inferred := s.Protobuf().Inferred
 	if inferred == "" {

@@ -10,7 +10,7 @@ import (
 )
 
 // TestProblemsOfTables: the sources of a statement are not in the text of its spec, so their problems are reported at
-// the members of "tables" that cause them.
+// the options in "tables" that cause them.
 func TestProblemsOfTables(t *testing.T) {
 	t.Parallel()
 	var columns, key []string
@@ -40,8 +40,8 @@ func TestProblemsOfTables(t *testing.T) {
 	}
 }
 
-// TestCheckTable: the options of a declaration are checked like the members of a source. If several are wrong, the
-// error is about the first one by name.
+// TestCheckTable: the options of a declared table are checked like those of a source. If several are wrong, the error
+// is about the first in alphabetical order.
 func TestCheckTable(t *testing.T) {
 	t.Parallel()
 	for options, want := range map[string]string{

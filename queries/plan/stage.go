@@ -8,18 +8,18 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// stage is one stage of a plan: a chain of steps that begins with one source, or with the sources of its joins. The
-// last stage is the query itself, and makes the results.
+// stage is a chain of steps that begins with one source, or with the sources of its joins. The last stage of a plan is
+// the query itself, and produces the results.
 type stage struct {
 	relation.Stage
-	Sources []Source         // those that read stages have no Topic
+	Sources []Source         // those that read other stages have no Topic
 	Window  *relation.Window // nil = no groups
 
 	rows  *relation.Node // the root of its tree
-	names *Names         // with which it has been compiled
+	names *Names         // the environment that it was compiled in
 	spec  *Query         // for messages and edits; nil for a stage that a rewrite has added
 
-	steps     []step // all that it does with the rows, in this order
+	steps     []step // in the order in which rows pass through them
 	sources   []*sourceStep
 	join      *join // nil = there is one source
 	lookups   []*lookup
@@ -29,19 +29,19 @@ type stage struct {
 	ranked    *topStep     // nil without a relation.TopN
 	output    *stageOutput // nil for the last stage
 
-	storesRows bool // a step keeps rows with all of their columns until the watermark has passed them
-	hasPairs   bool // its output has the rows of a join in their order of arrival
+	storesRows bool // a step buffers whole rows until the watermark has passed them
+	hasPairs   bool // it emits joined rows in arrival order
 	unnests    bool // a source may return several rows for one record
 
-	columns   *columns      // of the rows after the steps that have been laid out
-	layout    layout        // of the joined rows, or of those of the only source
-	selects   []outputField // nil for whole records and whole grouped rows
-	with      []outputField // members that whole records gain
-	key       []int         // columns that tell groups, the rows of tables or the first rows of a stream apart
+	columns   *columns      // the columns after the steps that have been laid out so far
+	layout    layout        // of the joined rows, or of the rows of the only source
+	selects   []outputField // nil if whole records or whole grouped rows are emitted
+	with      []outputField // the fields that are added to whole records
+	key       []int         // the columns that identify a group, a table row or a top-N row of a stream
 	whole     int           // column of the whole record, -1 if it is not needed
 	windowEnd int           // column with the end of the window, -1 if the rows have none
 
-	kept []operators.Kept // the parts of records that the sink keeps
+	kept []operators.Kept // the record keys and headers that the sink preserves
 }
 
 // last returns the stage that makes the results.
@@ -50,7 +50,7 @@ func (p *Plan) last() *stage { return p.stages[len(p.stages)-1] }
 // HasStages reports whether the query is more than one chain of steps.
 func (p *Plan) HasStages() bool { return len(p.stages) > 1 }
 
-// stageOf returns the stage that reads a topic of Plan.Sources, and the number of that source in the stage.
+// stageOf returns the stage that reads Plan.Sources[topic], and the number of that source within the stage.
 func (p *Plan) stageOf(topic int) (*stage, int) {
 	for _, s := range p.stages {
 		reads := func(from *sourceStep) bool { return from.topic != nil && from.index == topic }
@@ -61,7 +61,7 @@ func (p *Plan) stageOf(topic int) (*stage, int) {
 	panic("plan: no stage reads the source")
 }
 
-// id returns the ID in the plan for a step of the stage.
+// id qualifies the ID of a step with the name of the stage, unless that is the last one.
 func (s *stage) id(step string) string {
 	if s.Final {
 		return step
@@ -69,7 +69,7 @@ func (s *stage) id(step string) string {
 	return s.Name + "." + step
 }
 
-// nodesOf returns the nodes of a step with the IDs that they have in the plan.
+// nodesOf returns the plan nodes of a step, with qualified IDs.
 func (s *stage) nodesOf(of step) []explain.Node {
 	nodes := of.nodes(s)
 	for i := range nodes {
@@ -82,7 +82,7 @@ func (s *stage) nodesOf(of step) []explain.Node {
 			n.Stage = s.Name
 		}
 	}
-	if from, is := of.(*sourceStep); is { // the IDs of other stages have their own prefixes
+	if from, is := of.(*sourceStep); is { // its inputs are qualified with the names of other stages
 		for _, input := range from.inputs {
 			nodes[0].Inputs = append(nodes[0].Inputs, input.id(stepRows))
 		}
@@ -90,12 +90,12 @@ func (s *stage) nodesOf(of step) []explain.Node {
 	return nodes
 }
 
-// markAwaited sets source.awaited in all stages.
+// markAwaited sets sourceStep.awaited in all stages.
 func markAwaited(stages []*stage) {
-	awaited := map[*stage]bool{} // a later stage waits for its watermark
+	awaited := map[*stage]bool{} // the stages for whose watermark a later stage waits
 	for _, s := range slices.Backward(stages) {
 		for _, from := range s.sources {
-			// Of the sides of a join of tables, only a stream that is made a table waits.
+			// In a join of tables, a side waits only if it is a stream that is converted to a table.
 			from.awaited = awaited[s] || s.waits() && (!s.rows.OverTables() || from.read.Merges())
 			for _, input := range from.inputs {
 				awaited[input] = awaited[input] || from.awaited && !input.rows.IsTable()
@@ -104,7 +104,7 @@ func markAwaited(stages []*stage) {
 	}
 }
 
-// Branches reports whether the rows of a partition go to several stages before any step has combined them.
+// Branches reports whether several stages read the same rows while these are still separated by partition.
 func (p *Plan) Branches() bool {
 	read := map[*stage]bool{}
 	for _, s := range p.stages {
@@ -120,13 +120,13 @@ func (p *Plan) Branches() bool {
 	return false
 }
 
-// step is a node of the tree, or several of them, with the numbers of its columns.
+// step is one or more nodes of the tree after layout. It refers to columns by number.
 type step interface {
-	// build adds the operators of the step to the graph. It gets the positions of its columns from building.layout.
+	// build adds the operators of the step to the graph. It gets the column positions from builder.layout.
 	build(b *builder) error
-	// nodes describes the step in the JSON form of the plan. Without Inputs, a node reads from the one before it.
+	// nodes describes the step for the JSON form of the plan. A node with nil Inputs reads from the previous node.
 	nodes(s *stage) []explain.Node
-	// text describes the step in the text form of the plan: a line, and further lines below it. It returns nil if the
-	// text of the next step includes this one.
+	// text describes the step for the text form of the plan: a heading, followed by lines that are indented below it. It
+	// returns nil if the text of the next step covers this one.
 	text(s *stage) []string
 }

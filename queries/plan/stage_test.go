@@ -9,7 +9,7 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// chainOf returns the members of a query with stages s0, s1 and so on. body is a stage that reads the previous one, %s.
+// chainOf returns the fields of a spec with stages s0, s1 and so on. In body, %s is the name of the previous stage.
 func chainOf(stages int, first, body string) string {
 	list := []string{`"s0":` + first}
 	for i := 1; i < stages; i++ {

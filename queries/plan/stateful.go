@@ -15,11 +15,11 @@ import (
 	"leat/queries/spec"
 )
 
-// A new query stores the list of its operators with state. Each later plan of the query finds the state of an operator
-// by its ID, wherever the operator is in the graph. So a release may add, remove and move operators without state. If
-// it changes the rows that an operator stores, the list shows what the state has.
+// A new query stores the list of its stateful operators. Later plans of the query find each operator's state by its ID,
+// wherever the operator is in the graph. So a release may add, remove and move stateless operators. If a release
+// changes the rows that an operator stores, the list shows which columns the existing state has.
 
-// statefulNode describes the operators with state that a step may have, except for their numbers.
+// statefulNode describes the stateful operators that a step may have. It leaves Number unset.
 func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 	n := statecompat.StatefulNode{ID: s.nodesOf(of)[0].ID}
 	switch of := of.(type) {
@@ -39,7 +39,7 @@ func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 		if s.rows.Grouped {
 			n.Columns = s.groupedNames()
 		} else if s.rows.RanksStream() {
-			n.Columns = s.storedColumns() // see stageOutput.storedNames and computesAlike for the others
+			n.Columns = s.storedColumns() // stageOutput.storedNames and package statecompat check the other columns
 		}
 	default:
 		n.Columns = s.ungroupedColumns()
@@ -47,7 +47,7 @@ func (s *stage) statefulNode(of step) statecompat.StatefulNode {
 	return n
 }
 
-// recordStatefulNodes lists the operators with state that the last step has added to the graph.
+// recordStatefulNodes records the stateful operators that the step just built has added to the graph.
 func (b *builder) recordStatefulNodes(of step) {
 	if b.plan.once {
 		return
@@ -65,7 +65,7 @@ func (b *builder) recordStatefulNodes(of step) {
 	}
 }
 
-// numberState gives the operators with state their numbers: those in the stored list, if the query has one.
+// numberState assigns state numbers to the stateful operators. If the query has a stored list, it uses those numbers.
 func (p *Plan) numberState(g *dataflow.Graph, nodes []statecompat.StatefulNode) error {
 	numbers, stored := g.StateNumbers(), p.stored
 	if stored != nil && len(stored) != len(nodes) {
@@ -83,10 +83,10 @@ func (p *Plan) numberState(g *dataflow.Graph, nodes []statecompat.StatefulNode) 
 	return g.NumberState(numbers)
 }
 
-// Misfit returns the error for a query whose stored state does not fit the plan. cause says what the state has.
+// Misfit returns the error for a query whose stored state does not fit the plan. cause describes the mismatch.
 func (p *Plan) Misfit(cause error) error {
 	inSQL := ""
-	if p.Subject().IsSQL { // replacing the view with the same statement would compute nothing
+	if p.Subject().IsSQL { // replacing the view with the same statement would not recompute it
 		inSQL = ", and so does dropping the view and creating it again"
 	}
 	return fault.New(fault.Conflict, "state_incompatible", `query %q cannot continue, because its stored state does not `+
@@ -94,14 +94,14 @@ func (p *Plan) Misfit(cause error) error {
 		howto.RebuildQuery.For(p.Name), inSQL)
 }
 
-// statefulNodes returns the operators with state, in the order of the graph.
+// statefulNodes builds the plan, and returns its stateful operators in graph order.
 func (p *Plan) statefulNodes() ([]statecompat.StatefulNode, error) {
 	built, err := p.Build(slices.Repeat([]Partitions{{Count: 1, Began: 1}}, len(p.Sources)), nil)
 	return built.stateful, err
 }
 
 // StatefulNodes returns the list that a new version of a query stores, see Names.StatefulNodes. It is nil with Keys04,
-// because such a version numbers its operators by their places.
+// because such a version numbers its operators by their position in the graph.
 func (p *Plan) StatefulNodes() []statecompat.StatefulNode {
 	if !p.ExactKeys {
 		return nil
@@ -110,7 +110,7 @@ func (p *Plan) StatefulNodes() []statecompat.StatefulNode {
 	return nodes
 }
 
-// StateNumbers returns the numbers that the operators with state have in the state log.
+// StateNumbers returns the numbers that identify the stateful operators in the state log.
 func (p *Plan) StateNumbers() (numbers []int, _ error) {
 	nodes, err := p.statefulNodes()
 	for _, n := range nodes {
@@ -119,10 +119,10 @@ func (p *Plan) StateNumbers() (numbers []int, _ error) {
 	return numbers, err
 }
 
-// maxStateful is the maximum number of operators with state. Each has a number of one byte in the logs of the state.
+// maxStateful is the maximum number of stateful operators. The state log identifies each by a single byte.
 const maxStateful = 250
 
-// checkSize returns a problem if the query has too many operators with state.
+// checkSize returns a problem if the query has too many stateful operators.
 func (p *Plan) checkSize() spec.Problems {
 	if !p.HasStages() {
 		return nil
@@ -142,9 +142,9 @@ func (p *Plan) checkSize() spec.Problems {
 	return r.Problems()
 }
 
-// keepIntegerSums is called when the plan has its stored list. The sum of bigint has another state than that of
-// integer, so a sum whose column has become a bigint keeps the function that it began with. That is exact, and fails if
-// the total does not fit in 64 bits.
+// keepIntegerSums keeps the state of sums usable after a column has been widened from integer to bigint. The two types
+// use different sum functions with different state, so the query keeps the function that it began with. That function
+// is exact, and fails if the total does not fit in 64 bits. p.stored must be set.
 func (p *Plan) keepIntegerSums() {
 	p.eachAggregate(func(s *stage, of step, column string, a *expr.Aggregate) {
 		if a.Fn != "numeric_sum" || a.Arg.Type().Kinds.Has(codecs.Decimal) {
@@ -159,7 +159,8 @@ func (p *Plan) keepIntegerSums() {
 	})
 }
 
-// KeepsIntegerSums reports whether a sum of bigint has the state of one of integer. Release 0.5 cannot run such a plan.
+// KeepsIntegerSums reports whether a sum over bigint still uses the state of a sum over integer. Release 0.5 cannot run
+// such a plan.
 func (p *Plan) KeepsIntegerSums() bool { return p.keepsSums }
 
 // eachAggregate calls visit for the aggregates of all groups and window functions, with the names of their columns.

@@ -12,12 +12,12 @@ import (
 // asTable is the step of a relation.AsTable.
 type asTable struct {
 	source *sourceStep
-	serial int // column
+	serial int // the column with the serial number of each row
 	kept   func() []int
 }
 
-// layOutAsTable lays out the relation.AsTable of a source, if it has one. It returns the nodes that are left to lay
-// out. The filter after that node runs before its operator, which then queues fewer rows and columns.
+// layOutAsTable lays out the relation.AsTable of a source, if it has one, and returns the nodes that remain. A filter
+// after that node is moved before it, so that the operator queues fewer rows and columns.
 func (s *sourceStep) layOutAsTable() (rest []*relation.Node) {
 	chain := s.rows.Chain()
 	at := slices.IndexFunc(chain, relation.Is[relation.AsTable])
@@ -33,8 +33,8 @@ func (s *sourceStep) layOutAsTable() (rest []*relation.Node) {
 	return chain[:at]
 }
 
-// columnsUsedLater returns a function that lists the columns which the rows have at the present step, and which later steps
-// use. Call that when all stages have been laid out.
+// columnsUsedLater returns a function that lists the columns that exist at the current step and that later steps use.
+// Call the function only after all stages have been laid out.
 func (s *sourceStep) columnsUsedLater() func() []int {
 	uses, added := len(s.columns.uses), addedBase+len(s.added)
 	return func() []int {
@@ -52,8 +52,8 @@ func (t *asTable) build(b *builder) error {
 	return nil
 }
 
-// joinsRowsOf reports whether a join gets the rows that a stage reads, before they are grouped or ranked. During a
-// backlog such rows wait for those of the other side, as the rows of other tables do.
+// joinsRowsOf reports whether the input rows of the stage at root reach a join before they are grouped or ranked.
+// During a backlog, such rows wait for the other side of the join, like the rows of any other table.
 func (p *Plan) joinsRowsOf(root *relation.Node) bool {
 	passes := map[*stage]bool{}
 	reads := func(from *sourceStep) bool {
@@ -75,7 +75,7 @@ func (*asTable) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "table", Kind: "table", Text: "each row of the stream"}}
 }
 
-func (*asTable) text(*stage) []string { return nil } // see source.text
+func (*asTable) text(*stage) []string { return nil } // see sourceStep.text
 
 // queuedColumns describes which columns the operators of package tablerows store for a source.
 func (s *sourceStep) queuedColumns() (texts []string) {
@@ -93,7 +93,7 @@ func (s *sourceStep) queuedColumns() (texts []string) {
 // constants are the rows of a source that reads a relation.Values.
 type constants struct {
 	relation.Values
-	used   []int // by column of the source: its index in the rows
+	used   []int // for each column of the source, its index in a constant row
 	serial int   // column of the key; -1 = none
 }
 
@@ -128,7 +128,8 @@ func (v *constants) title() string {
 	return fmt.Sprintf("%d constant rows", len(v.Rows))
 }
 
-// shape describes the rows of an operator of the source that numbers them in a column, and keeps some others.
+// shape describes the rows for an operator of package tablerows. The operator writes a row number to the column number,
+// and keeps the columns in kept.
 func (s *sourceStep) shape(b *builder, number int, kept []int) tablerows.Shape {
 	width := len(s.fields.Paths) + len(s.fields.Meta) + len(s.added)
 	return tablerows.Shape{

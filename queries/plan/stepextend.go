@@ -11,13 +11,14 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// extension is the step of a relation.Extend.
+// extendStep is the step of a relation.Extend.
 type extendStep struct {
 	of      string // the path of the object that replaces the row; "" if there is none
 	members []derivedColumn
-	// drop and ambiguous are those of stages.Record.
+	// drop and ambiguous are passed to stages.Record.
 	drop, ambiguous []string
-	// object is the column of that object, and record has it with {} for null. They are -1 if no whole row is needed.
+	// object is the column of the object at path of. record is a copy of it with {} in place of null. Both are -1 if no
+	// step needs the whole row.
 	object, record int
 }
 
@@ -34,7 +35,7 @@ func (s *stage) layOutExtend(op relation.Extend) {
 	s.extension, s.steps = e, append(s.steps, e)
 }
 
-// asRecord returns a column with the values of another one that has only objects, without the dropped members.
+// asRecord returns a column that has the values of column as objects, without the dropped fields.
 func (e *extendStep) asRecord(column int, rows *columns) int {
 	if e.of == "" && e.drop == nil && e.ambiguous == nil {
 		return column

@@ -14,11 +14,11 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// ofStage is the source of a filter that belongs to none.
+// ofStage is the source number of a filter that belongs to the stage, and not to one of its sources.
 const ofStage = -1
 
-// filterSteps returns the step of a node that is a filter of the stage or of a source. It returns none for other nodes,
-// for an early filter, and for one that keeps all rows.
+// filterSteps returns the step for a filter node of the stage or of a source. It returns nil for other nodes, for an
+// early filter, and for a filter that keeps all rows.
 func filterSteps(n *relation.Node, rows *columns, source int) []step {
 	switch op := n.Op.(type) {
 	case relation.Filter:
@@ -45,7 +45,8 @@ func (f *filter) nodes(*stage) []explain.Node {
 
 func (f *filter) text(*stage) []string { return []string{"filter " + f.condition.String()} }
 
-// earlyFilter is the step of a source that tests conjuncts of the filter after the joins, see relation.PushFilters.
+// earlyFilter is a step of a source that evaluates conjuncts pushed down from the filter after the joins, see
+// relation.PushFilters.
 type earlyFilter struct {
 	source    int
 	condition *expr.Expr // over the rows of the source
@@ -59,7 +60,7 @@ func (s *sourceStep) layOutEarlyFilter() {
 	}
 }
 
-// PushesFilters reports whether a join of the query gets only the rows that may pass the filter after it.
+// PushesFilters reports whether part of a filter has been pushed below a join.
 func (p *Plan) PushesFilters() bool {
 	return slices.ContainsFunc(p.stages, func(s *stage) bool {
 		return slices.ContainsFunc(s.sources, func(from *sourceStep) bool { return from.early != nil })
@@ -94,7 +95,7 @@ func (f *earlyFilter) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "pushed_filter", Kind: "filter", Text: f.condition.String()}}
 }
 
-func (f *earlyFilter) text(*stage) []string { return nil } // see source.text
+func (f *earlyFilter) text(*stage) []string { return nil } // see sourceStep.text
 
 // Timed reports whether the query uses now().
 func (p *Plan) Timed() bool {
@@ -104,8 +105,8 @@ func (p *Plan) Timed() bool {
 // timedFilter is the step of a filter with now().
 type timedFilter struct {
 	filter
-	source int  // whose filter it is, or ofStage
-	stream bool // its input is a stream, whose rows it numbers
+	source int  // the number of its source, or ofStage
+	stream bool // its input is a stream, so it has to number the rows
 }
 
 func (f *timedFilter) build(b *builder) error {
@@ -130,8 +131,8 @@ func (f *timedFilter) build(b *builder) error {
 	return nil
 }
 
-// tableBefore returns the table of the filter's source, or nil if there is none or if a step between them does more
-// than to filter its rows.
+// tableBefore returns the table operator of the filter's source. It returns nil if there is none, or if any step
+// between the two is not a plain filter.
 func (f *timedFilter) tableBefore(b *builder) *tables.Table {
 	number := max(0, f.source)
 	for _, s := range slices.Concat(b.stage.sources[number].steps, b.stage.steps) {
@@ -147,7 +148,7 @@ func (f *timedFilter) tableBefore(b *builder) *tables.Table {
 	return nil
 }
 
-// keepSourceColumns sets the columns for the rows of a source.
+// keepSourceColumns configures the operator to keep all columns of the filter's source.
 func (f *timedFilter) keepSourceColumns(s *stage, c *timed.Config) {
 	source := max(0, f.source)
 	from := s.sources[source]
@@ -160,9 +161,9 @@ func (f *timedFilter) keepSourceColumns(s *stage, c *timed.Config) {
 	}
 }
 
-// filterChanges makes a stream with an envelope drop the records that are not changes of rows, such as heartbeats. It
-// is called when all fields that the query reads are known. Deletions are rows if the query can tell them from the
-// other changes.
+// filterChanges makes a stream with an envelope drop the records that are not row changes, such as heartbeats.
+// Deletions are kept only if the query reads the operation, and so can distinguish them. Call it after all fields that
+// the query reads are known.
 func (s *sourceStep) filterChanges() {
 	if s.topic == nil || s.topic.Options == nil || !s.topic.Options.Stream {
 		return
@@ -175,7 +176,7 @@ func (s *sourceStep) filterChanges() {
 	s.steps = slices.Insert(s.steps, 0, step(f))
 }
 
-// changeFilter is the step that keeps some kinds of changes.
+// changeFilter is the step that filters change events by their operation.
 type changeFilter struct {
 	filter
 	about string

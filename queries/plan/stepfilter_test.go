@@ -13,7 +13,7 @@ import (
 	"leat/internal/testenv"
 )
 
-// rowOf is a batch of one row with values by the texts of their paths; others are missing.
+// rowOf returns a batch of one row with a column for each path. values is keyed by the text of the path.
 func rowOf(paths []codecs.Path, values map[string]codecs.Value) *dataflow.Batch {
 	b := &dataflow.Batch{Rows: 1}
 	b.Columns.Reset(1, len(paths))
@@ -107,9 +107,8 @@ func jsonLiteral(v any) string {
 	return string(text)
 }
 
-// TestFilterForms holds that a filter list and the same filter as an expression
-// compile to the same thing: one normal form, and the same answer or error for rows
-// of any kinds.
+// TestFilterForms: a filter list and the equivalent expression compile to the same plan, and give the same result or
+// error for any row.
 func TestFilterForms(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -163,7 +162,7 @@ func planOfFilter(t *testing.T, filter any) *Plan {
 	return plan
 }
 
-// TestFilterDropsNull holds that a filter that comes out null drops the row.
+// TestFilterDropsNull: a filter that evaluates to null drops the row.
 func TestFilterDropsNull(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{"p", "not p", "p and true", "p or false", "p ?? (nil ?? p)"} {

@@ -20,23 +20,23 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// groupKey is one member of "group_by".
+// groupKey is one element of "group_by".
 type groupKey struct {
-	Name   string // member name in the grouped row: the path as in the spec
+	Name   string // the field name in the grouped row, which is the path as the spec has it
 	Text   string // text of an expression; "" for a path
-	Column int    // of the batches that are grouped
+	Column int    // in the rows before grouping
 
 	value   *expr.Expr // for its type
-	written *expr.Expr // the values that the output has in its place; nil unless it has notations
+	written *expr.Expr // the key as the input spells it; nil if equal values are always spelled alike
 }
 
-// groupStep is the step of a relation.Aggregate, with the filter after it. The grouped rows have their columns in the
-// order of the node.
+// groupStep is the step of a relation.Aggregate and of the "having" filter after it. The grouped rows have their
+// columns in the same order as the node.
 type groupStep struct {
 	relation.Aggregate
-	names      []string // of the columns of the grouped rows
+	names      []string // the column names of the grouped rows
 	keys       []groupKey
-	computed   []computed // columns for keys
+	computed   []computed // the keys that are expressions
 	aggregates []expr.Aggregate
 	having     *expr.Expr // nil = every grouped row
 }
@@ -111,7 +111,7 @@ func (g *groupStep) build(b *builder) error {
 	if err != nil {
 		return err
 	}
-	b.layout = layout{} // that of grouped rows
+	b.layout = layout{} // the layout of grouped rows
 	var texts []string
 	for i := range g.aggregates {
 		texts = append(texts, g.aggregates[i].Name+"="+aggregateText(&g.aggregates[i]))
@@ -136,7 +136,7 @@ func (g *groupStep) build(b *builder) error {
 	return nil
 }
 
-// valueSpiller is the operator of windows or of sessions.
+// valueSpiller is implemented by the window and session operators.
 type valueSpiller interface {
 	SpilledValues() *aggregates.SpilledValues
 }
@@ -181,7 +181,7 @@ func (g *groupStep) operator(
 	})
 }
 
-// specs returns all that is computed for a group, in the layout of the rows that are grouped.
+// specs returns all aggregates that are computed for a group. They refer to positions in the ungrouped rows.
 func (g *groupStep) specs(b *builder) []aggregates.Spec {
 	specs := make([]aggregates.Spec, len(g.aggregates))
 	for i, a := range g.aggregates {
@@ -192,7 +192,7 @@ func (g *groupStep) specs(b *builder) []aggregates.Spec {
 	return append(specs, g.writtenKeys(b.layout)...)
 }
 
-// outputHash identifies what the query makes of a grouped row, as far as an edit can change that.
+// outputHash hashes the parts of the output of a grouped row that an edit can change: "select" and "top".
 func (in *stage) outputHash() uint64 {
 	var text []byte
 	for _, s := range in.selects {
@@ -272,7 +272,7 @@ func (g *groupStep) nodes(s *stage) []explain.Node {
 	return nodes
 }
 
-// node describes the groups without "having".
+// node returns the plan node of the aggregation, without "having".
 func (g *groupStep) node(latenessMs int64) explain.Node {
 	aggregates := make([]map[string]string, len(g.aggregates))
 	for i := range aggregates {
@@ -312,9 +312,10 @@ func (g *groupStep) node(latenessMs int64) explain.Node {
 // writesTopic reports whether a sink writes the rows of the current stage to a topic.
 func (b *builder) writesTopic() bool { return b.stage.Final && b.plan.WritesTopic() }
 
-// aggregatesDuringBacklog reports whether the groups can take the rows of tables in whatever order these are read. That is faster
-// than to keep all changes until the tables are complete. It does not hold for joins other than inner ones, which would
-// pass on rows without their partners, nor for stages, where one change may touch all rows of a join.
+// aggregatesDuringBacklog reports whether the aggregation can consume table rows in whatever order they are read. That
+// is faster than buffering all changes until the tables are complete. It is ruled out by joins other than inner joins,
+// which would emit unmatched rows too early. It is also ruled out by stages, where one change may touch all rows of a
+// join.
 func (b *builder) aggregatesDuringBacklog() bool {
 	if slices.ContainsFunc(b.stage.joins(), func(j *joinStep) bool { return j.Type != relation.Inner }) {
 		return false
@@ -322,10 +323,11 @@ func (b *builder) aggregatesDuringBacklog() bool {
 	return b.stage.rows.OverTables() && !b.plan.HasStages() && !b.plan.Timed() && !b.plan.once
 }
 
-// Equal intervals form one group, whose row has one of them as its key. Over tables that is the least text among the
-// rows that exist, so the key can change. Over streams, a row keeps the key with which it was first emitted.
+// Intervals that are equal but spelled differently form one group, and its row shows one of the spellings. Over tables,
+// that is the smallest text among the current rows, so it can change. Over streams, a row keeps the spelling with which
+// it was first emitted.
 
-// writtenKeys returns the aggregates that choose these keys.
+// writtenKeys returns the aggregates that choose the spelling of such keys.
 func (g *groupStep) writtenKeys(l layout) (specs []aggregates.Spec) {
 	for i, k := range g.keys {
 		if k.written != nil {
@@ -337,8 +339,8 @@ func (g *groupStep) writtenKeys(l layout) (specs []aggregates.Spec) {
 	return specs
 }
 
-// buildKeySpellings adds the operator that remembers the emitted keys. It is also there if only final rows are emitted,
-// because an edit may change that.
+// buildKeySpellings adds the operator that remembers which spellings were emitted. It adds it even if only final rows
+// are emitted, because an edit may change that.
 func (g *groupStep) buildKeySpellings(b *builder) {
 	c := stages.NotationsConfig{
 		Compared: temporal.Type{Logical: codecs.LogicalInterval}.Key, Follows: b.stage.rows.OverTables(),

@@ -12,11 +12,11 @@ import (
 	"leat/queries/spec"
 )
 
-// heldStep is what the steps have in common that compare a row with earlier ones of the same key. Their operators hold
+// heldStep is the common part of the steps that compare a row with earlier rows of the same key. Their operators hold
 // rows back until the watermark has passed them.
 type heldStep struct {
 	by       []int      // key columns
-	computed []computed // of these, and of other columns that the operator reads
+	computed []computed // the keys and other inputs that are expressions
 	withinMs int64
 	title    string
 }
@@ -33,7 +33,7 @@ func (s *stage) layOutHeld(op relation.Held) heldStep {
 	return h
 }
 
-// prepare adds the operators that remove late rows and compute columns. computes names these columns.
+// prepare adds the operators that drop late rows and compute columns. computes is the label of the second one.
 func (h *heldStep) prepare(b *builder, step, computes string) {
 	if b.laneCount > 0 {
 		b.add(step, "late rows", held.NewLateFilter(h.withinMs))
@@ -66,7 +66,7 @@ func (d *distinctStep) text(s *stage) []string {
 type lagStep struct {
 	heldStep
 	values, columns []int    // see lag.Config
-	members         []string // that rows gain, with their expressions
+	members         []string // the added fields with their expressions, as text
 }
 
 func (s *stage) layOutLag(op relation.Lag) {

@@ -7,7 +7,7 @@ import (
 	"leat/codecs"
 )
 
-// TestNestedFieldOfLagValue: a field of a value of the row before is that field, whatever members are added after it.
+// TestNestedFieldOfLagValue: a nested field of a lag value resolves correctly, whatever fields are added after it.
 func TestNestedFieldOfLagValue(t *testing.T) {
 	t.Parallel()
 	for _, members := range []string{
@@ -30,8 +30,8 @@ func TestNestedFieldOfLagValue(t *testing.T) {
 	}
 }
 
-// TestNestedFieldOfLagValueAsKey: rows are grouped and compared by that field, and not by the whole value. A query of release
-// 0.4 keeps its state, and gets a warning.
+// TestNestedFieldOfLagValueAsKey: rows are grouped and compared by the nested field, and not by the whole lag value. A
+// query of release 0.4 keeps its state, and gets a warning.
 func TestNestedFieldOfLagValueAsKey(t *testing.T) {
 	t.Parallel()
 	const lag = `{"name":"q","source":{"topic":"orders"},"lag":{"by":"a","within":"1h","values":{"p":"b"}},`

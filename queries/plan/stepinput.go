@@ -36,8 +36,8 @@ func (s *sourceStep) readStages(earlier []*stage) {
 	}
 }
 
-// take returns the column of the source that reads one output column of each entry. output chooses these. If the source
-// has no such column yet, it gets one with the name path.
+// take returns the source column that reads one output column from each input stage. output selects that column for
+// each stage. If the source has no such column yet, take adds one and names it path.
 func (s *sourceStep) take(path codecs.Path, output func(input int, o *stageOutput) int) int {
 	var columns []int
 	for k, input := range s.inputs {
@@ -53,15 +53,17 @@ func (s *sourceStep) take(path codecs.Path, output func(input int, o *stageOutpu
 	return len(s.inputColumns) - 1
 }
 
-// lanes are the source partitions whose rows reach a source of a stage, see dataflow.Batch.Lane. There are none after
-// an exchange.
+// lanes lists the topic partitions whose rows reach a source of a stage, see dataflow.Batch.Lane. It is empty after an
+// exchange.
 type lanes struct {
 	Partitions
-	sources []int // by lane: the source partition; 0 for a lane that is not used
+	sources []int // for each lane, the source partition; 0 for an unused lane
 }
 
-// unite returns the lanes of a union, and for each entry the lane of the union by its own. A lane never changes: first
-// come those that the query began with, entry by entry, and then the added ones, with the entries taking turns.
+// unionLanes returns the lanes of a union. places[k][i] is the union's lane for lane i of input k.
+//
+// Lane numbers must stay stable when partitions are added. So the lanes that the query began with come first, input by
+// input. The lanes added later follow, alternating among the inputs.
 func unionLanes(inputs []produced) (all lanes, places [][]int) {
 	for _, e := range inputs {
 		all.Began += e.lanes.Began
@@ -83,7 +85,7 @@ func unionLanes(inputs []produced) (all lanes, places [][]int) {
 	return all, places
 }
 
-// entries returns the outputs of the stages that a source reads.
+// inputs returns the outputs of the stages that a source reads.
 func (b *builder) inputs(s *sourceStep) (list []produced) {
 	for _, input := range s.inputs {
 		list = append(list, b.produced[input])
@@ -125,7 +127,7 @@ func (s *sourceStep) buildInput(b *builder) {
 	}
 }
 
-// stageNames returns what a source reads, for plans.
+// stageNames describes the stages or constants that a source reads.
 func (s *sourceStep) stageNames() string {
 	if s.values != nil {
 		return s.values.title()

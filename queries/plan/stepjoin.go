@@ -17,7 +17,7 @@ import (
 	"leat/queries/spec"
 )
 
-// join has the joins of a stage. The rows after each join have the same columns. The columns of a source that is joined
+// join holds all joins of a stage. The rows after each join have the same columns, and those of sources that are joined
 // later are blank.
 type join struct {
 	steps   []*joinStep
@@ -30,7 +30,7 @@ type joinStep struct {
 	all      *join
 	as       string     // the name of the right side
 	number   int        // from 0
-	keys     [2][]int   // by side: columns of its batches
+	keys     [2][]int   // for each side, its key columns
 	computed []computed // computed columns of the left side, if that is the output of a join
 	filter   *expr.Expr // condition on pairs; nil = every pair
 
@@ -40,19 +40,19 @@ type joinStep struct {
 // joinColumn is a column of the joined rows: a field of a source, a bound of the window, or a column added by an
 // operator.
 type joinColumn struct {
-	path   codecs.Path // as expressions write it
+	path   codecs.Path // the path by which expressions refer to it
 	side   int         // index of the source, or boundOfWindow or added if it belongs to none
 	column int         // column in the batches of the side
-	hidden bool        // the side is the right one of a semi or an anti join, so only that join has its values
+	hidden bool        // it belongs to the right side of a semi or anti join, so later steps cannot read it
 }
 
 // The sides of columns that belong to no source.
 const (
 	boundOfWindow = -1
-	added         = -2 // by an operator after the join
+	added         = -2 // added by an operator after the join
 )
 
-// beginJoins makes the joined rows those of the stage. sources are the nodes of its sources.
+// beginJoins switches the stage's columns to those of the joined rows. joins and sources are the nodes from the tree.
 func (s *stage) beginJoins(joins, sources []*relation.Node) {
 	all := &join{}
 	add := func(c joinColumn) int {
@@ -139,9 +139,9 @@ func (j *joinStep) text(s *stage) []string {
 	return []string{text}
 }
 
-// behind returns column k in the output of join i. A join sets the columns of source i+1 and the bounds of its own
-// windows, and the first join also the columns of source 0. It copies the columns that earlier joins have set, and
-// leaves the others blank.
+// afterJoin says where join i gets the values of c, which is its output column k. A join fills the columns of source
+// i+1 and the bounds of its own window, and the first join also those of source 0. It copies the columns that earlier
+// joins have filled, and leaves the others blank.
 func (c *joinColumn) afterJoin(i, k int, tumbling bool) joins.Column {
 	whole := c.side >= 0 && len(c.path.Steps()) == 1
 	switch {
@@ -169,7 +169,8 @@ func (j *joinStep) id() string {
 	return "join_" + j.label()
 }
 
-// label tells a further join from the others. Semi and anti joins need no names of their own.
+// label returns a name that distinguishes this join from the other later joins. It appends a number if needed, because
+// semi and anti joins may share a name.
 func (j *joinStep) label() string {
 	if slices.ContainsFunc(j.all.steps[1:j.number], func(other *joinStep) bool { return other.as == j.as }) {
 		return fmt.Sprintf("%s#%d", j.as, j.number+1)
@@ -190,7 +191,7 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 	}
 	if j.filter != nil {
 		filter := b.layout.expr(j.filter)
-		// Release 0.4 may run a plan without ExactKeys, and would misread the rows of tables that have ranks.
+		// Release 0.4 may run a plan without ExactKeys, and would misread table rows that are stored with ranks.
 		c.Condition = filter.Filter()
 		if j.Type.Filters() && (b.plan.ExactKeys || !p.rows.OverTables()) {
 			c.Comparison = comparisonOf(filter, c.Columns)
@@ -239,7 +240,7 @@ func (j *joinStep) operator(b *builder) dataflow.Operator {
 	return joins.New(c)
 }
 
-// comparisonOf returns the filter of a join in parts, or nil if it does not have that form.
+// comparisonOf splits a join filter that compares the left side with the right side. It returns nil for other filters.
 func comparisonOf(filter *expr.Expr, columns []joins.Column) *joins.Comparison {
 	return (*joins.Comparison)(filter.Sides(func(column int) int {
 		if columns[column].Kind != joins.Cell {
@@ -249,8 +250,8 @@ func comparisonOf(filter *expr.Expr, columns []joins.Column) *joins.Comparison {
 	}))
 }
 
-// tableOf returns the table of a source, or nil if it is a stage, or if a later step of the source does more than to
-// filter its rows.
+// tableOf returns the table operator of a source. It returns nil if the source reads a stage, or has a step other than
+// a filter.
 func (b *builder) tableOf(source int) tablejoin.Table {
 	for _, s := range b.stage.sources[source].steps {
 		switch s.(type) {
@@ -265,7 +266,7 @@ func (b *builder) tableOf(source int) tablejoin.Table {
 	return nil
 }
 
-// keysOf returns the columns of a source that are compared with those of others.
+// keysOf returns the columns that a source contributes to its join key.
 func (j *join) keysOf(source int) []int { return j.steps[max(0, source-1)].keys[min(1, source)] }
 
 // names returns the names of the columns of the joined rows, by their numbers.

@@ -20,7 +20,7 @@ type lookup struct {
 	nestedFields
 	key      *expr.Expr // over the rows before the lookup
 	number   int        // from 1
-	identity []int      // columns that tell rows of tables apart; nil for streams
+	identity []int      // the key columns of table rows; nil for streams
 }
 
 func (s *stage) layOutLookup(op relation.Lookup, n *relation.Node) {
@@ -76,5 +76,5 @@ func (l *lookup) nodes(*stage) []explain.Node {
 	}}}
 }
 
-// lookupBytes is the approximate memory limit of a query for cached values, without those used by current batches.
+// lookupBytes is the approximate limit on a query's cache of looked-up values. Values in current batches do not count.
 const lookupBytes = 32 << 20

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestLookupColumns is what Compile makes of lookups: names, columns and problems.
+// TestLookupColumns checks the columns and the plan node of a lookup.
 func TestLookupColumns(t *testing.T) {
 	t.Parallel()
 	plan, _, problems := Names{Topics: specTopics{}}.Compile(context.Background(), []byte(`{"name":"q","source":{"topic":"flights","event_time":"t"},"lookup":{"kv":"airports","key":"o","as":"airport"},"filter":"airport.size > x and airport.name in [\"a\", \"b\"] and has(airport.name) and airport.name startsWith y",

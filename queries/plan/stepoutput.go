@@ -14,28 +14,28 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// stepRows is the ID of the last step of a stage that others read.
+// stepRows is the ID of the last step of a stage that other stages read.
 const stepRows = "rows"
 
-// stageOutput is the step that passes the rows of a stage to its readers. Its columns are the fields that these readers
-// use. So a stage without "select" and groups decodes and keeps only those fields.
+// stageOutput is the step that passes the rows of a stage to the stages that read it. It has only the columns that
+// these readers use. So a stage without "select" or groups decodes and stores only those fields.
 type stageOutput struct {
 	*stage
-	passed   []int           // columns of the batches of the stage, by output column
-	computed []derivedColumn // columns that the stage adds to its batches at the end
-	named    map[string]int  // columns of computed, by what they stand for
+	passed   []int           // for each output column, the stage's column that it passes on
+	computed []derivedColumn // the columns that the stage computes for its readers
+	named    map[string]int  // the columns in computed, by a description of their value
 }
 
-// derived is a column of a stage's batches with one value that is computed, or with a whole row.
+// derivedColumn is a column that a stage computes for its readers. It holds either a single value or a whole row.
 type derivedColumn struct {
 	column  int
-	name    string        // of the member, for messages
-	value   *expr.Expr    // nil = missing; in a whole row, the record to which members are added
-	members []outputField // of a whole row
+	name    string        // the field name, for messages
+	value   *expr.Expr    // nil = missing; for a whole row, the record to which members are added
+	members []outputField // set only for a whole row
 }
 
-// newStageOutput returns the output of a stage. All members of "select" are computed, so that whether a row fails does
-// not depend on its readers.
+// newStageOutput returns the output step of a stage. It computes all fields of "select", even unused ones, so that
+// whether a row fails does not depend on the readers.
 func newStageOutput(s *stage) *stageOutput {
 	o := &stageOutput{stage: s, named: map[string]int{}}
 	for _, m := range s.selects {
@@ -44,7 +44,8 @@ func newStageOutput(s *stage) *stageOutput {
 	return o
 }
 
-// compute returns the column of the batches with the values of d. Calls with the same what get the same column.
+// compute returns the stage's column with the values of d. what describes the value, and equal descriptions share a
+// column.
 func (o *stageOutput) compute(what string, d derivedColumn) int {
 	if d.value != nil && d.members == nil {
 		if column, is := d.value.IsField(); is {
@@ -59,10 +60,10 @@ func (o *stageOutput) compute(what string, d derivedColumn) int {
 	return d.column
 }
 
-// pass is like compute, and returns the output column.
+// pass is like compute, but returns the output column.
 func (o *stageOutput) pass(what string, d derivedColumn) int { return o.passColumn(o.compute(what, d)) }
 
-// passColumn returns the output column for a column of the batches.
+// passColumn adds one of the stage's columns to the output if needed, and returns the output column.
 func (o *stageOutput) passColumn(column int) int {
 	at := slices.Index(o.passed, column)
 	if at < 0 {
@@ -71,7 +72,7 @@ func (o *stageOutput) passColumn(column int) int {
 	return at
 }
 
-// column returns the output column with the field that a reader has at a path.
+// column returns the output column for the field that a reader accesses at path.
 func (o *stageOutput) column(path codecs.Path, from relation.Origin) int {
 	switch from.Kind {
 	case relation.FromKey:
@@ -100,8 +101,8 @@ func (o *stageOutput) column(path codecs.Path, from relation.Origin) int {
 // missing returns the output column that has no value in any row.
 func (o *stageOutput) missing() int { return o.pass("missing", derivedColumn{name: "(missing)"}) }
 
-// lacking returns the output column for a field that the stage cannot have. If it passes on the rows of other stages,
-// these get such a column too. Nothing reads it there, but the rows that release 0.4 has stored include it.
+// absentField returns the output column for a field that the stage cannot have. If the stage passes on the rows of
+// other stages, those get such a column too. Nothing reads it there, but the rows that release 0.4 stored include it.
 func (o *stageOutput) absentField(path codecs.Path) int {
 	record, within := o.rows.Resolve(path).Split()
 	for _, from := range o.sources {
@@ -112,7 +113,7 @@ func (o *stageOutput) absentField(path codecs.Path) int {
 	return o.missing()
 }
 
-// wholeRow returns how a whole output row is put together.
+// wholeRow returns the column definition that assembles a whole output row.
 func (o *stageOutput) wholeRow() derivedColumn {
 	if o.rows.Members != nil {
 		return derivedColumn{name: "(row)", members: o.members(o.rows.Members)}
@@ -121,9 +122,9 @@ func (o *stageOutput) wholeRow() derivedColumn {
 	return derivedColumn{name: "(row)", value: record, members: o.members(o.rows.Added())}
 }
 
-// storedNames returns a name for each output column, which stays the same as long as the column means the same. The
-// first rows of a stream are stored without names, so only the positions of their fields count. After an edit that puts
-// another field there, old rows keep the values that the old spec gave them.
+// storedNames returns a name for each output column. A name stays the same as long as the column's meaning does. The
+// top-N rows of a stream are stored without names, so there only the position counts. If an edit puts another field at
+// a position, old rows keep the values from the old spec.
 func (o *stageOutput) storedNames() (names []string) {
 	before, l := o.groupedNames(), layout{}
 	if o.groups == nil {
@@ -141,7 +142,7 @@ func (o *stageOutput) storedNames() (names []string) {
 	return names
 }
 
-// operator returns the column as operators compute it.
+// operator compiles the column for operators.NewCompute.
 func (d *derivedColumn) operator(l layout) operators.Computed {
 	var value dataflow.Expr = stages.Missing{}
 	if d.value != nil {
@@ -157,10 +158,10 @@ func (d *derivedColumn) operator(l layout) operators.Computed {
 	return operators.Computed{Column: l.at(d.column), Expr: whole}
 }
 
-// produced is the output of a stage in a graph.
+// produced is the output of a stage that has been added to the graph.
 type produced struct {
 	node    int
-	columns []int // of its batches, by output column
+	columns []int // for each output column, its position in the batches
 	lanes   lanes
 }
 
@@ -195,7 +196,7 @@ func (o *stageOutput) build(b *builder) error {
 	return nil
 }
 
-// latest adds the operator that keeps the newest row of each key, and returns the places of its columns.
+// latest adds the operator that keeps the newest row of each key, and returns the positions of its output columns.
 func (b *builder) latest(name string, c stages.LatestConfig) (places []int) {
 	b.add(name, "the newest row of each key", stages.NewLatest(c))
 	b.Endless = append(b.Endless, b.last)

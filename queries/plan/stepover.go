@@ -15,12 +15,12 @@ import (
 	"leat/queries/spec"
 )
 
-// overStep is the step of a relation.Over. Its stage has one source, which reads other stages. So the columns of the
-// calls follow all that the rows have before the step.
+// overStep is the step of a relation.Over. Its stage always has a single source that reads other stages. So the result
+// columns of the calls come after all input columns.
 type overStep struct {
 	id        string
 	input     *relation.Node
-	key       []int // of a table
+	key       []int // the key columns, if the input is a table
 	partition []*expr.Expr
 	order     []sortKey
 	calls     []overCall
@@ -31,12 +31,12 @@ type sortKey struct {
 	rank *expr.Expr
 }
 
-// overCall is a relation.OverCall whose Aggregate reads columns by their numbers, as the other expressions here do.
+// overCall is a relation.OverCall whose expressions, including those in Aggregate, refer to columns by number.
 type overCall struct {
 	relation.OverCall
 	column int
 	args   []*expr.Expr
-	bounds [2]*expr.Expr // the ranks at which a range over a table begins and ends
+	bounds [2]*expr.Expr // for a RANGE frame over a table, the sort keys at which it begins and ends
 }
 
 func (s *stage) layOutOver(op relation.Over, n *relation.Node) {
@@ -80,8 +80,8 @@ func (s *stage) layOutOver(op relation.Over, n *relation.Node) {
 	s.addOver(o)
 }
 
-// furthest adds a call for the furthest value that a bound has had up to the current row, and returns its column. The
-// rows with null in the order get a partition of their own, so that their bound stays null.
+// furthest adds a call that computes the running maximum of bound (the minimum in descending order), and returns its
+// column. Rows whose sort key is null get a partition of their own, so that their bound stays null.
 func (o *overStep) furthest(bound *expr.Expr, in *columns) *expr.Expr {
 	if o.calls == nil {
 		o.partition = append(slices.Clip(o.partition), o.order[0].rank.NullTest())
@@ -102,7 +102,7 @@ func (s *stage) addOver(o *overStep) {
 	}
 }
 
-// aheadMs returns how far event time has to move on after a row of a stream until its frames are complete.
+// aheadMs returns how far event time must advance past a stream's row until all of the row's frames are complete.
 func (o *overStep) aheadMs() (ms int64) {
 	for _, c := range o.calls {
 		if end := c.Frame.End; !o.input.IsTable() && c.HasFrame() && end.Kind == relation.Following {
@@ -159,7 +159,7 @@ var overFunctions = map[string]over.Function{
 	"first_value": over.NthValue, "nth_value": over.NthValue, "last_value": over.LastValue,
 }
 
-// operator returns the call as package over computes it. The units and exclusions have the same numbers there.
+// operator converts the call for package over, whose frame units and exclusions have the same numeric values.
 func (c *overCall) operator(l layout) over.Call {
 	call := over.Call{Function: overFunctions[c.Function], Text: c.callText(), Frame: over.Frame{
 		Unit: over.Unit(c.Frame.Unit), Exclude: over.Exclusion(c.Frame.Exclude),
@@ -233,7 +233,7 @@ func (c *overCall) callText() string {
 	return c.Function + "(" + strings.Join(exprTexts(c.args), ", ") + ")"
 }
 
-// frameText returns the frame in the words of SQL.
+// frameText returns the frame in SQL syntax.
 func (c *overCall) frameText() string {
 	var bounds [2]string
 	for side, b := range []relation.FrameBound{c.Frame.Start, c.Frame.End} {

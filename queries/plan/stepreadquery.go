@@ -15,8 +15,9 @@ import (
 	"leat/queries/spec/lower"
 )
 
-// The source of the stage that stands for another query reads the result log of that query, see spec.Writer. The value
-// of a record has the members of a row. Its key has the identity of the row, and its stamp the event time.
+// A query reads another query through an implicit stage, whose source is the other query's result log (see
+// spec.Writer). There a record's value has the fields of the row, its key identifies the row, and its stamp has the
+// event time.
 
 // buildResults adds the operators that turn the records of a result log into the rows of a stream or of a table.
 func (s *sourceStep) buildResults(b *builder) error {
@@ -37,7 +38,7 @@ func (s *sourceStep) buildResults(b *builder) error {
 // resultKeys says which columns come from the keys of the records.
 func (s *Source) resultKeys() operators.ResultKeysConfig {
 	w, c := s.Writer, operators.ResultKeysConfig{Identity: output.IdentityOf, Whole: -1}
-	// In the key of a record, the start of the window or null comes first.
+	// A record key begins with the start of the window, or with null.
 	index := func(name string) int {
 		at := slices.IndexFunc(w.Key, func(k spec.KeyMember) bool { return k.Path == "" && k.Name == name })
 		switch {
@@ -64,13 +65,14 @@ func (s *Source) resultKeys() operators.ResultKeysConfig {
 	return c
 }
 
-// configureResultsTable adapts the table of a source to the records that operators.ResultKeys makes.
+// configureResultsTable adapts a table's configuration to the records that operators.ResultKeys produces.
 func (s *Source) configureResultsTable(c *tables.Config) {
 	c.Keys, c.KeyPaths = []int{s.resultKeys().Whole}, nil
 	c.FromRecordKey, c.ByRecord, c.Withdrawable, c.Rewritten = false, false, false, false
 }
 
-// stampReader returns the stamps of the results of a query. needed says that a step uses the event times.
+// stampReader returns the function that reads event times from the results of w. If needed is true, a step uses them,
+// and a row without one is rejected.
 func stampReader(w *spec.Writer, needed bool) operators.Stamps {
 	if w.WindowMs > 0 {
 		return func(b *dataflow.Batch, row int) (operators.Stamp, string) {
@@ -93,13 +95,13 @@ func stampReader(w *spec.Writer, needed bool) operators.Stamps {
 // resultsText describes a source that reads another query.
 func (s *Source) resultsText() string { return "query " + s.Writer.Name }
 
-// resultsNode returns the step of such a source.
+// resultsNode returns the plan node of a source that reads another query.
 func (s *Source) resultsNode(id string) explain.Node {
 	return explain.Node{ID: id, Kind: "source", Text: s.resultsText(), Inputs: []string{},
 		Detail: map[string]any{"query": s.Writer.Name, "fields": s.resultFields()}}
 }
 
-// resultLines returns the lines of such a source in the text of a plan.
+// resultLines returns the lines of the plan text for a source that reads another query.
 func (s *Source) resultLines() []string {
 	lines := []string{"read " + s.resultsText()}
 	if fields := s.resultFields(); len(fields) > 0 {

@@ -15,14 +15,14 @@ import (
 	"leat/queries/spec"
 )
 
-// member is one member of an output row.
+// outputField is one field of an output row.
 type outputField struct {
 	Name string
-	Expr *expr.Expr // over the rows of the source, the joined rows or the grouped ones
+	Expr *expr.Expr // reads the rows before "select", which may be joined or grouped
 }
 
-// layOutOutput lays out the nodes that make the output rows of a stage. The operator of a relation.TopN comes before
-// that of the relation.Project, which then makes output rows only of the first rows.
+// layOutOutput lays out the nodes that produce the output rows of a stage. The relation.TopN runs before the
+// relation.Project, so that only the top rows are projected.
 func (s *stage) layOutOutput(op relation.Project) {
 	if top, n := relation.Find[relation.TopN](s.rows); n != nil {
 		s.beginRanking(top)
@@ -31,7 +31,7 @@ func (s *stage) layOutOutput(op relation.Project) {
 		s.selects = append(s.selects, outputField{o.Name, s.columns.expr(o.Expr)})
 	}
 	switch {
-	case op.Outputs != nil || s.groups != nil || !s.Final: // the readers of a stage say what they need
+	case op.Outputs != nil || s.groups != nil || !s.Final: // in an earlier stage, the readers request their columns
 	case s.rows.Members != nil:
 		s.selects = s.members(s.rows.Members)
 	case !s.passesRecords():
@@ -55,8 +55,8 @@ func (s *stage) layOutOutput(op relation.Project) {
 	s.steps = append(s.steps, last)
 }
 
-// value returns the expression for a field of the output rows, over the rows before "select". at is the
-// place in the query that names the field, or nil.
+// value returns the expression that computes the output field at path from the rows before "select". at is where the
+// query names the field, and may be nil.
 func (s *stage) value(path codecs.Path, at relation.Position) *expr.Expr {
 	e, err := s.rows.Value(path)
 	s.columns.failure.note(err)
@@ -64,7 +64,7 @@ func (s *stage) value(path codecs.Path, at relation.Position) *expr.Expr {
 	return s.columns.expr(e)
 }
 
-// members returns some members of the output rows.
+// members returns the named fields of the output rows.
 func (s *stage) members(names []string) (list []outputField) {
 	for _, name := range names {
 		list = append(list, outputField{name, s.value(codecs.MemberPath(name), nil)})
@@ -72,7 +72,7 @@ func (s *stage) members(names []string) (list []outputField) {
 	return list
 }
 
-// record returns the column with the whole record, for rows whose members are not known.
+// record returns the column with the whole record. It is used for rows whose fields are unknown.
 func (s *stage) record() int {
 	column := s.columns.of(s.rows.Resolve(codecs.Path{}))
 	if s.extension != nil {
@@ -81,14 +81,14 @@ func (s *stage) record() int {
 	return column
 }
 
-// passesRecords reports whether the whole output rows are the records as the log has them.
+// passesRecords reports whether the output rows are the source records, unchanged.
 func (s *stage) passesRecords() bool {
 	from := s.sources[0]
 	return from.topic != nil && from.fields.Format == nil && !from.topic.Debezium && s.join == nil && !s.unnests &&
 		!s.rows.OverTables() && s.rows.Added() == nil && s.extension == nil
 }
 
-// resultStep is the step that makes the output rows.
+// resultStep is the last step of the last stage. It produces the results.
 type resultStep struct {
 	*stage
 	fixed []bool // see relation.Node.FixedMembers; nil if no row is retracted
@@ -159,7 +159,7 @@ func (in *stage) selectLines() (lines []string) {
 	return lines
 }
 
-// resultMembers returns the members of the output rows, none for whole records.
+// resultMembers returns the fields of the results, or nil if the results are whole records.
 func (o *resultStep) resultMembers(l layout) []operators.Member {
 	list := l.members(o.selects)
 	if list == nil {
@@ -219,7 +219,7 @@ func (s *stage) emitText() string {
 	return "each row"
 }
 
-// printable is a member of the results that may have the bytes of key(), see recordkey.Printable.
+// printable wraps a result field that may contain the raw bytes of key(), see recordkey.Printable.
 type printable struct{ dataflow.Expr }
 
 func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
@@ -227,7 +227,7 @@ func (p printable) Eval(b *dataflow.Batch, row int) (codecs.Value, error) {
 	return recordkey.Printable(v), err
 }
 
-// makeKeysPrintable makes the members of the results printable if their type is that of key() or decoded_key().
+// makeKeysPrintable wraps in printable each result field whose type could come from key() or decoded_key().
 func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []operators.Member {
 	readsKeys := func(s Source) bool { return slices.ContainsFunc(s.Meta, dataflow.MetaColumn.ReadsKeys) }
 	if o.names.Records06 || p.StaticTypes || !slices.ContainsFunc(p.Sources, readsKeys) {
@@ -242,8 +242,8 @@ func (o *resultStep) makeKeysPrintable(p *Plan, members []operators.Member) []op
 	return members
 }
 
-// consolidatorNumber is the number of the consolidation operator in the logs of the state. It is above those of all
-// other operators, and does not depend on them, because queries of release 0.3 have been stored without that operator.
+// consolidatorNumber is the state number of the consolidation operator. It is fixed, and higher than those of all other
+// operators, because queries stored by release 0.3 were numbered without this operator.
 const consolidatorNumber = 253
 
 // buildConsolidator adds the operator that keeps transient rows out of the results, if the query can have any.

@@ -15,29 +15,30 @@ import (
 	"leat/queries/spec"
 )
 
-// source is the step that reads a topic or the output of stages, with the fields that its stage uses.
+// sourceStep is the step that reads a topic, constants or the output of other stages. It tracks which fields its stage
+// uses.
 type sourceStep struct {
 	rows   *relation.Node    // the relation.Source
-	read   *relation.Node    // the rows that it gets: a relation.Scan, Values, Union or Latest
-	record relation.ColumnID // of these rows
-	number int               // in its stage
+	read   *relation.Node    // its input: a relation.Scan, Values, Union or Latest
+	record relation.ColumnID // the column for a whole input row
+	number int               // its index among the sources of its stage
 
-	topic     *sourcebind.Source // without columns; nil if it reads stages or constants
+	topic     *sourcebind.Source // has no columns yet; nil if it reads stages or constants
 	index     int                // in Plan.Sources
-	versioned bool               // it is the table on the right side of a stream's join
+	versioned bool               // it is a table on the right side of a stream join
 
-	values *constants // nil unless it reads them
+	values *constants // nil unless it reads constants
 
-	inputs       []*stage     // that it reads; nil for a topic and for constants
-	inputColumns [][]int      // by column, then by entry: the output column
-	compared     []*expr.Expr // the values of the key of a relation.Latest, with one notation for equal times
-	key          []int        // columns of the key, if the rows of stages are a table
+	inputs       []*stage     // the stages that it reads; nil for a topic or constants
+	inputColumns [][]int      // [column][input] is the output column of that input stage
+	compared     []*expr.Expr // the key of a relation.Latest, with equal times spelled alike
+	key          []int        // the key columns, if the input stages form a table
 
 	columns   *columns
-	fields    expr.Fields  // has the paths and the attributes that are read
-	added     []string     // the names of the columns that operators add, see stage.stored
+	fields    expr.Fields  // the paths and record attributes that are read
+	added     []string     // names of the columns that operators add, see stage.storedColumns
 	table     *table       // nil = a stream
-	steps     []step       // what it does with its records before they have event times, or with its rows
+	steps     []step       // its own steps; for a stream's topic, they run before event times are assigned
 	early     *earlyFilter // the last of steps; nil if there is none
 	eventTime int          // column of the event time, -1 = append time
 	computed  []computed   // columns for the event time and the join keys
@@ -46,7 +47,7 @@ type sourceStep struct {
 	layout    layout
 }
 
-// newSource returns the step of a relation.Source, without any columns. earlier are the stages that it may read.
+// newSource returns the step of a relation.Source, still without columns. earlier are the stages that it may read.
 func newSource(rows *relation.Node, number int, earlier []*stage, failure *layoutFailure) *sourceStep {
 	chain := rows.Chain()
 	s := &sourceStep{rows: rows, read: chain[len(chain)-1], number: number, eventTime: -1}
@@ -65,14 +66,14 @@ func newSource(rows *relation.Node, number int, earlier []*stage, failure *layou
 	return s
 }
 
-// field returns the column with a field of the records.
+// field returns the column for the record field at path.
 func (s *sourceStep) field(path codecs.Path) int {
 	column, err := s.fields.Column(path)
 	s.columns.failure.note(err)
 	return column
 }
 
-// parse returns an expression over the records that the plan adds itself.
+// parse compiles an expression over the records. It is for expressions that the planner adds, not the user.
 func (s *sourceStep) parse(text string) *expr.Expr {
 	e, err := expr.Parse(text, &s.fields)
 	s.columns.failure.note(err)
@@ -101,7 +102,7 @@ func (s *sourceStep) layOutKeyAndFilter(names *Names) {
 	}
 }
 
-// describe returns the source with the positions of its columns.
+// describe returns the Source for this step, with its columns at their final positions.
 func (s *sourceStep) describe() Source {
 	d, l := Source{isStage: s.topic == nil}, s.layout
 	d.AllowedLateness = s.rows.Op.(relation.Source).LatenessMs
@@ -148,7 +149,7 @@ func (s *sourceStep) describe() Source {
 	return d
 }
 
-// substeps returns the steps of the source with that of its table.
+// substeps returns the source's own steps, preceded by its table step if it has one.
 func (s *sourceStep) substeps() []step {
 	if s.table == nil {
 		return s.steps
@@ -221,7 +222,7 @@ func (s *sourceStep) buildTopic(b *builder) error {
 	if from.Static {
 		b.add("event_time", from.timeText(), operators.Backdate{})
 	}
-	if s.table != nil { // its rows have no event time, but their records have an order
+	if s.table != nil { // table rows have no event time, but the table needs the order of the records
 		s.buildTimes(b, partitions)
 	} else if from.isTable {
 		s.buildVersions(b, first)
@@ -248,7 +249,7 @@ func (s *sourceStep) buildTimes(b *builder, partitions int) {
 	b.add("event_time", fmt.Sprintf("%s, watermark %d ms behind", from.timeName(), c.DelayMs), times)
 }
 
-// computedAt returns the computed column with a number, nil if that column is something else.
+// computedAt returns the definition of column, or nil if that column is not computed.
 func (s *sourceStep) computedAt(column int) *computed {
 	if i := slices.IndexFunc(s.computed, func(c computed) bool { return c.column == column }); i >= 0 {
 		return &s.computed[i]

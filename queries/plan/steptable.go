@@ -23,15 +23,15 @@ import (
 // table is the step of a source that is a table. It keeps the newest row of each key, so that later steps get the rows
 // that are added and retracted.
 type table struct {
-	number   int // of the source
+	number   int // the number of its source
 	key      []relation.Column
-	keys     []int      // columns of key
-	compared []int      // like keys, with one notation for equal times
-	before   []int      // columns of key in the row before the change; nil if there is none, or if the record has the key
-	computed []computed // columns of keys and compared
+	keys     []int      // the columns of key
+	compared []int      // like keys, but with equal times spelled alike
+	before   []int      // the key in Debezium's "before" row; nil without one, or if the record key is used
+	computed []computed // the columns in keys and compared that are expressions
 }
 
-// layOutTable lays out a relation.Scan of a table. as03 says that the state has the columns of release 0.3.
+// layOutTable lays out the relation.Scan of a table. as03 means that the state has the columns of release 0.3.
 func (s *sourceStep) layOutTable(as03 bool) {
 	t := &table{number: s.number, key: s.read.Key}
 	if s.topic.Writer != nil {
@@ -44,7 +44,7 @@ func (s *sourceStep) layOutTable(as03 bool) {
 		if d := s.topic.SQLTable; d != nil {
 			key = cmp.Or(d.ComparedKey(c.Path, column), key)
 		}
-		// The database keeps the values of its primary key apart, and the keys of the records spell them.
+		// A primary key needs no canonical form: the database keeps its values distinct, and the record keys spell them.
 		if key != e && !s.topic.ByPrimaryKey {
 			column = s.columns.add(codecs.MemberPath(c.Name), "key of "+e.String())
 			t.computed = append(t.computed, computed{column, key})
@@ -72,10 +72,10 @@ func (t *table) build(b *builder) error {
 		Keys: b.layout.all(t.compared), Before: b.layout.all(t.before), Computed: b.layout.computed(t.computed),
 		First: len(b.Times) - b.lanes[t.number].Count, Partitions: b.lanes[t.number].Count,
 		Records: b.stage.records(t.number), FromRecordKey: t.readsOnlyRecordKey(b.stage.sources[t.number]),
-		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // other columns are added to the rows that it emits
+		Width: len(from.Paths) + len(from.Meta) + len(t.computed), // later steps add the other columns
 	}
 	c.KeyPaths, c.Names = from.pathsAt(c.Keys), from.columnTexts(c.Width)
-	if d := from.SQLTable; d != nil && d.CanonicalKeys { // the keys of the records spell the compared values
+	if d := from.SQLTable; d != nil && d.CanonicalKeys { // the record keys have the canonical spelling
 		c.KeyPaths = from.pathsAt(b.layout.all(t.keys))
 		c.OneReading = len(d.Key) == 1 && d.Column(d.Key[0]).Type.Is(sqltype.JSONB)
 	}
@@ -87,7 +87,7 @@ func (t *table) build(b *builder) error {
 	c.Withdrawable = !slices.ContainsFunc(from.Paths, codecs.MemberPath(operators.WithdrawnMember).Equal)
 	if c.OfSource {
 		c.Withdrawable = false
-		if !from.ByPrimaryKey { // a key may look like that of its record by chance
+		if !from.ByPrimaryKey { // the row's key could match the record key by coincidence
 			c.KeyPaths = nil
 		}
 		for _, path := range c.KeyPaths {
@@ -123,7 +123,7 @@ func (t *table) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "table", Kind: "table", Text: t.title()}}
 }
 
-func (t *table) text(*stage) []string { return nil } // see source.text
+func (t *table) text(*stage) []string { return nil } // see sourceStep.text
 
 func (t *table) title() string { return latestRowText(t.key) }
 
@@ -147,7 +147,7 @@ func (s *stage) changesText() string {
 	return text
 }
 
-// records describes the records of a source that is a table of either kind.
+// records describes the records of a source that is a table, with or without "ttl".
 func (s *stage) records(source int) tables.Records {
 	from := &s.Sources[source]
 	r := tables.Records{
@@ -161,10 +161,10 @@ func (s *stage) records(source int) tables.Records {
 	if from.Debezium {
 		r.Op = slices.IndexFunc(from.Paths, debezium.Op.Equal)
 	}
-	// A query that reads the mark of deleted rows decides itself what becomes of them.
+	// A query that reads the deletion marker handles deleted rows itself.
 	member := codecs.Step{Member: debezium.DeletedMember}
 	r.Rewritten = !slices.ContainsFunc(from.Paths, func(s codecs.Path) bool { return slices.Contains(s.Steps(), member) })
-	if d := from.SQLTable; d != nil { // the rows of a table must not depend on the columns that a statement reads
+	if d := from.SQLTable; d != nil { // the rows of a table must not depend on which columns a statement reads
 		c := d.ColumnAt(codecs.NewPath(member))
 		r.Rewritten = c == nil || c.Inferred || d.HasSchema
 		r.ExactKeys = d.HasExactKeys()
@@ -176,7 +176,7 @@ func (s *stage) records(source int) tables.Records {
 	return r
 }
 
-// pathsAt returns the paths of some columns of a source, nil if one of them is not a field.
+// pathsAt returns the paths of the given columns, or nil if any of them is not a field.
 func (s *Source) pathsAt(columns []int) (paths []codecs.Path) {
 	for _, c := range columns {
 		if c >= len(s.Paths) {
@@ -187,7 +187,7 @@ func (s *Source) pathsAt(columns []int) (paths []codecs.Path) {
 	return paths
 }
 
-// areAppendTimes reports whether there are columns, and all of them have the append time.
+// areAppendTimes reports whether columns is not empty and each of them holds the append time.
 func (s *Source) areAppendTimes(columns []int) bool {
 	return len(columns) > 0 && !slices.ContainsFunc(columns, func(column int) bool {
 		meta := column - len(s.Paths)
@@ -195,12 +195,12 @@ func (s *Source) areAppendTimes(columns []int) bool {
 	})
 }
 
-// hasKafkaTimes reports whether the source reads a mirror, and has the timestamps of its records as event times.
+// hasKafkaTimes reports whether the source reads a mirror and uses Kafka's timestamps as event times.
 func (s *Source) hasKafkaTimes() bool {
 	return s.ByTimestamp || s.SQLTable != nil && s.SQLTable.HasKafkaTimes()
 }
 
-// buildVersions adds the operator that reads the records of the table in a stream's join.
+// buildVersions adds the operator that reads the records of a table on the right side of a stream join.
 func (s *sourceStep) buildVersions(b *builder, first int) {
 	from, keys := &b.stage.Sources[s.number], s.layout.all(b.stage.join.keysOf(s.number))
 	c := tables.VersionsConfig{

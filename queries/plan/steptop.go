@@ -19,12 +19,12 @@ import (
 type topStep struct {
 	*stage
 	relation.TopN
-	windows *relation.Window // in which it ranks rows that are not grouped; nil if there are none
+	windows *relation.Window // set if ungrouped rows are ranked per window
 	by, per []*expr.Expr
-	added   []int // columns that the operator sets: the bounds of the window, or the key of the rows of a stream
+	added   []int // the columns that the operator fills: the window bounds, or the key of a stream's rows
 }
 
-// beginRanking adds the columns that the operator sets in the rows of a stream, so that "select" can read them.
+// beginRanking allocates the columns that the top-N operator fills in a stream's rows, so that "select" can read them.
 func (s *stage) beginRanking(op relation.TopN) {
 	w, _ := relation.Find[relation.Windows](s.rows)
 	r := &topStep{stage: s, TopN: op, windows: w.Window}
@@ -41,7 +41,7 @@ func (s *stage) beginRanking(op relation.TopN) {
 	}
 }
 
-// layOutOrder finds the values by which rows are ranked, in the rows before "select".
+// layOutOrder resolves the sort and partition expressions against the rows before "select".
 func (r *topStep) layOutOrder() {
 	for _, c := range r.By {
 		r.by = append(r.by, r.value(c.Path, r.At).Rank())
@@ -51,8 +51,7 @@ func (r *topStep) layOutOrder() {
 	}
 }
 
-// rankedWindow returns the windows of which a stage keeps the first rows without grouping them; nil if it does not. The
-// state then lacks the rows of open windows that were not among the first, so they cannot be ranked in another way.
+// rankedWindow returns the window within which the stage ranks ungrouped rows, or nil if it does not do that.
 func (s *stage) rankedWindow() *relation.Window {
 	if s.ranked == nil {
 		return nil
@@ -96,7 +95,7 @@ func (r *topStep) title() string {
 	return text
 }
 
-// extent says which rows of a ranking are kept.
+// extent returns the limit, the offset and the handling of ties.
 func (r *topStep) extent() *top.Config { return &top.Config{N: r.N, Offset: r.Offset, Ties: r.Ties} }
 
 func (r *topStep) build(b *builder) error {
@@ -125,7 +124,7 @@ func (r *topStep) build(b *builder) error {
 		op = top.NewStream(top.StreamConfig{Config: c, Identity: added, TTLMs: r.TTLMs, Names: r.ungroupedColumns()})
 	case r.rows.IsTable() || !c.IsPlain():
 		rows := top.Rows{Sessions: r.Window != nil && r.Window.SessionMs > 0, Windowed: r.Window.Fixed()}
-		// To drop the later rows, it stores the first ones twice.
+		// Pruning stores the top rows twice, so it is used only for small limits.
 		rows.Unchanging = b.emitsKeysOnce() && !rows.Windowed && r.N <= maxPruned && r.Offset <= maxPruned
 		rows.Identity, rows.OnlyFinal = b.layout.all(r.key), !r.rows.IsTable()
 		if !r.rows.Grouped {

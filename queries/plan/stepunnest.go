@@ -16,14 +16,14 @@ import (
 // unnest is the step of a relation.Unnest.
 type unnest struct {
 	relation.Unnest
-	nestedFields  // of an element
+	nestedFields  // the used fields of an element
 	source        *sourceStep
 	array         int // column of the arrays
 	record, whole int // columns of the whole record and the whole row; -1 if they are not used
 	index         int // column; -1 = none
 	kept          func() []int
 
-	suffix    string     // tells its names from those of earlier unnests in the source; "" for the first
+	suffix    string     // distinguishes its names from those of earlier unnests; "" for the first
 	condition *expr.Expr // nil = all rows pass
 }
 
@@ -65,7 +65,7 @@ func (u *unnest) build(b *builder) error {
 	if u.Index != nil {
 		c.Index = &operators.UnnestIndex{Column: b.layout.at(u.index)}
 	}
-	if u.Index != nil || u.Renumber { // older queries have stored rows with the array
+	if u.Index != nil || u.Renumber { // older queries have stored rows that include the array
 		c.DropsArray = !slices.Contains(u.kept(), u.array)
 	}
 	b.add("unnest", u.title(), operators.NewUnnest(c))
@@ -75,7 +75,7 @@ func (u *unnest) build(b *builder) error {
 	return nil
 }
 
-// unnestConfig returns the settings for decoding some fields of the elements of arrays.
+// unnestConfig returns the settings for decoding the given fields of array elements.
 func (s *sourceStep) unnestConfig(b *builder, element *nestedFields) operators.UnnestConfig {
 	c := operators.UnnestConfig{
 		Columns: b.layout.all(element.columns), Record: -1, Whole: -1,
@@ -109,17 +109,17 @@ func (u *unnest) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "unnest" + u.suffix, Kind: "unnest", Text: u.title()}}
 }
 
-func (u *unnest) text(*stage) []string { return nil } // see source.text
+func (u *unnest) text(*stage) []string { return nil } // see sourceStep.text
 
-// expand is the step of a relation.Expand. The rows of a stream stay in their partitions, and so have the limits of
-// operators.Unnest. Those of a table are queued, and may be any number.
+// expand is the step of a relation.Expand. Over a stream, rows stay in their partitions, and the limits of
+// operators.Unnest apply. Over a table, rows are queued, and their number is unlimited.
 type expand struct {
-	nestedFields     // of an element
+	nestedFields     // the used fields of an element
 	source           *sourceStep
 	value            *expr.Expr // the array or the count
 	counts           bool
-	operand, ordinal int        // columns
-	computed         []computed // for operand
+	operand, ordinal int        // the columns of value and of the element's position
+	computed         []computed // set if value is not a plain field
 	kept             func() []int
 }
 
@@ -168,4 +168,4 @@ func (e *expand) nodes(*stage) []explain.Node {
 	return []explain.Node{{ID: "unnest", Kind: "unnest", Text: e.title()}}
 }
 
-func (e *expand) text(*stage) []string { return nil } // see source.text
+func (e *expand) text(*stage) []string { return nil } // see sourceStep.text

@@ -11,7 +11,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// Expects returns what the query expects of the table whose rows a source has.
+// Expects returns what the query expects of the database table that the source reads.
 func (s *Source) Expects() tablechange.Expected {
 	return tablechange.Expected{
 		Table: s.Described, ByPrimaryKey: s.ByPrimaryKey, Paths: s.Paths, SinkDigits: s.sinkDigits,
@@ -19,7 +19,7 @@ func (s *Source) Expects() tablechange.Expected {
 	}
 }
 
-// SinkDigits returns the least precision with which a sink of the query stores a decimal; 0 if none has a limit.
+// SinkDigits returns the lowest precision with which a sink of the query stores decimals, or 0 if none has a limit.
 func (p *Plan) SinkDigits() int {
 	if !slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.StoresDigits() }) {
 		return 0
@@ -27,20 +27,20 @@ func (p *Plan) SinkDigits() int {
 	return tablechange.LeastDigits(p.Row)
 }
 
-// ConsiderReaders makes the sinks of other queries count when a decimal gets more digits. digits returns the least
-// SinkDigits of the queries that depend on the results, or 0. It is only called after such a change.
+// ConsiderReaders makes ChangeOfTables also check the sinks of downstream queries when a decimal column gains digits.
+// digits returns the lowest SinkDigits among those queries, or 0. It is called only after such a change.
 func (p *Plan) ConsiderReaders(digits func() int) {
 	for i := range p.Sources {
 		p.Sources[i].readerDigits = digits
 	}
 }
 
-// LabelsSeen has, by the topic of a table, the spec.LabelChange.SchemaVersion of the last change of its enums before a
-// spec was written. It lacks the tables without such a change.
+// LabelsSeen maps the topic of a table to the spec.LabelChange.SchemaVersion of the last enum change before the spec
+// was written. Tables without such a change have no entry.
 type LabelsSeen map[string]uint64
 
-// ConsiderLabels says which labels of enums the strings of the query mean. upstream returns PathsIn of the queries that
-// this one reads. It is only called after a label has changed.
+// ConsiderLabels records which version of the enum labels the query's string constants refer to. upstream returns
+// PathsIn for the queries that this one reads. It is called only after a label has changed.
 func (p *Plan) ConsiderLabels(seen LabelsSeen, upstream func(topic string, streams bool) []codecs.Path) {
 	p.labelsSeen, p.upstreamPaths = seen, upstream
 }
@@ -48,10 +48,11 @@ func (p *Plan) ConsiderLabels(seen LabelsSeen, upstream func(topic string, strea
 // Strings returns the string constants of the query.
 func (p *Plan) Strings() []string { return p.query.Strings() }
 
-// PathsIn returns the fields of a topic that the query depends on, also through other queries if ConsiderLabels has
-// been called. With streams, it returns only those whose earlier values matter too.
+// PathsIn returns the fields of topic that the query depends on. After ConsiderLabels, that includes dependencies
+// through other queries. If streams is true, it returns only the fields that are read as a stream, whose earlier values
+// matter too.
 func (p *Plan) PathsIn(topic string, streams bool) (paths []codecs.Path) {
-	readsChanges := false // of a query that depends on the topic
+	readsChanges := false // it reads, as a stream, a query that depends on the topic
 	for i := range p.Sources {
 		s := &p.Sources[i]
 		if s.Topic == topic && !(streams && s.Table) {
@@ -65,8 +66,8 @@ func (p *Plan) PathsIn(topic string, streams bool) (paths []codecs.Path) {
 	return paths
 }
 
-// TopicsToWatch returns the topics that may be those of tables whose changes concern the query, sorted. With
-// betweenCuts, it returns only those for which it is not enough to compare the columns at each cut.
+// TopicsToWatch returns, sorted, the topics whose table changes may affect the query. If betweenCuts is true, it omits
+// the topics for which comparing the columns at each cut is enough.
 func (p *Plan) TopicsToWatch(betweenCuts bool) (topics []string) {
 	hasStrings := len(p.Strings()) > 0
 	for i := range p.Sources {
@@ -86,7 +87,7 @@ func (p *Plan) TopicsToWatch(betweenCuts bool) (topics []string) {
 	return slices.Compact(topics)
 }
 
-// PresentTables returns the descriptions that ChangeOfTables needs.
+// PresentTables fetches the current table descriptions that ChangeOfTables needs.
 func (p *Plan) PresentTables(present spec.SourceTables) (tables spec.PinnedTables, _ error) {
 	for _, topic := range p.TopicsToWatch(false) {
 		now, err := present.SourceTable(topic)
@@ -100,8 +101,8 @@ func (p *Plan) PresentTables(present spec.SourceTables) (tables spec.PinnedTable
 	return tables, nil
 }
 
-// ChangeOfTables compares the tables of the query with their present descriptions. With betweenCuts, it leaves out the
-// columns and the keys of the tables that it reads at cuts.
+// ChangeOfTables compares the tables as the plan expects them with their current descriptions. If betweenCuts is true,
+// it skips the columns and keys of the tables that are read only at cuts.
 func (p *Plan) ChangeOfTables(present spec.PinnedTables, betweenCuts bool) (c tablechange.Change) {
 	for i := range present {
 		now := &present[i]
@@ -126,8 +127,8 @@ func (p *Plan) comparedTypes() []*sqltype.UserType {
 	return p.query.Statement.Compared
 }
 
-// PresentLabels returns the present descriptions of the user types that the plan compares, by their IDs in the plan. It
-// leaves out the other enums, because ChangeOfTables does not check whether their labels have kept their ranks.
+// PresentLabels returns the current descriptions of the user types that the plan compares, keyed by their IDs in the
+// plan. It omits other enums, because ChangeOfTables does not check whether their labels have kept their order.
 func (p *Plan) PresentLabels(present spec.PinnedTables) map[string]*sqltype.UserType {
 	types := map[string]*sqltype.UserType{}
 	for _, u := range p.comparedTypes() {
@@ -136,8 +137,8 @@ func (p *Plan) PresentLabels(present spec.PinnedTables) map[string]*sqltype.User
 	return types
 }
 
-// LabelsKeptBy describes the changes of labels that stop the query, and to which the spec of another plan has not been
-// adapted. It returns "" if there are none.
+// LabelsKeptBy describes the label changes that stop this query and that the edited plan next does not account for
+// either. It returns "" if there are none.
 func (p *Plan) LabelsKeptBy(next *Plan, present spec.PinnedTables) string {
 	var c tablechange.Change
 	for i := range present {
@@ -151,7 +152,8 @@ func (p *Plan) labelUse(topic string) tablechange.LabelUse {
 	return tablechange.LabelUse{Strings: p.Strings(), Since: p.labelsSeen[topic], Paths: paths}
 }
 
-// AdoptedTables returns SourceTables for a query that continues with its state after a change, see tablechange.Adopted.
+// AdoptedTables returns the new SourceTables of a query that keeps its state after a table change, see
+// tablechange.Adopted.
 func (p *Plan) AdoptedTables(present spec.PinnedTables) spec.PinnedTables {
 	tables := slices.Clone(p.SourceTables())
 	for i := range tables {
@@ -168,8 +170,8 @@ func (p *Plan) AdoptedTables(present spec.PinnedTables) spec.PinnedTables {
 	return tables
 }
 
-// LostKey describes a "key" in the spec that was the key of its table for an earlier plan, and does not tell the rows
-// apart for this one. It returns "" if there is none.
+// LostKey describes an explicit "key" that was the table's primary key in the earlier plan, but is no longer unique. It
+// returns "" if there is none.
 func (p *Plan) LostKey(earlier *Plan) string {
 	for i := range min(len(p.Sources), len(earlier.Sources)) {
 		was, s := &earlier.Sources[i], &p.Sources[i]
@@ -185,5 +187,5 @@ func (p *Plan) LostKey(earlier *Plan) string {
 	return ""
 }
 
-// SourceTables returns the descriptions of the topics of sources that the query reads; nil if there are none.
+// SourceTables returns the descriptions of the database tables that the query reads, or nil if there are none.
 func (p *Plan) SourceTables() spec.PinnedTables { return p.query.SourceTables }

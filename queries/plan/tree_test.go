@@ -8,8 +8,8 @@ import (
 	"leat/queries/plan/sourcebind"
 )
 
-// TestTreeWithoutSpec: the phases after lowering need nothing but the tree. One that is made by hand gets the plan and
-// the operators of the spec that means the same, with a pushed filter and a shared table.
+// TestTreeWithoutSpec: the phases after lowering need nothing but the tree. A hand-made tree gets the same plan and
+// operators as the equivalent spec, including a pushed filter and a shared table.
 func TestTreeWithoutSpec(t *testing.T) {
 	t.Parallel()
 	bind := func(rows *relation.Node, text string) relation.Output {

@@ -11,31 +11,31 @@ import (
 	"leat/queries/sink"
 )
 
-// Upstream relates the event times of a source to the progress of the query whose sink writes its topic, the writer.
-// The reader may take any member of the writer's rows as its event time. The relation is exact for the bounds of
-// windows and for the writer's own event time, which is what the other members are assumed to be close to.
+// Upstream relates the event times of a source to the progress of the writer, which is the query whose sink writes the
+// source's topic. The reader may use any field of the writer's rows as its event time. The relation is exact for window
+// bounds and for the writer's own event time. Other fields are assumed to be close to that event time.
 type Upstream struct {
-	// Unordered means that a row may be older than the rows before it in its partition, so that only the progress of the
-	// writer tells when a window of the reader is complete.
+	// Unordered means that a row may be older than earlier rows in its partition. Then only the writer's progress shows
+	// when a window of the reader is complete.
 	Unordered bool
-	// ByPartition means that each partition has the rows of certain partitions of the writer's source, and advances with
-	// these. Otherwise the rows are one sequence that is spread over the partitions, and Earliest applies.
+	// ByPartition means that each partition gets its rows from certain partitions of the writer's source, and advances
+	// with those. Otherwise the rows form one sequence that is spread over the partitions, and Earliest applies.
 	ByPartition bool
 
 	writer *Plan
 	reader *Source
 	bound  boundKind
-	time   timeOrigin // ByPartition: how the event time follows from a record of the writer's source
+	time   timeOrigin // with ByPartition: how the event time is computed from the writer's source records
 }
 
-// SinkInput is the ID of the step whose rows a sink of the results writes.
+// SinkInput is the ID of the step whose rows the result sink writes.
 const SinkInput = stepResults
 
-// boundKind says what bounds the event times of the rows that a writer has yet to write.
+// boundKind selects the lower bound for the event times of the rows that a writer has yet to write.
 type boundKind uint8
 
 const (
-	lastRow      boundKind = iota // the rows that it has written: they are in order, or nothing better is known
+	lastRow      boundKind = iota // its last row, because rows are in order or nothing better is known
 	ownWatermark                  // its watermark
 	lastInGroup                   // the end of an open session minus the gap
 	firstInGroup                  // the start of its oldest open window or session
@@ -46,18 +46,18 @@ func (p *Plan) WritesTopic() bool {
 	return slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Topic != "" })
 }
 
-// Upstream returns the relation of a source to the query that writes its topic with the sink to.
+// Upstream relates p.Sources[source] to writer, whose sink to writes the source's topic.
 func (p *Plan) Upstream(source int, writer *Plan, to *sink.Sink) Upstream {
 	return newUpstream(&p.Sources[source], p.timeOrigin(source), writer, to)
 }
 
-// Through returns the relation of the same source to the query that writes the source of the writer, with the sink to.
-// u has to be ByPartition.
+// Through goes one query further upstream. It relates the same source to writer, whose sink to feeds the current
+// writer. u must be ByPartition.
 func (u *Upstream) Through(writer *Plan, to *sink.Sink) Upstream {
 	return newUpstream(u.reader, u.time, writer, to)
 }
 
-// newUpstream relates the source s, whose event time is time in the rows of writer, to that query.
+// newUpstream relates the source s to writer. time is the origin of the event time of s in the writer's output rows.
 func newUpstream(s *Source, time timeOrigin, writer *Plan, to *sink.Sink) Upstream {
 	u := Upstream{writer: writer, reader: s}
 	origin := time.before(writer.last())
@@ -77,7 +77,7 @@ func newUpstream(s *Source, time timeOrigin, writer *Plan, to *sink.Sink) Upstre
 	return u
 }
 
-// byArrival reports whether the event times are those at which the records were produced or appended.
+// byArrival reports whether the event time is the time at which a record was produced or appended.
 func (s *Source) byArrival() bool {
 	if meta := s.EventTime - len(s.Paths); meta >= 0 && meta < len(s.Meta) {
 		of := s.Meta[meta].Of
@@ -86,7 +86,7 @@ func (s *Source) byArrival() bool {
 	return s.EventTime < 0
 }
 
-// ofGroups describes a writer of grouped rows, of which the reader takes the member origin.
+// ofGroups sets the bound for a writer that emits grouped rows. origin is the field that the reader uses as event time.
 func (u *Upstream) ofGroups(origin timeOrigin) {
 	w, name, fn := u.writer.Window, "", ""
 	if origin.expr == nil && origin.fields != nil && len(origin.fields[0].Steps()) == 1 {
@@ -111,9 +111,9 @@ func (u *Upstream) ofGroups(origin timeOrigin) {
 	u.Unordered = true
 }
 
-// Earliest returns a lower bound of the event times of the rows that the writer has yet to write; MaxTime if they are
-// not older than the rows that it has written. watermark is the one up to which its output is complete, and oldest the
-// start of its oldest open session, MaxTime without one.
+// Earliest returns a lower bound for the event times of the rows that the writer has yet to write. It returns MaxTime
+// if those rows cannot be older than the rows already written. The writer's output is complete up to watermark. oldest
+// is the start of its oldest open session, or MaxTime if it has none.
 func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 	w := u.writer.Window
 	switch {
@@ -131,8 +131,8 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 		_, start := windows.TumblingWindow(calendar.At(watermark).Minus(size), every)
 		watermark = calendar.Begin(start)
 	}
-	for _, s := range u.writer.stages { // a member may have the time of any row that went into it
-		if s.Final && s.Window != nil { // its groups have been allowed for
+	for _, s := range u.writer.stages { // a field may hold the time of any contributing row
+		if s.Final && s.Window != nil { // the switch above has accounted for its window
 			watermark = watermark.Minus(s.joinSpan())
 		} else {
 			watermark = watermark.Minus(s.span())
@@ -141,11 +141,11 @@ func (u *Upstream) Earliest(watermark, oldest dataflow.Time) dataflow.Time {
 	return watermark
 }
 
-// After returns a lower bound of the event times of the rows that follow the last records of a partition of the
-// writer's source. ok is false if the event time cannot be told from the records.
+// After returns a lower bound for the event times of the rows that follow records, which are the newest records in a
+// partition of the writer's source. ok is false if no event time can be read from them.
 //
-// The reader may never get these records, so that they must not make its own rows late. Therefore a single record does
-// not count unless it is the only one, and the bound allows for as much disorder as the records show.
+// The reader may never receive these records, so they must not make its own rows late. Therefore one record alone does
+// not raise the bound, unless there is no other, and the bound allows for as much disorder as the records show.
 func (u *Upstream) After(ctx context.Context, records [][]byte) (w dataflow.Time, ok bool) {
 	from := &u.writer.Sources[0]
 	times := u.time.of(ctx, from, records, u.reader.Instants)

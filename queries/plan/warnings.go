@@ -19,10 +19,10 @@ import (
 	"leat/queries/spec"
 )
 
-// WriterCheck knows the queries that write topics.
+// WriterCheck knows which queries write to which topics.
 type WriterCheck interface{ lint.Writers }
 
-// warnings returns the warnings about a new plan: valid behaviour that may be unexpected.
+// warnings returns the warnings about a new plan, which describe behaviour that is valid but may be unexpected.
 func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) spec.Warnings {
 	warnings := slices.Clone(p.Notices)
 	if !p.ExactKeys {
@@ -39,8 +39,8 @@ func (n Names) warnings(ctx context.Context, p *Plan, parsed *Query, b bound) sp
 	return warnings
 }
 
-// MarkerWarning returns a warning if the rows have a column with the name of the member that marks withdrawals, and
-// otherwise "". Only whole rows can have one, because that name is refused for the members that a spec defines.
+// MarkerWarning returns a warning if a column has the same name as the field that marks withdrawals, and otherwise "".
+// This can only happen with whole rows, because a spec may not define a field with that name.
 func (p *Plan) MarkerWarning() string {
 	if p.last().rows.Changes != relation.Retract || rowformat.Column(p.Row, operators.WithdrawnMember) == nil {
 		return ""
@@ -50,7 +50,7 @@ func (p *Plan) MarkerWarning() string {
 		operators.WithdrawnMember, advice.Select(rowformat.ColumnNames(p.Row), nil), howto.RebuildQuery.For(p.Name))
 }
 
-// linter describes a plan to package lint.
+// linter returns the description of a plan that package lint checks.
 func (n Names) linter(p *Plan) *lint.Linter {
 	l := &lint.Linter{
 		Topics: n.Topics, Records: n.Records, Writers: n.Writers, Limited: n.Limited,
@@ -76,7 +76,7 @@ func (n Names) linter(p *Plan) *lint.Linter {
 	return l
 }
 
-// lintSource describes a source of stage in, except for the stages that it reads.
+// lintSource describes one source of a stage. The caller fills in lint.Source.From.
 func (p *Plan) lintSource(in *stage, from *sourceStep) *lint.Source {
 	d := &lint.Source{Awaited: from.awaited, Versioned: from.versioned, TTLMs: in.tableTTL(from.number)}
 	if from.number > 0 {

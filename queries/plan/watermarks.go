@@ -17,7 +17,8 @@ func (s *stage) waitsBesideJoins() bool {
 		slices.ContainsFunc(s.sources, func(from *sourceStep) bool { return from.read.Merges() })
 }
 
-// Waits reports whether rows wait for the watermark, and by how much at most it has to move on after a row, in ms.
+// Waits reports whether rows wait for the watermark. spanMs is the most that event time must advance past a row until
+// the row is released.
 func (p *Plan) Waits() (waits bool, spanMs int64) {
 	var span dataflow.Time
 	for _, s := range p.stages {
@@ -30,7 +31,7 @@ func (p *Plan) Waits() (waits bool, spanMs int64) {
 	return waits, int64(span.Plus(delay))
 }
 
-// span returns how far event time has to move on after a row until the joins and windows of a stage release it, in ms.
+// span returns how far event time must advance past a row until the stage's joins and windows release it, in ms.
 func (s *stage) span() int64 {
 	span := dataflow.Time(s.joinSpan())
 	for _, o := range s.overs {
@@ -48,8 +49,8 @@ func (s *stage) span() int64 {
 // join or stage that could hold rows back.
 func (p *Plan) EmitsEarly() bool { return p.Changes && len(p.Sources) == 1 && !p.HasStages() }
 
-// joinSpan returns how far apart the event times of the rows that form a joined row can be, in ms. The rows of a table
-// on the right do not count, because they have no part in the event time of the joined row.
+// joinSpan returns the largest difference between the event times of rows that are joined, in ms. Tables on the right
+// side do not count, because they do not affect the event time of the joined row.
 func (s *stage) joinSpan() int64 {
 	var span dataflow.Time
 	for _, j := range s.joins() {
@@ -74,7 +75,7 @@ func (p *Plan) HasOnlyInnerJoins() bool {
 	}) && slices.ContainsFunc(p.stages, (*stage).waits)
 }
 
-// tableTTL returns how long the rows of a table on the right of a stream's join are valid, 0 for other sources.
+// tableTTL returns how long rows stay valid if source is a table on the right side of a stream join, and otherwise 0.
 func (s *stage) tableTTL(source int) (ms int64) {
 	if s.rows.OverTables() || !s.sources[source].versioned {
 		return 0
@@ -86,13 +87,13 @@ func (s *stage) tableTTL(source int) (ms int64) {
 // records then does not hold it back.
 func (s *Source) FollowsLogTime() bool { return s.appended || s.MaxDelay > 0 }
 
-// FollowsLogTime reports whether all sources follow the log time, as far as rows can wait for them.
+// FollowsLogTime reports whether every source that rows can wait for follows the log time.
 func (p *Plan) FollowsLogTime() bool {
 	return !slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.Apart && !s.Static && !s.FollowsLogTime() })
 }
 
-// hasAppendTimes returns Source.appended, once the columns have their positions. The time that a producer gives is no
-// append time, and neither is a name that a field of the record can override.
+// hasAppendTimes computes Source.appended. The columns must have their positions. A timestamp from the producer does
+// not count as an append time, and neither does an attribute that a record field can override.
 func (s *Source) hasAppendTimes() bool {
 	unit, meta := s.Instants.Unit, s.EventTime-len(s.Paths)
 	switch {

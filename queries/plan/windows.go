@@ -13,7 +13,7 @@ import (
 
 const hourMs = 60 * 60 * 1000
 
-// calendarOperator returns the calendar for windows that start every everyMs, nil if c is nil. Windows that start at
+// calendarOperator returns the calendar for windows that start every everyMs, or nil if c is nil. Windows that start at
 // least once an hour all have the same length.
 func calendarOperator(c *relation.Calendar, everyMs int64) *dataflow.Calendar {
 	if c == nil {
@@ -44,7 +44,7 @@ func calendarText(c *relation.Calendar) string {
 	return text
 }
 
-// calendarDetail adds the description of such windows to the JSON of a plan.
+// calendarDetail adds the settings of calendar windows to the detail of a plan node.
 func calendarDetail(c *relation.Calendar, detail map[string]any) {
 	detail["size"] = c.Size
 	if c.Every != "" {
@@ -58,7 +58,7 @@ func calendarDetail(c *relation.Calendar, detail map[string]any) {
 	}
 }
 
-// lengths returns the size of tumbling and hopping windows, and the time between their starts.
+// sizeAndSlide returns the size of tumbling or hopping windows, and the time between their starts.
 func sizeAndSlide(w *relation.Window) (size, every int64) {
 	if w.HoppingMs > 0 {
 		return w.HoppingMs, w.EveryMs
@@ -66,7 +66,7 @@ func sizeAndSlide(w *relation.Window) (size, every int64) {
 	return w.TumblingMs, w.TumblingMs
 }
 
-// isSession reports whether the rows of a group form sessions, as those of running groups do.
+// isSession reports whether a group ends after a gap, which is true of session windows and of running groups.
 func isSession(w *relation.Window) bool { return w.SessionMs > 0 || w.Running }
 
 // assignWindows adds the operator that assigns rows to tumbling or hopping windows, and returns their calendar.

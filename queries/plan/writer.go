@@ -17,8 +17,8 @@ import (
 // Reads returns the other queries that the query reads; nil if there are none.
 func (p *Plan) Reads() spec.Pinned { return p.query.Reads }
 
-// HasUnorderedResults reports whether the results are a stream that is not in the order of event times. Their stamps
-// then need watermarks.
+// HasUnorderedResults reports whether the results are a stream that is not ordered by event time. Their stamps then
+// have to carry watermarks.
 func (p *Plan) HasUnorderedResults() bool { return p.last().isUnordered() }
 
 func (s *stage) isUnordered() bool { return s.rows.Order == relation.Partitioned || s.hasPairs }
@@ -26,7 +26,8 @@ func (s *stage) isUnordered() bool { return s.rows.Order == relation.Partitioned
 // Partitioned reports whether the results are a stream whose rows belong to partitions.
 func (p *Plan) Partitioned() bool { return p.last().rows.Order == relation.Partitioned }
 
-// AsWriter describes the results for a query that reads them, except for what only the catalogue knows.
+// AsWriter describes the results for other queries that read them. The catalogue fills in the fields that only it
+// knows.
 func (p *Plan) AsWriter() spec.Writer {
 	s := p.last()
 	rows, endless := s.rows, slices.ContainsFunc(p.Sources, func(s Source) bool { return !s.UntilEnd })
@@ -55,7 +56,7 @@ func (p *Plan) AsWriter() spec.Writer {
 	if len(slices.Compact(zones)) == 1 {
 		w.Zone = zones[0]
 	}
-	if bound := p.query.Statement; bound != nil { // its values have the notation of the tables of sources
+	if bound := p.query.Statement; bound != nil { // SQL spells its values as the tables of database sources do
 		w.HasSQL, w.Evolves, w.OfTables, w.Zone = true, true, true, "UTC"
 		w.UserTypes = bound.UserTypes
 		for i, unit := range bound.NewestUnits() {
@@ -71,7 +72,7 @@ func (p *Plan) AsWriter() spec.Writer {
 	return w
 }
 
-// addUnit adds a member to w.TimeUnits, unless the name of its unit is "".
+// addUnit records the time unit of a field in w.TimeUnits, unless unit is "".
 func addUnit(w *spec.Writer, member, unit string) {
 	if unit == "" {
 		return
@@ -82,8 +83,8 @@ func addUnit(w *spec.Writer, member, unit string) {
 	w.TimeUnits[member] = unit
 }
 
-// timeMember returns the member in which a stage passes on the event time of a stream, "" if there is none. unit is
-// the name of its unit, if the source states one.
+// timeMember returns the output field that carries the event time of a stream, or "" if there is none. unit is the name
+// of its unit, if the source states one.
 func timeMember(rows *relation.Node) (member, unit string) {
 	source, read := relation.Find[relation.Source](rows)
 	if rows.Order != relation.Partitioned {
@@ -110,7 +111,7 @@ func timeMember(rows *relation.Node) (member, unit string) {
 	return "", ""
 }
 
-// keyMembersOf returns a key as readers store it.
+// keyMembersOf converts a key to the form that readers store.
 func keyMembersOf(key []relation.Column) (members []spec.KeyMember) {
 	for _, c := range key {
 		switch {
@@ -138,7 +139,7 @@ func (s *stage) fixedLength() int64 {
 	return 0
 }
 
-// stampResults makes the results keep their event times, if a reader could not tell them from the keys.
+// stampResults stores event times with the results, unless a reader can derive them from the record keys.
 func (s *stage) stampResults(project *operators.Project, l layout) {
 	if !s.hasFinalRows() || s.fixedLength() > 0 {
 		return

@@ -10,11 +10,11 @@ import (
 	"leat/queries/expr"
 )
 
-// maxAdvisedMembers limits the members that a warning lists for "select".
+// maxAdvisedMembers limits the number of fields that Select lists.
 const maxAdvisedMembers = 40
 
-// Select returns advice for a "select" that keeps the members of whole rows, and has some more. names is nil if the
-// members are not known. One that has the name of the marker is renamed.
+// Select returns the text of a "select" that keeps the fields in names, and adds the entries in more. names is nil if
+// the fields are unknown. A field that has the name of the withdrawal marker is renamed.
 func Select(names, more []string) string {
 	other := "is_" + operators.WithdrawnMember
 	for slices.Contains(names, other) {

@@ -7,18 +7,18 @@ import (
 	"leat/codecs"
 )
 
-// Node is one step of a plan in its JSON form.
+// Node is one step of a plan, as the JSON form shows it.
 type Node struct {
 	ID     string         `json:"id"`
 	Stage  string         `json:"stage,omitempty"` // absent for the steps of the query itself
 	Kind   string         `json:"kind"`
 	Text   string         `json:"text"`
 	Inputs []string       `json:"inputs"`
-	Detail map[string]any `json:"detail,omitempty"` // encoding/json sorts the members
+	Detail map[string]any `json:"detail,omitempty"` // encoding/json sorts the keys
 	*Figures
 }
 
-// Sorted returns the node with the ID last and the nodes that it depends on, each after its inputs.
+// Sorted returns the node whose ID is last and all nodes that it depends on. Each node comes after its inputs.
 func Sorted(all []Node, last string) (sorted []Node) {
 	added := map[string]bool{}
 	var add func(id string)

@@ -7,7 +7,7 @@ import (
 	"leat/queries/spec"
 )
 
-// Figures are the counters of a step since the query was created, and its current status.
+// Figures are the runtime statistics of a step: its counters since the query was created, and its current status.
 type Figures struct {
 	RowsIn     int64    `json:"rows_in"`
 	RowsOut    int64    `json:"rows_out"`

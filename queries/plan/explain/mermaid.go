@@ -24,7 +24,7 @@ func Mermaid(nodes []Node) string {
 	return b.String()
 }
 
-// mermaidID returns the ID of a node without the characters that Mermaid would read as syntax.
+// mermaidID escapes the characters of a node ID that Mermaid would read as syntax.
 func mermaidID(id string) string {
 	var b strings.Builder
 	for _, r := range id {

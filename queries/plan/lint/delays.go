@@ -11,13 +11,13 @@ import (
 	"leat/queries/spec"
 )
 
-// The delay of a record is the time from its event to its append. A sample of delays tells live records, for which
-// "max_delay" is the right setting, from those of a file or a backfill.
+// The delay of a record is the time from its event to its append. Short delays indicate live records, for which
+// "max_delay" is the right setting. Long delays indicate a file or a backfill.
 
-// The values of "max_delay" that advice recommends, in ms. Records with longer delays do not count as live.
+// The values that are recommended for "max_delay", in ms. Records with longer delays do not count as live.
 const shortDelayMs, longDelayMs = 5000, 60_000
 
-// delays returns the delays of some records of a source in ms, in ascending order.
+// delays returns the delays of a sample of the source's records in ms, in ascending order.
 func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
 	if l.Records == nil {
 		return nil
@@ -32,13 +32,13 @@ func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
 	return delays
 }
 
-// awaitedTopics returns the sources that read a topic for whose watermark rows may wait, here or in a reader.
+// awaitedTopics returns the topic sources whose watermark rows may wait for, in this query or a downstream one.
 func (l *Linter) awaitedTopics() []*Source {
 	return slices.DeleteFunc(slices.Clone(l.Sources), func(s *Source) bool { return s.Writer != nil || s.Apart })
 }
 
-// WaitRemedy says how to get the rows that wait for partitions without new records. It covers all sources, so that one
-// change is enough. n needs Topics, and Records to tell whether the records are live.
+// WaitRemedy advises how to release the rows that wait for idle partitions. The advice covers all sources, so that one
+// change is enough. It needs Topics, and uses Records to find out whether the records are live.
 func (l *Linter) WaitRemedy(ctx context.Context) string {
 	var sources []*Source
 	longest, sampled := int64(0), false
@@ -56,7 +56,7 @@ func (l *Linter) WaitRemedy(ctx context.Context) string {
 	}
 	query := l.subject()
 	switch {
-	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }): // it cannot have "max_delay"
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }): // a mirror cannot have "max_delay"
 		return setIdleAdvance(query, sources)
 	case !sampled:
 		return "for live records, " + setMaxDelay(query, sources, shortDelayMs) + "; for older ones, " + query.RunOnce()
@@ -64,7 +64,7 @@ func (l *Linter) WaitRemedy(ctx context.Context) string {
 		return setMaxDelay(query, sources, shortDelayMs)
 	case longest <= longDelayMs:
 		return setMaxDelay(query, sources, longDelayMs)
-	case slices.ContainsFunc(sources, func(s *Source) bool { return s.IsTable }): // old versions may meet live rows
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.IsTable }): // old table rows may join live rows
 		return query.RunOnce() + "; a continuous query needs " + query.Spell(advice.IdleOptions()...) + " on both sides"
 	case l.CouldPairOnArrival && (query.IsSQL || len(l.Stages) == 1):
 		return fmt.Sprintf("to write each pair at once, give the query %s with %s; or %s",
@@ -81,7 +81,8 @@ func (l *Linter) writerOf(ctx context.Context, s *Source) string {
 	return l.Writers.WriterOf(ctx, s.Topic)
 }
 
-// readDirectly is the remedy for the topic of another query. "max_delay" would make rows late whenever that is behind.
+// readDirectly is the remedy for a topic that another query writes. "max_delay" would be wrong there, because rows
+// would be late whenever the writer falls behind.
 func readDirectly(query advice.Subject, topic, writer string) string {
 	source := fmt.Sprintf(`{"query": %q}`, writer)
 	if query.IsSQL {
@@ -98,7 +99,7 @@ func topicsOf(sources []*Source) (topics []string) {
 	return topics
 }
 
-// addToEach advises to add an option to those sources of a spec that have event times.
+// addToEach advises adding an option to each source of a spec that has an event time.
 func addToEach(query advice.Subject, sources []*Source, option advice.Option) string {
 	if query.TablesOf(topicsOf(sources)...) != nil {
 		return fmt.Sprintf(`add %s to each table in "tables" that has an event time`, query.Spell(option))
@@ -106,7 +107,7 @@ func addToEach(query advice.Subject, sources []*Source, option advice.Option) st
 	return fmt.Sprintf(`add %s next to each "event_time"`, query.Spell(option))
 }
 
-// setIdleTimeout advises to give sources an "idle_timeout".
+// setIdleTimeout advises giving the sources an "idle_timeout".
 func setIdleTimeout(query advice.Subject, sources []*Source) string {
 	option := advice.Set("idle_timeout", "5s")
 	if query.IsSQL {
@@ -115,7 +116,7 @@ func setIdleTimeout(query advice.Subject, sources []*Source) string {
 	return addToEach(query, sources, option) + " with " + query.Edit()
 }
 
-// setIdleAdvance advises to let event time go on while sources have no records.
+// setIdleAdvance advises letting event time advance while the sources are idle.
 func setIdleAdvance(query advice.Subject, sources []*Source) string {
 	topics := topicsOf(sources)
 	if query.IsSQL {
@@ -128,7 +129,7 @@ func setIdleAdvance(query advice.Subject, sources []*Source) string {
 	return fmt.Sprintf("add %s to %s with %s", query.Spell(advice.IdleOptions()...), where, query.Edit())
 }
 
-// setMaxDelay advises to give sources a "max_delay" of at least ms, in place of the settings that it replaces.
+// setMaxDelay advises giving the sources a "max_delay" of at least ms, and removing the options that it replaces.
 func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 	var replaced []string
 	for _, s := range sources {
@@ -147,7 +148,7 @@ func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 	return text + ", in an existing query with " + query.Rebuild()
 }
 
-// delayWarnings warns about sources with "max_delay" whose present records have mostly longer delays.
+// delayWarnings warns about sources where most sampled records exceed "max_delay".
 func (l *Linter) delayWarnings(ctx context.Context) (warnings spec.Warnings) {
 	query := l.subject()
 	for _, s := range l.awaitedTopics() {

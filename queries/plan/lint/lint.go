@@ -35,7 +35,7 @@ type Linter struct {
 	Writers Writers       // nil means that no query writes to a topic
 	Limited bool          // see spec.Environment.Limited
 
-	Query   *lower.Query // with types
+	Query   *lower.Query // with the types of its topics
 	Row     *codecs.Type // of the output rows
 	Sinks   []sink.Sink
 	Stages  []*Stage  // each after the stages that it reads
@@ -49,9 +49,9 @@ type Stage struct {
 	Spec    *lower.Query // nil for a stage that a rewrite has added
 	Final   bool
 	Sources []*Source
-	Start   spec.Start // of the first source, as the spec has it
-	// SpanMs is how far event time has to advance after a row until the stage releases it. JoinSpanMs is the part of
-	// that which its joins cause.
+	Start   spec.Start // where its first source starts, according to the spec
+	// SpanMs is how far event time must advance past a row until the stage releases the row. JoinSpanMs is the share of
+	// its joins in that.
 	SpanMs, JoinSpanMs int64
 	// AwaitedEvent is what happens when the watermark advances, such as "window closes".
 	AwaitedEvent string
@@ -63,11 +63,11 @@ type Source struct {
 	From               []*Stage // the stages that it reads
 
 	Awaited            bool // a step of this stage or a later one waits for its watermark
-	Apart              bool // see plan.Source.Apart
+	Apart              bool // it does not hold back the watermark, see plan.Source.Apart
 	FollowsLogTime     bool // its watermark follows from append times alone
 	NeedsEachPartition bool // its watermark advances only if all partitions get records
 	IsTable            bool // it is read as a table, with or without "ttl"
-	Versioned          bool // it is the table on the right side of a stream's join
+	Versioned          bool // it is a table on the right side of a stream join
 	// TTLMs is how long the rows of a versioned table are valid. It is 0 for other sources.
 	TTLMs int64
 	// DropsUnmatched means that it is the right side of an inner join or a semi join.
@@ -109,7 +109,7 @@ func (l *Linter) subject() advice.Subject {
 	return advice.For(l.Query.Name, l.Query.Query, l.Query.SQLPins())
 }
 
-// sourceWarnings warns about sources of a stage whose rows may not come.
+// sourceWarnings warns if a stage reads a query that never writes rows.
 func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
 	if w := q.Writer(); w != nil && w.Silent {
 		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+
@@ -118,7 +118,7 @@ func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
 	return warnings
 }
 
-// emptyStaticWarnings warns about static sides of joins whose files have not been loaded yet.
+// emptyStaticWarnings warns if the static side of a join is empty, which usually means that it has not been loaded yet.
 func (l *Linter) emptyStaticWarnings(in *Stage, query advice.Subject) (warnings spec.Warnings) {
 	for _, s := range in.Sources {
 		empty := s.Source != nil && s.Static && !l.Limited
@@ -150,7 +150,7 @@ func (l *Linter) idleWarnings(query advice.Subject) spec.Warnings {
 	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}
 }
 
-// unemittedGroupWarnings warns about running groups that are written late, or never.
+// unemittedGroupWarnings warns about running groups that are emitted only when they expire, or never.
 func unemittedGroupWarnings(q *lower.Query) spec.Warnings {
 	const changesToSee = `"emit": "changes" writes the current rows`
 	switch {

@@ -11,8 +11,8 @@ import (
 	"leat/queries/spec"
 )
 
-// MissingRows returns a warning for each table that lacks rows if it is read from its start now. Compaction loses
-// no rows, and leaves the first offset of a partition as it is.
+// MissingRows warns about each table that would lack rows if the query began now. Compaction causes no warning, because
+// it loses no rows and does not change the first offset of a partition.
 func (l *Linter) MissingRows() (warnings spec.Warnings) {
 	const missing = "so the table lacks the rows that have not changed since"
 	for _, s := range l.Sources {
@@ -51,7 +51,7 @@ func (l *Linter) MissingRows() (warnings spec.Warnings) {
 	return append(warnings, l.MissingVersions()...)
 }
 
-// MissingVersions returns a warning for each table of as_of whose history may be incomplete.
+// MissingVersions warns about each table in as_of whose history may be incomplete.
 func (l *Linter) MissingVersions() (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		if s.SQLTable != nil && s.TTLMs > 0 && l.isCompacted(s.Topic) {
@@ -62,11 +62,11 @@ func (l *Linter) MissingVersions() (warnings spec.Warnings) {
 	return warnings
 }
 
-// isCompacted reports whether compaction has worked on any partition of a topic.
+// isCompacted reports whether any partition of the topic has been compacted.
 func (l *Linter) isCompacted(name string) bool {
 	topic, _ := l.Topics.Topic(name)
 	for number := range topic.Partitions {
-		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 { // whoever reads it reports an error
+		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 { // an error is reported when it is read
 			return true
 		}
 	}
@@ -91,7 +91,7 @@ func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
 	if !s.Awaited || w.Table || w.WindowMs > 0 {
 		return warnings
 	}
-	frames, _ := l.Records.Read(s.Topic, 0, at.First, 1, nil) // after an error there is no record to warn of
+	frames, _ := l.Records.Read(s.Topic, 0, at.First, 1, nil) // after an error, there is no record to warn about
 	cursor := frames.Records(at.First)
 	if r, ok := cursor.Next(); ok {
 		if _, stamped := output.StampOf(r.Key, r.Headers); !stamped {

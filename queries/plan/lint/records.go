@@ -14,7 +14,7 @@ import (
 
 func (l *Linter) reader() sample.Reader { return sample.Reader{Topics: l.Topics, Records: l.Records} }
 
-// sampled describes source i of a stage; nil if it reads other stages.
+// sampled describes source i of stage q for package sample. It returns nil if the source reads other stages.
 func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	from, _ := q.Inputs[i].From.(*sourcebind.Source)
 	if from == nil {
@@ -23,7 +23,7 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	s := l.Sources[from.Index].Sampled()
 	s.Query, s.Table = l.subject(), l.Sources[from.Index].SQLTable
 	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
-	// Whole records are those of the first source. If the members are known, checkNeeds has refused other names.
+	// Whole output records come from the first source. If their fields are known, package sinkbind has checked the names.
 	for k := 0; k < len(l.Sinks) && q == l.Query && i == 0 && q.Rows.Members == nil; k++ {
 		for _, n := range l.Sinks[k].Needs {
 			if !slices.Contains(q.Rows.Added(), n.Value.Str) {
@@ -35,7 +35,7 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	return s
 }
 
-// sinkOptionOf returns the name of the member of "sink" that contains a node.
+// sinkOptionOf returns the name of the option in "sink" that contains n.
 func sinkOptionOf(n *spec.Node) string {
 	for n.Parent.Parent.Parent != nil {
 		n = n.Parent
@@ -55,8 +55,8 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 	return list
 }
 
-// CheckNewQuery returns the warnings about a new query that does not seem to fit what its topics have. Without
-// l.Records, they follow from the kinds of the topics alone.
+// CheckNewQuery warns where a new query does not seem to match the records of its topics. Without Records, it checks
+// only the kinds of the topics.
 func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
@@ -79,8 +79,8 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader().Outer, true)))
 }
 
-// CheckRunningQuery returns the warnings about a running query that come and go as its topics grow: its TableGaps, and
-// those about the newest changes of the sources with an envelope, such as a column that has been renamed.
+// CheckRunningQuery returns the warnings that come and go as the topics grow. These are the TableGaps, and warnings
+// about the newest change events in envelopes, for example about a renamed column.
 func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
@@ -104,23 +104,23 @@ func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []lo
 		}
 	}
 	values, _ := l.checkValueKinds(ctx, records, false)
-	withoutRecords := *l // it only adds what the spec shows
+	withoutRecords := *l // adds only the warnings that follow from the spec
 	withoutRecords.Records = nil
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, given, true)), withoutRecords.CheckNewQuery(ctx))
 }
 
-// ExpectsKinds reports whether CheckValueKinds can have warnings.
+// ExpectsKinds reports whether CheckValueKinds can return warnings.
 func (l *Linter) ExpectsKinds() bool {
 	return slices.ContainsFunc(l.Query.All, func(q *lower.Query) bool { return q.Join != nil || q.Expected.ArrayCalls != nil })
 }
 
-// CheckValueKinds returns warnings about the kinds of values in the last records of the sources. Later records may change
-// them, unless settled is true. n needs Topics and Records.
+// CheckValueKinds warns about unexpected kinds of values in the newest records. Unless settled is true, later records
+// may change the warnings. It needs Topics and Records.
 func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, settled bool) {
 	return l.checkValueKinds(ctx, l.reader().Last, false)
 }
 
-// checkValueKinds is sample.Values.Notice for all stages.
+// checkValueKinds calls sample.Values.Notice for every stage.
 func (l *Linter) checkValueKinds(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {

@@ -12,7 +12,7 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// inferredFloats returns those of Paths for whose columns SQL has inferred double precision.
+// inferredFloats returns the paths of the columns whose SQL type was inferred as double precision.
 func (s *Source) inferredFloats() (paths []codecs.Path) {
 	for _, path := range s.Paths {
 		if s.ConvertsColumns() && s.SQLTable.InferredFloat(path) != nil {
@@ -22,13 +22,14 @@ func (s *Source) inferredFloats() (paths []codecs.Path) {
 	return paths
 }
 
-// InfersFloats reports whether CheckRounding can have warnings.
+// InfersFloats reports whether CheckRounding can return warnings.
 func (l *Linter) InfersFloats() bool {
 	return slices.ContainsFunc(l.Sources, func(s *Source) bool { return s.inferredFloats() != nil })
 }
 
-// CheckRounding returns a warning for each column of inferred floats that has longer numbers in the last records of
-// its topic. added is the most records that a partition has got since the last call. n needs Topics and Records.
+// CheckRounding warns about each column that was inferred as a float, if the newest records have numbers with too many
+// digits for that. added is the largest number of records that any partition has received since the last call. It needs
+// Topics and Records.
 func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		paths, table := s.inferredFloats(), s.SQLTable
@@ -37,7 +38,7 @@ func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.
 		}
 		topic, _ := l.Topics.Topic(s.Topic)
 		records := l.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
-		raw := *s.Source // decodes the numbers as they are written
+		raw := *s.Source // without SQLTable, it decodes the numbers as they are written
 		raw.SQLTable = nil
 		columns := raw.Decode(ctx, paths, records)
 		for i := 0; columns != nil && i < len(paths); i++ {

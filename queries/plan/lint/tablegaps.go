@@ -10,7 +10,8 @@ import (
 	"leat/queries/spec"
 )
 
-// TableGaps returns the gaps of a running query. n needs Topics and Records.
+// TableGaps finds the joins of a running query whose table has no valid rows at the event times of the stream. It needs
+// Topics and Records.
 func (l *Linter) TableGaps(ctx context.Context) []sample.TableGap {
 	return l.tableGaps(ctx, l.reader().Outer, false)
 }
@@ -25,7 +26,8 @@ func gapWarnings(gaps []sample.TableGap) (warnings spec.Warnings) {
 	return warnings
 }
 
-// tableGaps compares the sides of each join of a stream with a table. isNew says that the query has yet to read them.
+// tableGaps compares the event times of both sides in each join of a stream with a table. isNew means that the query
+// has not read any records yet.
 func (l *Linter) tableGaps(ctx context.Context, records func(string) []log.Record, isNew bool) (gaps []sample.TableGap) {
 	for _, s := range l.Stages {
 		for _, right := range s.Sources {
@@ -46,7 +48,7 @@ func (l *Linter) tableGaps(ctx context.Context, records func(string) []log.Recor
 	return gaps
 }
 
-// sideTimes returns the times of a side of a join.
+// sideTimes samples the event times of one side of a join, following earlier stages back to their topics.
 func sideTimes(ctx context.Context, of *Source, records func(string) []log.Record) (t sample.SideTimes) {
 	seen := map[*Stage]bool{}
 	for pending := []*Source{of}; len(pending) > 0; pending = pending[1:] {
@@ -69,7 +71,7 @@ func sideTimes(ctx context.Context, of *Source, records func(string) []log.Recor
 	return t
 }
 
-// maySkip reports whether a record may be before the "start" of the source.
+// maySkip reports whether r may lie before the "start" of the source.
 func (s *Source) maySkip(r log.Record) bool {
 	if s.Info.Mirrored {
 		r.TimeMs = r.TimestampMs()

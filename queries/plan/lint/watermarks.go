@@ -9,7 +9,7 @@ import (
 	"leat/queries/spec"
 )
 
-// watermarkWarnings warns about sources of a stage whose watermark would not move, or would move too far.
+// watermarkWarnings warns about the sources of a stage whose watermark would not advance, or would advance too far.
 // remedy returns the result of WaitRemedy.
 func (l *Linter) watermarkWarnings(
 	ctx context.Context, in *Stage, query advice.Subject, remedy func() string,
@@ -45,7 +45,8 @@ func (l *Linter) emptyPartitions(ctx context.Context, s *Source) (empty []string
 	return empty
 }
 
-// WriterWarnings warns the reader of a query about the empty partitions that hold back the watermark of that query.
+// WriterWarnings returns warnings for other queries that read this one. They name the empty partitions that hold back
+// its watermark.
 func (l *Linter) WriterWarnings(ctx context.Context) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		if l.emptyPartitions(ctx, s) != nil {
@@ -56,7 +57,7 @@ func (l *Linter) WriterWarnings(ctx context.Context) (warnings spec.Warnings) {
 	return warnings
 }
 
-// emptyWarning describes the effect that some empty partitions of a topic have on a stage.
+// emptyWarning describes how the empty partitions of a topic block the stage.
 func (s *Stage) emptyWarning(topic string, partitions []string) string {
 	noun, some := "partition", "it has one"
 	if len(partitions) > 1 {

@@ -11,16 +11,16 @@ import (
 	"leat/queries/spec"
 )
 
-// Brokers reaches the brokers and the schema registries of sinks that have a sink.Target.Connection.
+// Brokers gives access to the Kafka brokers and schema registries of sinks that have a sink.Target.Connection.
 type Brokers interface {
-	// Probe returns the reason why a new query could not write to its sink. inputs are the topics that it reads.
+	// Probe returns an error if a new query could not write to its sink. inputs are the topics that the query reads.
 	Probe(ctx context.Context, query string, s *sink.Sink, inputs []string) (warnings []string, err error)
 	// Formats returns the formats in which a query writes to a target.
 	Formats(query string, to *sink.Target) sink.Formats
 }
 
-// bindBroker checks a sink with a connection, and resolves its formats. It makes no request for a query with pins,
-// which has to run while the registry is down.
+// bindBroker checks a sink with a connection, and resolves its formats. It sends no requests for a query with pins,
+// because a stored query must be able to run while the registry is down.
 func (b *binder) bindBroker(s *sink.Sink) {
 	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.query.Flawed {
 		return
@@ -65,8 +65,8 @@ func (b *binder) bindKeyFormat(s *sink.Sink, formats sink.Formats) {
 	}
 }
 
-// keyType returns the type of a record with the key fields of a row. Enums become strings, because a new symbol would
-// change the schema ID in all keys.
+// keyType returns the record type of the sink's key. Enums become strings, because adding a symbol would change the
+// schema ID in every key.
 func keyType(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	key := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
 	for _, field := range s.Keys {
@@ -95,7 +95,7 @@ func withoutEnums(t *codecs.Type) *codecs.Type {
 	return stored.TypeWithAnnotations(annotations)
 }
 
-// checkKeyFields reports the parts of a key with a schema that have no name for their field.
+// checkKeyFields reports the key parts that are not named fields. A key with a schema needs a name for each part.
 func checkKeyFields(s *sink.Sink, r *spec.Reader) {
 	for _, key := range s.Keys {
 		isComputed := key.Expr != "" && !slices.Contains(s.Members, key.Text)

@@ -54,10 +54,12 @@ func (b *binder) addFormat(f codecs.RowFormat) {
 	}
 }
 
-// formatFor returns the format in which a sink writes rows of a type. The types in envelopes are used only if there is
-// no format without them: they change with the table, and a schema that exists must not be refused for them. The
-// same holds for the types within the jsonb columns of a statement. written converts the type of a row to that of the
-// value or the key.
+// formatFor returns the format in which a sink writes rows of type row. written converts a row type to the type of the
+// record's value or key.
+//
+// It first tries without the types from envelopes, and uses those only if that fails. They change with the table, so
+// they must not cause an existing schema to be refused. The types within a statement's jsonb columns are treated
+// likewise.
 func (b *binder) formatFor(
 	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, written func(*codecs.Type) *codecs.Type,
 ) (f codecs.RowFormat, err error) {
@@ -77,7 +79,7 @@ func (b *binder) formatFor(
 			types[i] = written(types[i])
 		}
 	}
-	if format.KeepTypes { // the most exact type comes first
+	if format.KeepTypes { // try the most exact type first
 		if format.Passed != nil {
 			types, format.Passed = append(types, format.Passed), nil
 		}
@@ -102,8 +104,8 @@ func (b *binder) formatFor(
 	return f, err
 }
 
-// withoutNullElements returns a row type whose array columns have no null elements, and the quoted names of those that
-// had. SQL cannot declare that an array has none.
+// withoutNullElements returns row with the elements of its array columns made non-nullable, and the quoted names of the
+// columns that it changed. SQL has no way to declare that an array contains no nulls.
 func withoutNullElements(row *codecs.Type) (_ *codecs.Type, arrays []string) {
 	dense := *row
 	dense.Fields = slices.Clone(row.Fields)
@@ -118,7 +120,7 @@ func withoutNullElements(row *codecs.Type) (_ *codecs.Type, arrays []string) {
 	return &dense, arrays
 }
 
-// reportMissingField reports a member of the output row that the schema of the sink has no field for.
+// reportMissingField reports an output field that the sink's schema cannot store.
 func (b *binder) reportMissingField(at *spec.Node, format string, err *codecs.MemberError) {
 	if n := b.fieldNode(err.Path); n != nil {
 		at = n
@@ -133,7 +135,7 @@ func (b *binder) reportMissingField(at *spec.Node, format string, err *codecs.Me
 	b.Add(at, kind, spec.CodeInvalid, "the sink in %s: %v%s", format, err, hint)
 }
 
-// unknownTypeAdvice says how a member of the output row gets a type.
+// unknownTypeAdvice advises how to give an output field a known type.
 func (b *binder) unknownTypeAdvice() string {
 	if b.query.Statement != nil {
 		return `cast the value, as with x::text or (x->>'a')::bigint, register a schema for the topic of the sink, or ` +
@@ -144,7 +146,7 @@ func (b *binder) unknownTypeAdvice() string {
 		`another subject, name that with "schema" in the source`
 }
 
-// withWithdrawals extends the type of the output rows to withdrawals, if the sink writes these as rows.
+// withWithdrawals extends the row type to cover withdrawals, if the sink writes those as rows.
 func (b *binder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	if b.query.Rows.Changes != relation.Retract || s.Keys != nil || s.OmitsWithdrawals {
 		return row
@@ -159,7 +161,7 @@ func (b *binder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	return &more
 }
 
-// fieldNode returns the node of the spec that defines the member of the output row at a path, nil if there is none.
+// fieldNode returns the spec node that defines the output field at path, or nil if there is none.
 func (b *binder) fieldNode(path string) *spec.Node {
 	is := func(name string) bool {
 		rest, ok := strings.CutPrefix(path, codecs.MemberPath(codecs.FieldName(name)).String())
@@ -186,8 +188,8 @@ func (b *binder) fieldNode(path string) *spec.Node {
 	return nil
 }
 
-// checkExtensionFields calls NoteMissingField for the rows of a statement. Their jsonb fits any message when the query is created, so
-// the sink would otherwise skip each row that has an extension there.
+// checkExtensionFields calls NoteMissingField for the rows of a statement. When the query is created, a jsonb column
+// fits any message. Without this check, the sink would later skip every row whose jsonb has an extension.
 func (b *binder) checkExtensionFields(formats sink.Formats, format codecs.FormatSpec) {
 	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
 		return

@@ -9,7 +9,7 @@ import (
 	"leat/queries/sink"
 )
 
-// rowIdentity returns how a reader of the output rows can tell them apart. The rows change.
+// rowIdentity returns the fields by which a consumer can identify output rows. It is for queries whose rows change.
 func (b *binder) rowIdentity() *sink.Identity {
 	id, members := &sink.Identity{}, b.query.Rows.Members
 	whole := members == nil || b.query.Rows.WholePairs()
@@ -44,9 +44,9 @@ func (b *binder) rowIdentity() *sink.Identity {
 	return id
 }
 
-// isWindowBound reports whether a member of the output row is a bound of the window that does not change.
+// isWindowBound reports whether the named output field is a window bound that never changes.
 func (b *binder) isWindowBound(name string) bool {
 	groups, _ := relation.Find[relation.Aggregate](b.query.Rows)
-	e, _ := b.query.Rows.Value(codecs.MemberPath(name)) // each member has one
+	e, _ := b.query.Rows.Value(codecs.MemberPath(name)) // cannot fail for an output field
 	return e.Yields(groups.Start) || e.Yields(groups.End) && groups.Window.Fixed()
 }

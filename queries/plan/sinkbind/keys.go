@@ -16,7 +16,8 @@ import (
 	"leat/queries/spec/lower"
 )
 
-// bindKeptKey resolves "key": "key()" in a sink to a topic. It returns false if the sink has another key.
+// bindKeptKey resolves "key": "key()" in a topic sink, which preserves the key of the source record. It returns false
+// if the sink has a different key.
 func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 	if !s.WritesRecords() || s.Keys == nil {
 		return false
@@ -30,7 +31,7 @@ func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 	}
 	scan, identifies := q.Rows.IdentifiedByRecordKey()
 	identifies = identifies && (q.Rows.Grouped || q.Rows.OverTables())
-	// "group_by": ["key()"] makes a member of that name, which release 0.6 wrote as text.
+	// "group_by": ["key()"] creates a field of that name, which release 0.6 wrote as text.
 	if slices.Contains(s.Members, key.Text) && (c.Records06 || !identifies || q.Outputs() != nil) {
 		return false
 	}
@@ -62,7 +63,7 @@ func checkKeptHeaders(q *lower.Query, s *sink.Sink, r *spec.Reader) {
 	}
 }
 
-// bindKey resolves the key of the rows.
+// bindKey compiles the key of a sink against the output rows.
 func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 	row := &OutputScope{Fields: expr.Fields{Settings: c.Settings}, Members: s.Members}
 	topics := q.Topics()
@@ -110,16 +111,16 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 	s.Paths = row.Paths
 }
 
-// isTopLevelField reports whether a path names a member of the row itself.
+// isTopLevelField reports whether path names a field of the row itself, and not a nested one.
 func isTopLevelField(path codecs.Path) bool {
 	steps := path.Steps()
 	return len(steps) == 1 && steps[0].Member != "" && steps[0] == codecs.Step{Member: steps[0].Member}
 }
 
-// OutputScope is the expr.Scope of the JSON of output rows, which sinks and views read.
+// OutputScope is the expr.Scope for expressions over the JSON of output rows. Sinks and views use it.
 type OutputScope struct {
 	expr.Fields
-	Members []string // nil if they are not known
+	Members []string // the field names; nil if they are unknown
 }
 
 // Field implements expr.Scope.

@@ -13,8 +13,8 @@ import (
 	"leat/queries/spec"
 )
 
-// PrecisionWarnings names the times that are cut to milliseconds on their way to a sink that could store more digits.
-// row is the type of the output rows, and sources have their columns.
+// PrecisionWarnings warns about times that are truncated to milliseconds although the sink could store more digits. row
+// is the type of the output rows. The sources must have been laid out.
 func PrecisionWarnings(
 	b *sourcebind.Binding, sinks []sink.Sink, row *codecs.Type, sources []*sourcebind.Source,
 ) (warnings spec.Warnings) {
@@ -36,7 +36,7 @@ func PrecisionWarnings(
 		stage, last = "a subquery in WITH", "DISTINCT ON keeps all digits of the row that it selects"
 	}
 	for _, s := range sources {
-		// The times of databases are text with all their digits.
+		// Times from databases are text, and keep all their digits.
 		if s.Writer != nil && (!s.Writer.Evolves || s.Writer.HasSQL) {
 			add(fineTimes(s), "in the results of query "+s.Writer.Name+": to keep all digits, make that query "+stage)
 		}
@@ -49,7 +49,7 @@ func PrecisionWarnings(
 	return warnings
 }
 
-// mayBeFineTime also holds for the timestamps and times of SQL whose unit is unknown.
+// mayBeFineTime reports whether t may be more precise than milliseconds. That includes SQL times of unknown unit.
 func mayBeFineTime(t *codecs.Type) bool {
 	isTime := t.Logical == codecs.LogicalTimestamp || t.Logical == codecs.LogicalLocalTimestamp ||
 		t.Logical == codecs.LogicalTime
@@ -58,7 +58,7 @@ func mayBeFineTime(t *codecs.Type) bool {
 
 func hasFineTimes(t *codecs.Type) bool { return t.Contains((*codecs.Type).IsFineTime) }
 
-// fineTimes returns the fields with fine times that a source reads from the results of a query.
+// fineTimes returns the fields with sub-millisecond times that s reads from the results of another query.
 func fineTimes(s *sourcebind.Source) (names []string) {
 	for _, path := range s.Paths {
 		switch t, _ := s.Writer.Row.At(path); {
@@ -81,7 +81,7 @@ func fineTimeFields(row *codecs.Type) (names []string) {
 	return names
 }
 
-// groupedFineTimes returns the group keys and the arguments of min and max that have fine times.
+// groupedFineTimes returns the group keys and the arguments of min and max that have sub-millisecond times.
 func groupedFineTimes(b *sourcebind.Binding) (names []string) {
 	if b.Query.Statement != nil {
 		return b.Query.Statement.Query.GroupedValues(b.SchemaType, hasFineTimes)
@@ -107,7 +107,7 @@ func groupedFineTimes(b *sourcebind.Binding) (names []string) {
 	return names
 }
 
-// truncatedKeyFields returns the fine times in the key of a table, unless they keep their details.
+// truncatedKeyFields returns the sub-millisecond times in the key of a table sink, unless the sink keeps their digits.
 func truncatedKeyFields(sinks []sink.Sink, row *codecs.Type) []string {
 	if len(sinks) == 0 || !sinks[0].Columns || sinks[0].HasDetailedKeys() {
 		return nil

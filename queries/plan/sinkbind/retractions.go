@@ -10,13 +10,12 @@ import (
 	"leat/queries/sink"
 )
 
-// A row of changes becomes invalid when its session is merged into another one, or when "having" no longer holds for
-// its group. It is then withdrawn by a record in the result log that its key marks as a withdrawal. The record has the
-// members that are known without the aggregates, and the member "withdrawn". In a sink topic, the withdrawal is a
-// record with the same key and no value. In a namespace, the key is deleted. A view skips the withdrawn row. So the
-// group and the window alone must identify a row.
+// An emitted row becomes invalid when its session is merged into another, or when "having" no longer holds for its
+// group. The query then writes a withdrawal to the result log, marked as such in its record key. A withdrawal has only
+// the field "withdrawn" and the fields that do not depend on aggregates. A topic sink writes it as a tombstone record,
+// a key-value sink deletes the key, and a view skips the row. So the group and the window alone must identify a row.
 
-// checkRetractions checks that rows can be withdrawn.
+// checkRetractions checks that the output rows and the sink can represent withdrawals, if the query has any.
 func (b *binder) checkRetractions() {
 	if b.query.Rows.Changes != relation.Retract || b.query.Flawed || b.Found() > 0 {
 		return

@@ -25,7 +25,7 @@ import (
 // Config is what Bind needs besides the query. The fields without a comment are documented in plan.Names and
 // plan.Semantics.
 type Config struct {
-	Kinds               sink.Kinds // reads the member "sink"
+	Kinds               sink.Kinds // parses the field "sink"
 	Topics              sample.Topics
 	Formats             sink.Formats
 	Brokers             Brokers
@@ -33,15 +33,15 @@ type Config struct {
 	Pins, SchemasOf     []string
 	Settings            expr.Settings // for the expressions in keys
 	Existing, Records06 bool
-	// NoteMissingField is told whether the schema of the sink lacks a field for some part of the output rows. It is only
-	// called for SQL whose sources have Protobuf extensions, and may be nil.
+	// NoteMissingField is called with whether the sink's schema lacks a field for some part of the output rows. That
+	// happens only for SQL whose sources have Protobuf extensions. It may be nil.
 	NoteMissingField func(missing bool)
 }
 
 // Result has the bound sinks of a query.
 type Result struct {
 	Sinks      []sink.Sink
-	RowFormats []codecs.RowFormat // of the sink of the results, in the order of sink.Target.SetPins
+	RowFormats []codecs.RowFormat // for the results, in the order of sink.Target.SetPins
 	Warnings   spec.Warnings      // for the author of a new query
 	Notices    spec.Warnings      // see plan.Plan.Notices
 }
@@ -53,7 +53,7 @@ type binder struct {
 	*spec.Reporter
 	ctx     context.Context
 	sources *sourcebind.Binding
-	query   *lower.Query // with types
+	query   *lower.Query // with the types of its topics
 }
 
 // Bind binds the sinks of a query whose sources have been bound. It adds its problems to those of sources.
@@ -124,7 +124,7 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 	return sinks
 }
 
-// checkNeeds reports the members that a target needs and the output row lacks.
+// checkNeeds reports the fields that the sink's options refer to and that the output rows lack.
 func checkNeeds(s *sink.Sink, r *spec.Reader) {
 	for _, n := range s.Needs {
 		if name := n.Value.Str; s.Members != nil && !slices.Contains(s.Members, name) {
@@ -166,8 +166,8 @@ func (b *binder) bindSinks() {
 	}
 }
 
-// refuseOwned reports a sink to a topic that a source owns. A stored query is accepted, because the source may have
-// taken the name later. Only its sink fails then.
+// refuseOwned refuses a sink to a topic that a source owns. It accepts a stored query, because the source may have
+// taken the name later. In that case only the sink fails, and the query keeps running.
 func (b *binder) refuseOwned(s *sink.Sink) {
 	topic, _ := b.Topics.Topic(s.Topic)
 	if topic.Source() == "" || b.Existing {
@@ -187,7 +187,7 @@ func (b *binder) refuseOwned(s *sink.Sink) {
 	b.sources.AddFault(at.Member("topic"), bus.OwnedError(s.Topic, rule))
 }
 
-// warnLongNames warns about members whose columns get other names.
+// warnLongNames warns about field names that are too long for a column, and so get shortened.
 func (b *binder) warnLongNames(s *sink.Sink) {
 	for _, name := range s.Members {
 		if s.Columns && len(name) > s.MaxName {

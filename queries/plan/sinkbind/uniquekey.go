@@ -18,8 +18,8 @@ import (
 	"leat/queries/spec"
 )
 
-// checkUniqueKey checks that no two rows over tables can have the same key in the sink: the parts of the key have to include
-// all that tells rows apart.
+// checkUniqueKey checks that no two rows of a query over tables can have the same sink key. For that, the sink key must
+// include the identity of the rows, which is the set of columns that makes them unique.
 func (b *binder) checkUniqueKey() {
 	i := slices.IndexFunc(b.Sinks, func(s sink.Sink) bool { return s.Log == output.Results })
 	if i < 0 || b.Sinks[i].Key == nil {
@@ -55,8 +55,8 @@ func (b *binder) checkUniqueKey() {
 	}
 }
 
-// neededParts returns the indexes of the fields of the identity that tell output rows apart. The others are null in all
-// of them, or only tell apart two rows whose keys are null.
+// neededParts returns the indexes of the identity columns that a sink key must include. The other columns are null in
+// every row, or only distinguish two rows whose keys are null.
 func (b *binder) neededParts() (parts []int) {
 	nulls := b.query.Rows.Nulls()
 	for part, c := range b.query.Identity() {
@@ -67,7 +67,8 @@ func (b *binder) neededParts() (parts []int) {
 	return parts
 }
 
-// elementsOf returns the elements of a part of a sink's key that is an array, such as [id, line], or else that part.
+// elementsOf splits a key part that is an array, such as [id, line], into its elements. It returns any other part as it
+// is.
 func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 	if key.Expr == "" || slices.Contains(b.query.Rows.Members, key.Text) {
 		return []spec.Field{key}
@@ -86,14 +87,14 @@ func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 	return fields
 }
 
-// isOutsideIdentity reports whether a field of whole joined rows is none of those that tell them apart.
+// isOutsideIdentity reports whether a field of whole joined rows is not one of their identity columns.
 func (b *binder) isOutsideIdentity(field spec.Field) bool {
 	return !slices.ContainsFunc(b.query.Identity(), func(of relation.Column) bool {
 		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
 	})
 }
 
-// names reports whether a field of the output row is, or contains, a part of what tells rows over tables apart.
+// covers reports whether an output field is, or contains, the identity column with index part.
 func (b *binder) covers(field spec.Field, part int) bool {
 	rows, identity := b.query.Rows, b.query.Identity()
 	if rows.Members == nil || rows.WholePairs() {
@@ -106,12 +107,12 @@ func (b *binder) covers(field spec.Field, part int) bool {
 	if !slices.Contains(rows.Members, name) {
 		return false
 	}
-	e, _ := rows.Value(codecs.MemberPath(name)) // each member has one
+	e, _ := rows.Value(codecs.MemberPath(name)) // cannot fail for an output field
 	has := func(column, part int) bool {
 		return rows.Canonical(e.Inputs[column]) == rows.Canonical(identity[part].ID)
 	}
 	if first, second, is := e.Tree.IsEither(); is && rows.Selected().EitherKey {
-		// When a row gains or loses its partner, the old one is withdrawn before the new one takes its key.
+		// When a row gains or loses its join partner, the old row is withdrawn before the new one takes its key.
 		return has(first, 0) && has(second, 1) || has(first, 1) && has(second, 0)
 	}
 	return slices.ContainsFunc(e.Tree.Underlying().Elements(), func(element *expr.Expr) bool {
@@ -120,13 +121,13 @@ func (b *binder) covers(field spec.Field, part int) bool {
 	})
 }
 
-// preserves reports whether whole rows have a column of the identity at its path. A step may have replaced it.
+// preserves reports whether whole rows still have the identity column c at its path. A step may have overwritten it.
 func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
-// acceptedBy04 reports whether release 0.4 takes the key of a sink for a part of the identity of whole records, because
-// it has the same path. If so, the query gets a warning that a step has replaced the field.
+// acceptedBy04 reports whether release 0.4 accepted one of keys as the identity column part of whole records, merely
+// because the paths are equal. If so, it adds a warning that a step has overwritten the field.
 func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	same := func(key spec.Field) bool { return key.Expr == "" && part.IsField() && key.Path.Equal(part.Path) }
 	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
@@ -138,8 +139,8 @@ func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	return true
 }
 
-// keyAdvice returns the end of the message about a part of the identity that the key of a sink lacks. needed are all
-// parts that it has to have.
+// keyAdvice returns the advice that ends the message about a sink key that lacks the identity column part. needed lists
+// all columns that the key must have.
 func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	identity := b.query.Identity()
 	switch {
@@ -197,7 +198,7 @@ func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	return "write " + query.Spell(advice.Set(option, key))
 }
 
-// readsTopOne reports whether the rows are the first one for each value of "per" in a "top".
+// readsTopOne reports whether the query reads a "top" that keeps one row for each value of "per".
 func (b *binder) readsTopOne() bool {
 	from := b.query.Sources[0].From
 	if b.query.Join != nil || b.query.Window != nil || len(from) != 1 {
@@ -208,8 +209,8 @@ func (b *binder) readsTopOne() bool {
 
 var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
-// keyFields returns fields of the output rows that have some parts of the identity, and the members that "select"
-// needs for them.
+// keyFields returns an output field for each of the identity columns in parts. selects has the entries that must be
+// added to "select" so that these fields exist.
 func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
 	identity, members := b.query.Identity(), b.query.Rows.Members
 	for _, part := range parts {
@@ -251,7 +252,7 @@ func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, sel
 	return fields, selects
 }
 
-// defaultFields returns the members of the rows of a query without "select", nil if they are not known.
+// defaultFields returns the output fields of a query without "select", or nil if they are unknown.
 func (b *binder) defaultFields() []string {
 	if members := b.query.Rows.Members; members != nil {
 		return members
@@ -263,7 +264,8 @@ func fieldNamed(name string) spec.Field {
 	return spec.Field{Text: name, Path: codecs.MemberPath(name)}
 }
 
-// keyText returns the JSON of the "key" of a sink that consists of some fields. A topic's text key is no list.
+// keyText returns the JSON for a sink's "key" that consists of fields. A topic key without a schema cannot be a list,
+// so it becomes an array expression.
 func keyText(to *sink.Sink, fields []spec.Field) string {
 	var texts, paths []string
 	for _, f := range fields {
@@ -278,8 +280,9 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 	return "[" + strings.Join(texts, ", ") + "]"
 }
 
-// testedSide returns the name of the side of a join that has a part of the identity, if the filter requires one of its
-// fields to be null. That does not prove that the side is missing, but is often meant so. Otherwise it returns "".
+// testedSide returns the name of the join side that has the identity column part, if the filter requires a field of
+// that side to be null. Otherwise it returns "". Such a filter is often meant to select unmatched rows, but does not
+// prove it.
 func (b *binder) testedSide(part int) string {
 	if b.query.Join == nil || b.query.Rows.Grouped || b.query.FiltersLeft() {
 		return ""

@@ -11,7 +11,8 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// DecoderOf makes a decoder for other members of the records.
+// DecoderOf returns a new decoder for the given fields of the records. The second result is the same decoder if it must
+// be prepared for each batch, and otherwise nil.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	return s.decoderWith(paths, codecs.Prefilter{})
 }
@@ -26,7 +27,7 @@ func (s *Source) PrefilteredDecoder(paths []codecs.Path, p codecs.Prefilter) (co
 	return d, d
 }
 
-// decoderWith is like DecoderOf. p is for the conversion of the columns of SQL, and may be zero.
+// decoderWith is like DecoderOf. The prefilter p applies to the conversion to SQL types, and may be zero.
 func (s *Source) decoderWith(paths []codecs.Path, p codecs.Prefilter) (codecs.Decoder, codecs.FramedDecoder) {
 	var d codecs.Decoder
 	var framed codecs.FramedDecoder
@@ -60,7 +61,8 @@ func (s *Source) rowDecoder(paths []codecs.Path) (codecs.Decoder, codecs.FramedD
 	return s.EnvelopeDecoder(paths)
 }
 
-// EnvelopeDecoder is like DecoderOf for whole records. It neither unwraps envelopes nor converts columns.
+// EnvelopeDecoder is like DecoderOf, but decodes records as they are stored. It neither unwraps envelopes nor converts
+// values to SQL types.
 func (s *Source) EnvelopeDecoder(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	if s.Format == nil {
 		return jsoncodec.New(paths), nil
@@ -72,7 +74,7 @@ func (s *Source) EnvelopeDecoder(paths []codecs.Path) (codecs.Decoder, codecs.Fr
 	return d, d
 }
 
-// Decode decodes fields from records of the source. It returns nil if there is nothing to decode, or a schema is
+// Decode decodes the fields at paths from records. It returns nil if there is nothing to decode, or if a schema is
 // missing.
 func (s *Source) Decode(ctx context.Context, paths []codecs.Path, records [][]byte) *codecs.Columns {
 	if len(paths) == 0 || len(records) == 0 {
@@ -87,7 +89,7 @@ func (s *Source) Decode(ctx context.Context, paths []codecs.Path, records [][]by
 	return columns
 }
 
-// convertedDecoder is a codecs.FramedDecoder whose cells are converted.
+// convertedDecoder is a codecs.FramedDecoder that converts its cells to SQL types.
 type convertedDecoder struct {
 	codecs.FramedDecoder
 	converting codecs.Decoder
@@ -98,7 +100,7 @@ func (d convertedDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs
 	return d.converting.Decode(values, into)
 }
 
-// Sampled describes how the records of a source are decoded, and which of their fields the query reads.
+// Sampled describes the source for package sample: how its records are decoded, and which fields the query reads.
 func (s *Source) Sampled() *sample.Source {
 	return &sample.Source{
 		Format: s.Format, Envelope: s.Debezium, Options: s.Options, Topic: s.Topic, Paths: s.Paths,

@@ -7,7 +7,7 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// sourceFormat returns the format of a source. It sets q.Details if the sink has a use for them.
+// sourceFormat resolves the format of a source. It sets q.Details if the sink can use details that this format has.
 func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.Format, error) {
 	allowed := (b.Details.Records || b.Details.Columns) && !s.Debezium && b.allowsDetails()
 	q.Details = allowed && b.Details.Records
@@ -25,7 +25,8 @@ func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 	return b.Formats.Source(b.ctx, *q)
 }
 
-// allowsDetails is false if release 0.6 may have to read the state of the query.
+// allowsDetails reports whether values may carry a codecs.Detail. They may not if release 0.6 could have to read the
+// state of the query.
 func (b *Binding) allowsDetails() bool {
 	q := b.parsed
 	return !b.Records06 || !q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)

@@ -11,8 +11,8 @@ import (
 	"leat/queries/spec"
 )
 
-// envelopeOptions returns how the values of a source are converted, nil if it has no envelope or if the query keeps the
-// meaning that it had in release 0.3.
+// envelopeOptions returns how the values in a source's envelope are converted. It returns nil if the source has no
+// envelope, or if the query keeps the behaviour of release 0.3.
 func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
 	if s.Envelope == "" || knownTo03 && b.As03 {
@@ -24,8 +24,8 @@ func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 	return o
 }
 
-// envelope tells expressions what is known of the converted values of a source whose format has been resolved. last
-// says that the last stage reads it.
+// bindEnvelope sets the types that expressions see for the rows in an envelope. The format of s must be resolved
+// already. last means that the last stage reads s.
 func (b *Binding) bindEnvelope(s *topicSource, last bool) {
 	if s.Debezium {
 		s.FormatID += " in debezium"
@@ -56,9 +56,9 @@ func (b *Binding) bindEnvelope(s *topicSource, last bool) {
 	}
 }
 
-// eventTimes returns the format of the event times of a source with an envelope. A date or timestamp without a time
-// zone is in UTC unless the source names another zone. A spec with a unit reads the number that was sent, which counts
-// from 1970 in UTC.
+// envelopeInstants returns the event time format for a source with an envelope. Dates and timestamps without a zone are
+// in UTC, unless the source names another zone. If the spec states a unit, the raw number is read, and counts from 1970
+// in UTC.
 func envelopeInstants(written codecs.Instants) codecs.Instants {
 	if written.Zone == nil || written.Unit != codecs.UnstatedUnit {
 		written.Zone = time.UTC

@@ -9,7 +9,7 @@ import (
 	"leat/queries/sql"
 )
 
-// ProtobufFeatures reports what the schemas of the sources have.
+// ProtobufFeatures reports whether the schema of any source uses Protobuf's Any, and whether any has extensions.
 func (b *Binding) ProtobufFeatures() (hasAny, hasExtensions bool) {
 	for _, s := range b.sources {
 		hasAny = hasAny || s.Protobuf().HasAny

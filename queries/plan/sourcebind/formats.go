@@ -12,7 +12,7 @@ import (
 	"leat/queries/spec"
 )
 
-// format resolves the format of a source.
+// bindFormat resolves the format of a source.
 func (b *Binding) bindFormat(s *topicSource) {
 	s.Debezium, s.Options = s.spec.Envelope != "", b.envelopeOptions(s.spec)
 	if s.Info.Name == "" {
@@ -58,7 +58,8 @@ func (b *Binding) bindFormat(s *topicSource) {
 	}
 }
 
-// formatID tells the formats of a topic apart. What a pin selects does not depend on the rest of the spec.
+// formatID returns a string that identifies how a topic is decoded. A pin that names a subject determines the format
+// alone, so the other options are then left out.
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {
@@ -78,12 +79,12 @@ func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	return fmt.Sprintf("%q %t %q", id, q.SchemasOf != nil, q.SchemasOf)
 }
 
-// reportFormatError reports why there is no format for a source.
+// reportFormatError reports that the format of a source cannot be resolved.
 func (b *Binding) reportFormatError(s *spec.Source, err error) {
 	b.AddFault(cmp.Or(MessageNode(s.At, err), s.At.Member("schema"), s.At.Member("format"), s.TopicNode()), err)
 }
 
-// AddFault reports an error of Formats as a problem at a node.
+// AddFault reports err as a problem at the given node of the spec.
 func (b *Binding) AddFault(at *spec.Node, err error) {
 	kind, code := fault.KindOf(err), spec.CodeInvalid
 	if f := fault.As(err); f != nil && kind != fault.Invalid {

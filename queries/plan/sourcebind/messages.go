@@ -11,13 +11,13 @@ import (
 	"leat/queries/spec"
 )
 
-// History has the records and the stored queries that exist when a plan is made.
+// History gives access to existing records and stored queries, from which the Protobuf message of a topic is inferred.
 type History interface {
 	// Newest returns the values of the last records of a topic, oldest first.
 	Newest(ctx context.Context, topic string) [][]byte
-	// Outer is sample.Reader.Outer.
+	// Outer returns the first and the last records of a topic, see sample.Reader.Outer.
 	Outer(topic string) []log.Record
-	// Pin returns the pin with which a stored query reads or writes a topic without naming a message.
+	// Pin returns the format pin of a stored query that reads or writes topic without naming a message.
 	Pin(query, topic string) (pin string, found bool)
 }
 
@@ -29,7 +29,7 @@ func (s *Source) Protobuf() codecs.ProtobufFacts {
 	return codecs.ProtobufFacts{}
 }
 
-// setMessage sets the members of q that select the message of a source, and the expansion of its rows.
+// setMessage sets the fields of q that select the Protobuf message, and the handling of extensions and of Any.
 func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Message = s.spec.Message
 	q.OmitExtensions = b.Records06 || b.PlainProtobuf || b.Request != nil && b.Request.OmitsExtensions
@@ -51,7 +51,7 @@ func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	}
 }
 
-// hints returns the hints for a topic, nil if its message must not be inferred.
+// hints returns the hints for inferring the message of a topic, or nil if it must not be inferred.
 func (b *Binding) hints(topic string) *codecs.MessageHints {
 	if b.History == nil || b.Pins != nil || b.Records06 {
 		return nil
@@ -70,7 +70,7 @@ func (b *Binding) hints(topic string) *codecs.MessageHints {
 	}
 }
 
-// MessageNode returns the member "message" of a source or a sink if err is about it, otherwise nil.
+// MessageNode returns the option "message" of a source or a sink if err is about that option, and otherwise nil.
 func MessageNode(of *spec.Node, err error) *spec.Node {
 	if fault.CodeOf(err) != codecs.CodeNoMessage {
 		return nil

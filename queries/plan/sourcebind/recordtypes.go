@@ -19,10 +19,10 @@ func typeName(f codecs.Format) string {
 	return ""
 }
 
-// typeHint returns the element of codecs.MessageHints.Named for a type name, which may be "".
+// typeHint encodes a type name, which may be "", as an element of codecs.MessageHints.Named.
 func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
 
-// requiredType returns the record_type() that the query requires wherever it reads the topic of s, or "".
+// requiredType returns the record_type() that every reader of the topic of s filters for, or "" if there is none.
 func (b *Binding) requiredType(s *topicSource) string {
 	switch {
 	case s.SQLTable != nil:
@@ -52,7 +52,7 @@ func typeRequiredBy(f *spec.Filter) string {
 	return expr.RequiredType(f.Expr)
 }
 
-// replacedMessage returns Source.replacedMessage for a source whose format has been resolved from q.
+// replacedMessage computes Source.replacedMessage. The format of s must have been resolved from q.
 func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
 		return ""
@@ -69,8 +69,9 @@ func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	return typeName(before)
 }
 
-// SinkHints returns the hints for a sink with rows of a type. A source that has its type only by default passes it on
-// only to a copy in Protobuf: without a choice, an Avro union takes records of several types.
+// SinkHints returns the hints for choosing the message of a sink whose rows have type row. If the query did not choose
+// the record type of a source, that type becomes a hint only for a copy in Protobuf. An Avro sink gets no such hint,
+// because its union can then take records of several types.
 func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
 	hints := b.hints(format.Topic)
 	if hints == nil {
@@ -91,7 +92,7 @@ func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.
 	return hints
 }
 
-// isCopy reports whether rows have exactly the fields of a format, which may be nil.
+// isCopy reports whether row has exactly the fields of the format, which may be nil.
 func isCopy(row *codecs.Type, of codecs.Format) bool {
 	if of == nil {
 		return false

@@ -7,8 +7,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// PassedTypes returns two variants of the row type of a statement. In all, each column that is only passed on has the
-// type in the schema of its source. In nested, only the columns of jsonb have that, for which SQL knows no structure.
+// PassedTypes returns two variants of a statement's row type that use the source schemas. In all, every column that is
+// passed through unchanged has its type from the schema. In nested, only the jsonb columns have, because SQL does not
+// know their structure.
 func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 	all, nested = sqlRow(q), sqlRow(q)
 	for i, t := range q.PassedTypes(b.SchemaType) {
@@ -28,7 +29,8 @@ func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 	return all, nested
 }
 
-// AnnotatedResultType is like ResultType. The columns that a statement passes on have the annotations of their sources.
+// AnnotatedResultType is like ResultType, but columns that a statement passes through keep the annotations of their
+// sources.
 func (b *Binding) AnnotatedResultType() *codecs.Type {
 	row := b.ResultType()
 	if b.Query.Statement == nil {
@@ -44,7 +46,7 @@ func (b *Binding) AnnotatedResultType() *codecs.Type {
 	return row
 }
 
-// withTextTimes returns the type of a time, or of an array of times, as SQL writes it.
+// withTextTimes converts the type of a time, or of an array of times, to the text form that SQL writes.
 func withTextTimes(t *codecs.Type) *codecs.Type {
 	text := *t
 	text.Branches = nil
@@ -58,8 +60,8 @@ func withTextTimes(t *codecs.Type) *codecs.Type {
 	return t
 }
 
-// SchemaType implements logical.SchemaTypes. A column that is declared with another type has converted values, and
-// gets nil.
+// SchemaType implements logical.SchemaTypes. It returns nil for a column whose declared type differs from the schema,
+// because its values are converted.
 func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type {
 	d, path := b.Query.Statement.Tables.Definition(table), column.Path
 	if len(path.Steps()) == 0 {
@@ -80,7 +82,7 @@ func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type 
 	return t
 }
 
-// sqlRow returns the type of the results of a statement. Sinks and readers choose their types by it.
+// sqlRow returns the result type of a statement. Sinks and readers derive their own types from it.
 func sqlRow(q *sql.Query) *codecs.Type {
 	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{}}
 	for _, c := range q.Columns {

@@ -16,7 +16,7 @@ import (
 // Source is a topic that a query reads, with its format and the settings for its event time. Durations are in ms.
 type Source struct {
 	Topic     string
-	Index     int                  // in spec.Query.Topics
+	Index     int                  // its index in spec.Query.Topics
 	Info      bus.Topic            // zero if the topic has not been looked up, or does not exist
 	Writer    *spec.Writer         // the query whose results the topic has; nil for other topics
 	Described *spec.SourceTable    // the database table whose rows the topic has; nil for other topics
@@ -30,7 +30,7 @@ type Source struct {
 	ByPrimaryKey bool // the topic is read as a table whose key is the primary key of Described
 	NamesKey     bool // "table" has an explicit "key"
 
-	Format     codecs.Format     // nil = JSON without frames
+	Format     codecs.Format     // nil = plain JSON, without a schema ID
 	FormatID   string            // sources of one topic with the same FormatID decode its records in the same way
 	KeyFormat  recordkey.Format  // nil = the record keys have no schemas
 	Debezium   bool              // the records have an envelope
@@ -42,7 +42,7 @@ type Source struct {
 
 	Instants           codecs.Instants // format of event times
 	ByTimestamp        bool            // the event times default to Kafka's timestamps
-	MaxDelay           int64           // from an event to its append time; 0 = event times move the watermark
+	MaxDelay           int64           // the longest time from an event to its append; 0 = event times move the watermark
 	MaxOutOfOrderness  int64
 	MaxAhead           int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
 	AllowedLateness    int64
@@ -55,7 +55,8 @@ type Source struct {
 	Meta      []dataflow.MetaColumn // the columns after those of Paths
 	EventTime int                   // the column with the event time, or operators.AppendTime
 
-	// replacedMessage is the Protobuf message that the stored version of the query reads, if this one infers another.
+	// replacedMessage is the Protobuf message that the stored version of the query reads, if a different one is now
+	// inferred.
 	replacedMessage string
 	generatedFrom   []dataflow.MetaColumn // see sqltable.Definition.RecordParts
 	columnZone      *time.Location        // for times without a zone in the columns of SQLTable; nil = UTC
@@ -83,8 +84,8 @@ func (s *Source) RecordParts() []dataflow.MetaColumn {
 // Mirrored reports whether the topic is the copy of a topic in Kafka.
 func (s *Source) Mirrored() bool { return s.Info.Mirrored }
 
-// DecodesRecords reports whether the rows depend on more than the values of the records. Only operators.Decode can then
-// decode them.
+// DecodesRecords reports whether decoding needs more than the record values, such as keys or headers. Only
+// operators.Decode can then decode the rows.
 func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
 
 // WatermarkDelay returns the distance from the highest event time to the watermark, in ms. With MaxDelay it is

@@ -65,7 +65,7 @@ type DetailUse struct {
 // Binding is a query whose sources have been bound. In its tree, each relation.Scan.From is a *Source.
 type Binding struct {
 	Config
-	*spec.Reporter                  // has the problems that were found
+	*spec.Reporter                  // collects the problems that are found
 	Query          *lower.Query     // with the types of its topics
 	Zones          codecs.ZoneRules // the rules of all time zones that the query names
 
@@ -87,7 +87,7 @@ func Bind(ctx context.Context, config Config, parsed *lower.Query) *Binding {
 	return b
 }
 
-// lower sets Query, Zones and Reporter.
+// lower lowers the parsed query with the types of its topics. It sets Query, Zones and Reporter.
 func (b *Binding) lower() {
 	b.Reporter, b.Zones = b.parsed.Reporter(), maps.Clone(b.parsed.Zones)
 	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}
@@ -96,7 +96,7 @@ func (b *Binding) lower() {
 	b.Query = b.parsed.WithTypes(lower.Options{Settings: settings, Catalog: b, Existing: b.Existing}, b.Reporter)
 }
 
-// topicSource is a source that is being described.
+// topicSource is a Source while it is being bound, with its spec and the field types that expressions see.
 type topicSource struct {
 	Source
 	spec   *spec.Source

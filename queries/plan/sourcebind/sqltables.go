@@ -11,10 +11,10 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// ConvertsColumns reports whether the decoder gives the values the types of SQL.
+// ConvertsColumns reports whether the decoder converts values to the SQL types of their columns.
 func (s *Source) ConvertsColumns() bool { return s.SQLTable != nil && s.Described == nil }
 
-// exactPaths returns those of Paths at which SQL reads the numbers in jsonb with all their digits.
+// exactPaths returns the paths of the jsonb columns whose numbers must be decoded without rounding.
 func (s *Source) exactPaths() []codecs.Path {
 	if s.SQLTable == nil {
 		return nil
@@ -22,7 +22,7 @@ func (s *Source) exactPaths() []codecs.Path {
 	return s.SQLTable.ExactPaths(s.Paths)
 }
 
-// ReadsTable reports whether the source has the rows of a table of SQL, with values of the types of its columns.
+// ReadsTable reports whether the source reads the SQL table d, and converts values to the types of its columns.
 func (s *Source) ReadsTable(d *sqltable.Definition) bool {
 	return s.SQLTable == d && s.ConvertsColumns()
 }
@@ -40,7 +40,7 @@ func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
 	s.Paths, s.Meta = paths, meta
 	if s.ConvertsColumns() { // which records are refused depends on the columns that are read
 		s.FormatID += " as " + s.SQLTable.Signature(paths)
-	} else if s.exactPaths() != nil { // a spec gets other cells from the same records
+	} else if s.exactPaths() != nil { // a spec would decode different cells from the same records
 		s.FormatID += " with all digits"
 	}
 }
@@ -53,7 +53,7 @@ func (s *Source) FormatIDOf(paths []codecs.Path) string {
 	return strings.TrimSuffix(s.FormatID, s.SQLTable.Signature(s.Paths)) + s.SQLTable.Signature(paths)
 }
 
-// typeColumns tells expressions the types that the decoder gives to the columns of a table of SQL.
+// typeColumns makes expressions see the SQL types to which the decoder converts the columns of a table.
 func (s *topicSource) typeColumns() {
 	d, fields := s.SQLTable, &s.fields
 	s.generatedFrom = d.RecordParts()
@@ -69,7 +69,7 @@ func (s *topicSource) typeColumns() {
 	fields.Envelope = &expr.Changes{OfTables: true, Milliseconds: true, Zone: fields.Zone}
 }
 
-// columnFormat has the types of the columns of a table in place of those of its records. Expressions call only TypeAt.
+// columnFormat overrides the types of a format with those of a table's columns. Expressions call only TypeAt.
 type columnFormat struct {
 	codecs.Format // nil for JSON
 	table         *sqltable.Definition

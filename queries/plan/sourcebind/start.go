@@ -8,12 +8,12 @@ import (
 	"leat/queries/spec"
 )
 
-// TimeIndex finds records by their append time, or in a mirror by Kafka's timestamp. Errors are faults.
+// TimeIndex finds records by append time, or by Kafka's timestamp in a mirror. Its errors are faults.
 type TimeIndex interface {
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 }
 
-// StartIn returns the offset at which a query that begins now would start to read a partition of the source.
+// StartIn returns the offset in partition p at which a query that begins now would start to read.
 func (s *Source) StartIn(topics TimeIndex, p bus.Partition) (log.Offset, error) {
 	switch s.Start.Kind {
 	case spec.StartLatest:

@@ -14,30 +14,30 @@ import (
 	"leat/queries/spec/lower"
 )
 
-// The topic of a source has the rows of a table, see spec.SourceTable. A query decodes them with the types that the
-// table had when its plan was made, see package tablechange. A value of another type stays as the record has it.
+// A database source writes each table to a topic, see spec.SourceTable. A query decodes the rows with the types that
+// the table had when the query was planned, see package tablechange. A value of a different type is left unconverted.
 
-// hasPrimaryKey reports whether a source reads the topic of a source as a table with the key of its records.
+// hasPrimaryKey reports whether s reads a database table as a table, keyed by its primary key.
 func hasPrimaryKey(s *spec.Source) bool {
 	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(lower.DeclaredKey(s),
 		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && rowformat.ColumnName(f.Path) == name })
 }
 
-// bindDatabaseTable describes a source that reads the topic of a source.
+// bindDatabaseTable binds a source that reads a table of a database source.
 func (b *Binding) bindDatabaseTable(s *topicSource) {
 	fields, table := &s.fields, s.Described
 	var present *codecs.Type
 	if b.PresentTypes && b.Tables != nil {
 		if now, err := b.Tables.SourceTable(table.Topic); err != nil {
 			b.AddFault(s.spec.At, err)
-		} else if now != nil && s.spec.Table != nil { // a table only has rows that fit the plan
+		} else if now != nil && s.spec.Table != nil { // when read as a table, all rows fit the planned types
 			present = tablechange.WithDigitsOf(table, now)
 		} else if now != nil {
 			present = now.Row
 		}
 	}
 	f := rowformat.Table(table, present)
-	id, _ := json.Marshal(table.Row.Stored()) // it has only numbers and strings
+	id, _ := json.Marshal(table.Row.Stored()) // cannot fail: it has only numbers and strings
 	if s.spec.Table == nil && len(table.NewNames) > 0 {
 		f, id = rowformat.Changes(table, present), fmt.Appendf(id, " renamed %q", table.NewNames)
 	}
@@ -48,7 +48,7 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 	fields.Envelope = &expr.Changes{OfSource: true, OfTables: true, Milliseconds: true, Zone: fields.Zone}
 }
 
-// bindQueryResults describes a source that reads the results of another query.
+// bindQueryResults binds a source that reads the results of another query.
 func (b *Binding) bindQueryResults(s *topicSource) {
 	w := s.Writer
 	s.Format = rowformat.Results(b.ctx, w, b.PresentRows, b.PresentTypes)

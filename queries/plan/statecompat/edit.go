@@ -10,9 +10,9 @@ import (
 	"leat/queries/spec"
 )
 
-// Incompatible returns pointers to the members of a spec that keep a query from continuing with its state. It is empty
-// if every stage can keep its state: the stages are the same, and each either has not changed or has changed only as a
-// query of one stage may. waiting says that the state may have rows which have not been emitted yet.
+// Incompatible returns JSON pointers to the edited parts of a spec that prevent the query from keeping its state. It
+// returns nil if the stages are the same, and each has only changes that a single-stage query would be allowed to have.
+// waiting means that the state may have rows that have not been emitted yet.
 func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	alike := slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
 		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, sameConversion) &&
@@ -24,7 +24,7 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 			return s.Name == after.Name && s.Final == after.Final && s.Spec != nil
 		})
 		switch q := after.Spec; {
-		case after.Implicit, q == nil: // it changes with the stage that it was made for
+		case after.Implicit, q == nil: // a generated stage changes only with the stage that it was made for
 		case at < 0:
 			pointers = append(pointers, q.At.Pointer())
 		default:
@@ -43,18 +43,18 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 			}
 		}
 	}
-	// A stage that has not changed may store other columns, because it passes on only what later stages use.
+	// Even an unedited stage may now store different columns, because it passes on only what later stages use.
 	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.sameStateLayout(old) {
 		return pointers
 	}
-	if changed == nil { // a topic that stages have shared is now read in different ways, or the other way round
+	if changed == nil { // stages have begun or ceased to share the scan of a topic
 		return []string{"/with"}
 	}
-	return changed // they make other stages keep other fields
+	return changed // these edits make other stages store different fields
 }
 
-// keepsState reports whether a stage keeps its state when a member of its spec changes. hasSchema says that the
-// schema of a sink may be derived from its rows.
+// keepsState reports whether a stage keeps its state when the spec field named member changes. hasSchema means that the
+// schema of a sink may be derived from the stage's rows.
 func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	switch member {
 	case "results", "max_state_bytes", "max_disk_bytes":
@@ -73,7 +73,7 @@ func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	case "select":
 		return sameColumns(old, next) && (old.Ranking == nil || !old.Ranking.PerWindow) && !hasSchema
 	case "top":
-		// The first rows of a stream are stored with their ranks, and are never ranked again.
+		// The top rows of a stream are stored with their ranks, and are never ranked again.
 		return old.Ranking != nil && next.Ranking != nil && !old.Ranking.PerWindow &&
 			old.Ranking.Plain && next.Ranking.Plain &&
 			(!old.Rows.RanksStream() || sameRanking(old.Ranking, next.Ranking))
@@ -81,7 +81,7 @@ func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	return false
 }
 
-// sameColumns reports whether the rows in the state have the columns that the next plan needs.
+// sameColumns reports whether both stages store the same columns.
 func sameColumns(old, next *Stage) bool { return slices.Equal(old.Stored, next.Stored) }
 
 // hasSchema reports whether the schema of a sink may be derived from the output rows.
@@ -89,8 +89,8 @@ func (p *Plan) hasSchema() bool {
 	return slices.ContainsFunc(p.Sinks, func(to sink.Sink) bool { return to.HasSchema() })
 }
 
-// sameRanking reports whether two steps compare rows in the same way, within the same rankings. A member counts as the
-// same if it keeps its name or its expression.
+// sameRanking reports whether two rankings have the same sort order and the same partitioning. A field counts as the
+// same if either its name or its expression is unchanged.
 func sameRanking(old, next *Ranking) bool {
 	if len(old.By) != len(next.By) || len(old.Per) != len(next.Per) {
 		return false
@@ -109,8 +109,8 @@ func sameRanking(old, next *Ranking) bool {
 	return true
 }
 
-// sameOutputInputs reports whether the first rows of a stream that an old stage has stored have the fields from which the
-// next one computes its members. That matters only for rows that have not been emitted yet.
+// sameOutputInputs reports whether the top-N rows of a stream that old has stored contain the fields from which next
+// computes its output. That matters only for rows that have not been emitted yet.
 func sameOutputInputs(old, next *Stage) bool {
 	if !next.Rows.RanksStream() {
 		return true
@@ -120,7 +120,7 @@ func sameOutputInputs(old, next *Stage) bool {
 	return !slices.ContainsFunc(next.OutputInputs, differs)
 }
 
-// sameConversion reports whether two sources convert the same values. Otherwise the keys in a state would not match.
+// sameConversion reports whether two sources convert values in the same way. Otherwise stored keys would not match.
 func sameConversion(a, b *sourcebind.Source) bool {
 	none := &debezium.Options{}
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny

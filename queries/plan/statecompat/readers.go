@@ -6,8 +6,8 @@ import (
 	"leat/queries/plan/sourcebind"
 )
 
-// SameInputs reports whether the state of a query still fits after the queries that it reads were edited. old is its
-// plan from before, with the same spec.
+// SameInputs reports whether a query can keep its state after the queries that it reads were edited. old is the plan of
+// the same spec before those edits.
 func (p *Plan) SameInputs(old *Plan) bool {
 	if nodes, err := old.StatefulNodes(); err == nil && len(nodes) == 0 && !p.Changes {
 		return true
@@ -19,7 +19,7 @@ func (p *Plan) SameInputs(old *Plan) bool {
 	})
 }
 
-// SameCollations reports whether the state of a query still fits the enums and the citext of the queries that it reads.
+// SameCollations reports whether the enums and citext columns that the query reads still compare as its state expects.
 // old is as for SameInputs.
 func (p *Plan) SameCollations(old *Plan) bool {
 	return old.IsStateless() || slices.EqualFunc(old.Sources, p.Sources, func(a, b *sourcebind.Source) bool {

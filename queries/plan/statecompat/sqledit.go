@@ -10,8 +10,8 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// sameStatement reports whether two plans compute the same from the same tables, as far as that depends on "sql". The
-// texts of the statements may differ.
+// sameStatement reports whether the SQL of two plans computes the same results from the same tables. The SQL texts may
+// differ.
 func (p *Plan) sameStatement(other *Plan) bool {
 	a, b := p.Query.Statement, other.Query.Statement
 	if a == nil || b == nil {
@@ -21,14 +21,14 @@ func (p *Plan) sameStatement(other *Plan) bool {
 		p.sameSteps(other)
 }
 
-// TablesDiffer reports whether another plan of the same spec would give other results because of what the tables of its
-// statement were: a view has been replaced, for example, or another type has been inferred.
+// TablesDiffer reports whether two plans of the same SQL give different results because their tables differ. For
+// example, a view may have been replaced, or a different column type inferred.
 func (p *Plan) TablesDiffer(other *Plan) bool {
 	a, b := p.Query.Statement, other.Query.Statement
 	if a == nil || b == nil {
 		return false
 	}
-	retyped := func(s *sourcebind.Source) bool { // other estimates may have led to another order of the sources
+	retyped := func(s *sourcebind.Source) bool { // different size estimates may have reordered the sources
 		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool { return o.Topic == s.Topic && sameColumnTypes(s, o) })
 	}
 	return !slices.Equal(a.Columns, b.Columns) || !p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) ||
@@ -41,7 +41,7 @@ func (p *Plan) readsSameTables(other *Plan) bool {
 	})
 }
 
-// sameColumnTypes reports whether the columns that the first source reads have the same types of SQL in the second.
+// sameColumnTypes reports whether the columns that a reads have the same SQL types in b.
 func sameColumnTypes(a, b *sourcebind.Source) bool {
 	if a.SQLTable == nil || b.SQLTable == nil {
 		return a.SQLTable == b.SQLTable
@@ -49,8 +49,8 @@ func sameColumnTypes(a, b *sourcebind.Source) bool {
 	return sqltable.TypedAlike(a.SQLTable, b.SQLTable, a.Paths)
 }
 
-// sameSteps reports whether the statements of two plans have the same steps, apart from sources and from the steps with
-// some IDs.
+// sameSteps reports whether the statements of two plans have the same steps. It ignores sources, and the steps whose
+// IDs are in except.
 func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 	nodes := func(p *Plan) (list []explain.Node) {
 		for _, s := range p.Stages {
@@ -84,8 +84,8 @@ func (p *Plan) continuesStatement(old *Plan) bool {
 		old.readsSameTables(p) && p.sameSteps(old, except...)
 }
 
-// SameComputation reports whether a query gives the same results with other declarations of its tables, and stores the
-// same state. old is the plan of the same spec with the earlier ones.
+// SameComputation reports whether a query gives the same results and stores the same state after its tables were
+// redeclared. old is the plan of the same spec with the earlier declarations.
 func (p *Plan) SameComputation(old *Plan) bool {
 	a, b := p.Query.Statement, old.Query.Statement
 	before, errBefore := old.StatefulNodes()
@@ -101,7 +101,7 @@ func sameDecoding(a, b *sourcebind.Source) bool {
 		(a.SQLTable == nil || a.SQLTable.ReadsRecordsLike(b.SQLTable))
 }
 
-// SameIdleOptions reports whether a plan that SameComputation another also has its idle options.
+// SameIdleOptions reports whether the tables of two plans have the same idle options. It requires SameComputation.
 func (p *Plan) SameIdleOptions(old *Plan) bool {
 	return slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || a.SQLTable.HasPaceOf(b.SQLTable)

@@ -14,7 +14,7 @@ import (
 
 // Plan describes what the state and the results of a plan depend on.
 type Plan struct {
-	Query      *lower.Query // with types
+	Query      *lower.Query // with the types of its topics
 	Row        *codecs.Type // of the output rows
 	Sinks      []sink.Sink
 	Changes    bool                 // the query also emits rows that are not final
@@ -33,7 +33,7 @@ type Stage struct {
 	Sources []*sourcebind.Source // those that read other stages have no Topic
 	Steps   []explain.Node
 	Columns []string // the names of the columns before grouping, by position
-	Stored  []string // equal to Columns if a step stores whole rows, otherwise nil
+	Stored  []string // equal to Columns if a step stores whole rows, and otherwise nil
 	// OutputInputs are the positions of the columns from which the stage computes values for its readers.
 	OutputInputs      []int
 	Ranking           *Ranking // nil without a relation.TopN

@@ -7,13 +7,13 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// StatefulNode describes an operator with state. The catalogue stores it. The consolidation of results is not listed,
-// because it has a fixed number, see consolidatorNumber.
+// StatefulNode describes a stateful operator. The catalogue stores a list of them with each query. The operator that
+// consolidates results is not listed, because its state number is fixed.
 type StatefulNode struct {
-	// ID is that of its step. The further operators of a step have "#2", "#3" and so on after it.
+	// ID is the ID of the operator's step. Further operators of the same step get the suffixes "#2", "#3" and so on.
 	ID     string `json:"id"`
-	Number int    `json:"number"` // in the logs of the state
-	// Columns are the names of the columns of the rows that it gets, as far as its state depends on them.
+	Number int    `json:"number"` // identifies it in the state log
+	// Columns names the input columns that its state depends on.
 	Columns []string `json:"columns,omitempty"`
 	// Filters are the conditions that have been pushed below a join. Its state lacks the rows that fail them.
 	Filters []string `json:"filters,omitempty"`
@@ -28,15 +28,16 @@ func (n StatefulNode) fits(other StatefulNode) bool {
 	return n.sameStep(other) && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
 }
 
-// sameStep is like fits, and ignores the columns and the filters.
+// sameStep is like fits, but ignores the columns and the filters.
 func (n StatefulNode) sameStep(other StatefulNode) bool {
 	return n.ID == other.ID && n.OnArrival == other.OnArrival && (n.Join == other.Join || n.Join == "" || other.Join == "")
 }
 
-// sumName matches the names that SQL gives to the columns with sums. They begin with the name of the function.
+// sumName matches the names that SQL generates for sum columns. They begin with the name of the function.
 var sumName = regexp.MustCompile(`\b(numeric_)?sum(_\d+)*\b`)
 
-// Accepts is like fits. With lower.Traits.StaticTypes, a sum may also have changed to the function for bigint.
+// Accepts reports whether an operator can continue with the state of other. With staticTypes (see lower.Traits), the
+// two may also differ in whether a sum uses the function for integer or that for bigint.
 func (n StatefulNode) Accepts(other StatefulNode, staticTypes bool) bool {
 	sameName := func(a, b string) bool {
 		return sumName.ReplaceAllString(a, "sum") == sumName.ReplaceAllString(b, "sum")
@@ -45,7 +46,7 @@ func (n StatefulNode) Accepts(other StatefulNode, staticTypes bool) bool {
 		slices.EqualFunc(n.Filters, other.Filters, sameName)
 }
 
-// sameStateLayout reports whether the operators of a plan can continue with the state of those of an old one.
+// sameStateLayout reports whether each stateful operator of p can continue with the state of its counterpart in old.
 func (p *Plan) sameStateLayout(old *Plan) bool {
 	before, errBefore := old.StatefulNodes()
 	after, errAfter := p.StatefulNodes()

@@ -12,11 +12,11 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// When a column gets a wider type, the same spec gets another plan. With lower.Traits.StaticTypes, that plan may have
-// other operators. If it does not, the query can continue with its state.
+// When a column gets a wider type, the same spec gets a new plan. With lower.Traits.StaticTypes, that plan may have
+// different operators. If they are the same, the query can keep its state.
 
-// SurvivesWidening reports whether a query can continue with the state of an old plan. That has the same spec, and its
-// columns may have had narrower types.
+// SurvivesWidening reports whether a query can keep the state of old, which is the plan of the same spec before some
+// columns got wider types.
 func (p *Plan) SurvivesWidening(old *Plan) bool {
 	hasSchema := slices.ContainsFunc(p.Sinks, func(s sink.Sink) bool { return s.Parquet || s.HasSchema() })
 	if hasSchema && p.Query.StaticTypes && !tablechange.RowsAlike(old.Row, p.Row) {
@@ -35,7 +35,7 @@ func (p *Plan) SurvivesWidening(old *Plan) bool {
 	return !p.Query.StaticTypes || slices.Equal(old.aggregateStates(), p.aggregateStates()) && p.canRetract(old)
 }
 
-// readsSameRecords reports whether a source has the same columns as an old one, and has all values of their old types.
+// readsSameRecords reports whether s reads the same columns as old, with types that are the same or wider.
 func readsSameRecords(old, s *sourcebind.Source) bool {
 	if old.Topic != s.Topic || old.Table != s.Table || !slices.Equal(old.Meta, s.Meta) ||
 		!slices.EqualFunc(old.Paths, s.Paths, codecs.Path.Equal) {
@@ -63,11 +63,11 @@ func (p *Plan) aggregateStates() (list []string) {
 	return list
 }
 
-// A quotient with up to 16 digits before the point has at least 4 after it, whatever the scale of its operands is.
+// A quotient with up to 16 digits before the decimal point has at least 4 after it, whatever the scale of its operands.
 const quotientWhole, quotientScale = 16, 4
 
-// canRetract reports whether a statement computes the same from the stored rows as an old plan did. Otherwise it
-// could not retract their results.
+// canRetract reports whether a statement computes the same results from the stored rows as old did. Otherwise it could
+// not retract the results that old emitted.
 func (p *Plan) canRetract(old *Plan) bool {
 	readsTable := slices.ContainsFunc(p.Sources, func(s *sourcebind.Source) bool { return s.Table })
 	if !p.Changes && !readsTable {
@@ -81,8 +81,7 @@ func (p *Plan) canRetract(old *Plan) bool {
 		!slices.ContainsFunc(p.rescaledColumns(old), changesResults)
 }
 
-// rescaledColumns returns the types of the numeric columns that a statement reads with other decimal places than an old
-// plan did.
+// rescaledColumns returns the types of the numeric columns whose scale differs from that in old.
 func (p *Plan) rescaledColumns(old *Plan) (types []sqltype.Type) {
 	for i := range p.Sources {
 		s := p.Sources[i]
