@@ -38,7 +38,9 @@ func (s *stage) recordAttribute(path codecs.Path) int {
 	// This needs an ID of its own, because the column at path is missing if an input stage has "select".
 	id := from.record.Field(codecs.MemberPath("(record)").Concat(path))
 	if _, placed := from.columns.placed[id]; !placed {
-		from.columns.placed[id] = from.take(path, func(_ int, o *stageOutput) int { return o.passColumn(o.recordAttribute(path)) })
+		from.columns.placed[id] = from.take(path, func(_ int, o *stageOutput) int {
+			return o.passColumn(o.recordAttribute(path))
+		})
 	}
 	return s.columns.of(id)
 }

@@ -151,7 +151,8 @@ func (p *Plan) keepIntegerSums() {
 			return
 		}
 		n := s.statefulNode(of)
-		at := slices.IndexFunc(p.stored, func(stored statecompat.StatefulNode) bool { return n.Accepts(stored, p.StaticTypes) })
+		accepts := func(stored statecompat.StatefulNode) bool { return n.Accepts(stored, p.StaticTypes) }
+		at := slices.IndexFunc(p.stored, accepts)
 		i := slices.Index(n.Columns, column)
 		if at >= 0 && i >= 0 && strings.Contains(column, a.Fn) && !strings.Contains(p.stored[at].Columns[i], a.Fn) {
 			a.Fn, p.keepsSums = "sum", true

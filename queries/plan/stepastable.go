@@ -29,7 +29,8 @@ func (s *sourceStep) layOutAsTable() (rest []*relation.Node) {
 		at--
 		s.steps = append(s.steps, filterSteps(chain[at], s.columns, s.number)...)
 	}
-	s.steps = append(s.steps, &asTable{source: s, kept: s.columnsUsedLater(), serial: s.columns.define(serial, serial.Name)})
+	t := &asTable{source: s, kept: s.columnsUsedLater(), serial: s.columns.define(serial, serial.Name)}
+	s.steps = append(s.steps, t)
 	return chain[:at]
 }
 

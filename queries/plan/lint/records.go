@@ -111,7 +111,8 @@ func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []lo
 
 // ExpectsKinds reports whether CheckValueKinds can return warnings.
 func (l *Linter) ExpectsKinds() bool {
-	return slices.ContainsFunc(l.Query.All, func(q *lower.Query) bool { return q.Join != nil || q.Expected.ArrayCalls != nil })
+	expects := func(q *lower.Query) bool { return q.Join != nil || q.Expected.ArrayCalls != nil }
+	return slices.ContainsFunc(l.Query.All, expects)
 }
 
 // CheckValueKinds warns about unexpected kinds of values in the newest records. Unless settled is true, later records

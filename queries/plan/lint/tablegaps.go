@@ -28,7 +28,9 @@ func gapWarnings(gaps []sample.TableGap) (warnings spec.Warnings) {
 
 // tableGaps compares the event times of both sides in each join of a stream with a table. isNew means that the query
 // has not read any records yet.
-func (l *Linter) tableGaps(ctx context.Context, records func(string) []log.Record, isNew bool) (gaps []sample.TableGap) {
+func (l *Linter) tableGaps(
+	ctx context.Context, records func(string) []log.Record, isNew bool,
+) (gaps []sample.TableGap) {
 	for _, s := range l.Stages {
 		for _, right := range s.Sources {
 			if right.TTLMs == 0 || right.Source != nil && right.Static {

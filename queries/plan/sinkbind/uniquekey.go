@@ -133,8 +133,8 @@ func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
 		return false
 	}
-	b.Notices = append(b.Notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in the `+
-		`sink, and replace or delete each other there: give the value another name in "as", and run %s`,
+	b.Notices = append(b.Notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in `+
+		`the sink, and replace or delete each other there: give the value another name in "as", and run %s`,
 		part.Name, howto.RebuildQuery.For(b.query.Name)))
 	return true
 }

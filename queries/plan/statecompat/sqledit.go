@@ -29,16 +29,19 @@ func (p *Plan) TablesDiffer(other *Plan) bool {
 		return false
 	}
 	retyped := func(s *sourcebind.Source) bool { // different size estimates may have reordered the sources
-		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool { return o.Topic == s.Topic && sameColumnTypes(s, o) })
+		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool {
+			return o.Topic == s.Topic && sameColumnTypes(s, o)
+		})
 	}
 	return !slices.Equal(a.Columns, b.Columns) || !p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) ||
 		slices.ContainsFunc(p.Sources, retyped)
 }
 
 func (p *Plan) readsSameTables(other *Plan) bool {
-	return p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, func(a, b *sourcebind.Source) bool {
+	same := func(a, b *sourcebind.Source) bool {
 		return a.Topic == b.Topic && a.Table == b.Table && sameColumnTypes(a, b)
-	})
+	}
+	return p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, same)
 }
 
 // sameColumnTypes reports whether the columns that a reads have the same SQL types in b.
@@ -58,7 +61,9 @@ func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 				list = append(list, s.Steps...)
 			}
 		}
-		return slices.DeleteFunc(list, func(n explain.Node) bool { return n.Kind == "source" || slices.Contains(except, n.ID) })
+		return slices.DeleteFunc(list, func(n explain.Node) bool {
+			return n.Kind == "source" || slices.Contains(except, n.ID)
+		})
 	}
 	return reflect.DeepEqual(nodes(p), nodes(other))
 }
