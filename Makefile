@@ -67,7 +67,7 @@ SMALL_MACHINE = $(filter 1 2,$(shell nproc 2>/dev/null))
 PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 
 # These packages take longest, so they start first.
-SLOW_PACKAGES = ./tests/sim ./tests/protocols ./cmd/leat ./tests/torture ./connectors/sources/postgres ./tests/...
+SLOW_PACKAGES = ./tests/sim ./tests/protocols ./tests/commands ./tests/torture ./connectors/sources/postgres ./tests/...
 
 # make test runs only a selection in these packages, see internal/testenv/slow.go. make drills runs all their tests.
 DRILLED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Slow|Count|Stride)\b' .)))
@@ -158,7 +158,7 @@ simulate: ## the tests of tests/sim, with RUNS=100 runs of random workloads unde
 
 .PHONY: kills
 kills: ## kill a lone node under load, ROUNDS=6 times and for SECONDS=60
-	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./cmd/leat -run Faults $(LONG_RUN)
+	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./tests/commands -run Faults $(LONG_RUN)
 
 # Release 0.6, from which a test upgrades a cluster.
 LAST_RELEASE = b79a355e

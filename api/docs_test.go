@@ -20,7 +20,7 @@ func TestHTTPDocExamples(t *testing.T) {
 	t.Parallel()
 	pages := []string{"http", "http/topics", "http/consume", "http/kv", "http/queries", "http/sql", "http/one-time",
 		"http/cluster"}
-	docExamples(t, pages, 25, func(r *route) bool { // the tests of cmd/leat run the page about definitions
+	docExamples(t, pages, 25, func(r *route) bool { // the tests of tests/commands run the page about definitions
 		return !schemas.Owns(r.path) && !aboutSources(r) && r.path != "/definitions"
 	})
 }

@@ -389,7 +389,7 @@ func (f *fakeQueries) DeadLetters(_ string, offset log.Offset, _ int) (results.R
 	return results.Rows{Rows: []json.RawMessage{json.RawMessage(row)}, Next: offset + 1}, nil
 }
 
-// The fake queries leave out no rows and declare no tables. The tests of cmd/leat check both with a real node.
+// The fake queries leave out no rows and declare no tables. The tests of tests/commands check both with a real node.
 
 func (f *fakeQueries) Caveats(string) []monitor.Caveat { return nil }
 

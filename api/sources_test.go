@@ -156,7 +156,7 @@ func TestPasswordInASpecIsNeitherAnsweredNorLogged(t *testing.T) {
 	}
 }
 
-// The examples of that page need a database; TestSourcePage in cmd/leat runs them.
+// The examples of that page need a database; TestSourcePage in tests/commands runs them.
 func TestSourcePageMentionsAllRoutes(t *testing.T) {
 	t.Parallel()
 	page, err := os.ReadFile("../docs/sources.md")

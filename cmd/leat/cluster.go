@@ -38,8 +38,7 @@ queries to the new shards. Afterwards, each shard has the number of replicas tha
 serve --replicas".
 
 "leat cluster status" shows the progress. It is safe to repeat the command. Needs the scope admin.`,
-		Example:     "  leat cluster balance",
-		Annotations: map[string]string{clusterAnnotation: "yes"},
+		Example: "  leat cluster balance",
 		RunE: s.asking(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			body, err := post(cmd.Context(), c, "/cluster/balance", map[string]any{})
 			return s.answer(body, err, func(w io.Writer) error {

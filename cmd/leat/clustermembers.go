@@ -26,9 +26,6 @@ func newClusterMembers(s *session) *cobra.Command {
 	return commandGroup("members", "List, add and remove the members of the cluster", add, list, remove)
 }
 
-// clusterAnnotation marks commands that a single node without a cluster refuses.
-const clusterAnnotation = "cluster"
-
 func newMembersList(s *session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "list",
@@ -56,9 +53,8 @@ func newMembersAdd(s *session) *cobra.Command {
 	var raft, address string
 	var priority int
 	cmd := &cobra.Command{
-		Annotations: map[string]string{clusterAnnotation: "yes"},
-		Use:         "add NODE --raft-address HOST:PORT",
-		Short:       "Add a node to the cluster",
+		Use:   "add NODE --raft-address HOST:PORT",
+		Short: "Add a node to the cluster",
 		Long: `Add a node to the cluster. Then start it with an empty data directory:
 
   leat serve --node-id NODE --join URL
@@ -86,9 +82,8 @@ member once it has caught up. It is safe to repeat the command. Needs the scope 
 
 func newMembersRemove(s *session) *cobra.Command {
 	return &cobra.Command{
-		Annotations: map[string]string{clusterAnnotation: "yes"},
-		Use:         "remove NODE",
-		Short:       "Remove a node from the cluster",
+		Use:   "remove NODE",
+		Short: "Remove a node from the cluster",
 		Long: `Remove a node from the cluster, whether it is running or not. Other nodes take over its shards, and
 then the node exits and disappears from "leat cluster members list". Its data directory cannot be
 used again. It is safe to repeat the command. Needs the scope admin.`,
@@ -114,9 +109,8 @@ func (s *session) answerMember(body []byte, err error) error {
 func newClusterRejoin(s *session) *cobra.Command {
 	var dir, node string
 	cmd := &cobra.Command{
-		Annotations: map[string]string{clusterAnnotation: "yes"},
-		Use:         "rejoin --node-id NODE --server URL",
-		Short:       "Let a node that has lost its data join the cluster again",
+		Use:   "rejoin --node-id NODE --server URL",
+		Short: "Let a node that has lost its data join the cluster again",
 		Long: `Let a node join its cluster again after its data directory was lost or damaged. Use this when the
 node reports identity_lost, log_truncated, raft_log_corrupt or corrupt.
 

@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"flag"
 	"fmt"
 	"os"
 	"regexp"
@@ -13,6 +14,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 )
+
+var update = flag.Bool("update", false, "rewrite docs/cli.md")
 
 // TestManual holds docs/cli.md to the commands; -update writes it anew.
 func TestManual(t *testing.T) {

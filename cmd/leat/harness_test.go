@@ -10,21 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/tests/nodetest"
-)
-
-func TestMain(m *testing.M) {
-	if os.Getenv(nodetest.ExecVariable) != "" {
-		main()
-	}
-	nodetest.Main(m)
-}
-
-// The nodes of these tests are processes of the test binary, so they have the race detector if the tests have it.
-var (
-	start      = nodetest.TestBinary.Start
-	launch     = nodetest.TestBinary.Launch
-	launchWith = nodetest.TestBinary.LaunchWith
+	"github.com/spf13/cobra"
 )
 
 // outcome is what a command line came to.
@@ -55,12 +41,23 @@ func refusal(status int, body []byte) error {
 	return err
 }
 
-// tool makes a directory in which a program has the name leat.
-func tool(t testing.TB, program nodetest.Program) string {
+func write(t *testing.T, name, text string) string {
 	t.Helper()
-	dir := t.TempDir()
-	if err := os.Symlink(program.MustPath(t), filepath.Join(dir, "leat")); err != nil {
+	path := filepath.Join(t.TempDir(), name)
+	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	return dir
+	return path
+}
+
+// commands lists every command that does something.
+func commands(root *cobra.Command) []*cobra.Command {
+	var found []*cobra.Command
+	for pending := []*cobra.Command{root}; len(pending) > 0; pending = pending[1:] {
+		pending = append(pending, pending[0].Commands()...)
+		if !pending[0].HasSubCommands() && pending[0].Name() != "help" {
+			found = append(found, pending[0])
+		}
+	}
+	return found
 }

@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"leat/client"
-	"leat/tests/nodetest"
 )
 
 func TestFlagsChangeTheTablesOfASource(t *testing.T) {
@@ -64,7 +63,12 @@ func TestKindOfAConnection(t *testing.T) {
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			fmt.Fprintf(w, `{"ok":true,"connections":[%s]}`, c.connections)
 		}))
-		got, err := connectionKind(t.Context(), nodetest.Dial(t, node.URL).Client, c.name, c.flag)
+		caller, err := newClient(node.URL, "", nil, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		got, err := connectionKind(t.Context(), caller, c.name, c.flag)
+		caller.Close()
 		node.Close()
 		if got != c.want || (err == nil) != (c.want != "") {
 			t.Errorf("%+v gives %q, %v", c, got, err)

@@ -79,7 +79,7 @@ func TestOneDoorPerDependency(t *testing.T) {
 				}
 				inside := func(door string) bool { return s.pkg == door || strings.HasPrefix(s.pkg, door+"/") }
 				through := slices.ContainsFunc(strings.Fields(door), inside) || s.test && strings.Contains(door, "(tests)") ||
-					s.test && within(s.pkg, "cmd/leat tests/protocols") || // these tests are clients
+					s.test && within(s.pkg, "tests/commands tests/protocols") || // these tests are clients
 					s.pkg == benchDoor && prefix == "github.com/gofiber/fiber"
 				if !through {
 					t.Errorf("%s: %s is imported by %s only", s.path, prefix, door)

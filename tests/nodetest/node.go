@@ -39,7 +39,7 @@ func (p Program) LaunchWith(t testing.TB, dir string, environment []string, args
 	cmd := exec.Command(p.MustPath(t), append([]string{"serve", "--port", "0", "--data-dir", dir}, args...)...)
 	// Cleanups run in reverse order, so the node is killed before watchRaces looks for reports.
 	own := []string{watchRaces(t), "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "RF_HA_ENABLED="}
-	cmd.Env = slices.Concat(os.Environ(), p.environment, own, environment)
+	cmd.Env = slices.Concat(os.Environ(), own, environment)
 	return &Node{Process: testenv.Start(t, cmd)}
 }
 

@@ -15,13 +15,9 @@ import (
 	"leat/internal/testenv"
 )
 
-// ExecVariable is set in the environment of a test binary that has to run as leat.
-const ExecVariable = "LEAT_TEST_EXEC"
-
 // Program is a build of leat. One that has to be compiled is compiled when a test first uses it, once for each process.
 type Program struct {
-	path        func() (string, error)
-	environment []string
+	path func() (string, error)
 }
 
 var (
@@ -31,9 +27,6 @@ var (
 	Released = Program{path: releasedPath}
 	// Tested has the race detector if the tests have it. Otherwise it is the same as Released.
 	Tested = Program{path: testedPath}
-	// TestBinary is the running test binary. Its TestMain has to call the program's main if ExecVariable is set, so only
-	// the tests of cmd/leat can use it.
-	TestBinary = Program{path: os.Executable, environment: []string{ExecVariable + "=1"}}
 )
 
 // Path returns the path of the executable.
@@ -55,7 +48,7 @@ func (p Program) Command(ctx context.Context, t testing.TB, args ...string) *exe
 	t.Helper()
 	cmd := exec.CommandContext(ctx, p.MustPath(t), args...)
 	// By default, a program with the race detector sleeps for a second before it exits.
-	cmd.Env = append([]string{watchRaces(t) + " atexit_sleep_ms=0"}, p.environment...)
+	cmd.Env = []string{watchRaces(t) + " atexit_sleep_ms=0"}
 	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGTERM) }
 	cmd.WaitDelay = testenv.Patience
 	return cmd

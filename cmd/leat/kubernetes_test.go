@@ -1,0 +1,76 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"go.yaml.in/yaml/v3"
+
+	"leat/cmd/server"
+)
+
+// manifest is what the test reads of the Kubernetes manifests.
+type manifest struct {
+	Kind     string
+	Metadata struct{ Name, Namespace string }
+	Spec     struct {
+		Replicas    int
+		ServiceName string `yaml:"serviceName"`
+		Template    struct {
+			Spec struct {
+				Containers []struct {
+					Env []struct{ Name, Value string }
+				}
+			}
+		}
+	}
+}
+
+// TestKubernetesManifests: the node knows each variable, and each pod is in the list of nodes
+// under the name that Kubernetes gives it.
+func TestKubernetesManifests(t *testing.T) {
+	t.Parallel()
+	file, err := os.Open("../../deploy/kubernetes.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer file.Close()
+	known := configKeys(newRoot(&session{shell: osShell()}))
+	documents := yaml.NewDecoder(file)
+	for {
+		var m manifest
+		if err := documents.Decode(&m); err != nil {
+			t.Fatalf("there is no stateful set: %v", err)
+		}
+		if m.Kind != "StatefulSet" {
+			continue
+		}
+		var want, got []string
+		for i := range m.Spec.Replicas {
+			pod := fmt.Sprintf("%s-%d", m.Metadata.Name, i)
+			want = append(want, fmt.Sprintf("%s %s.%s.%s.svc.cluster.local", pod, pod, m.Spec.ServiceName, m.Metadata.Namespace))
+		}
+		for _, variable := range m.Spec.Template.Spec.Containers[0].Env {
+			if !slices.Contains(known, strings.ToLower(strings.TrimPrefix(variable.Name, "LEAT_"))) {
+				t.Errorf("%s is no setting", variable.Name)
+			}
+			if variable.Name != "LEAT_NODES" {
+				continue
+			}
+			nodes, err := server.ParseNodes(variable.Value)
+			if err != nil {
+				t.Fatal(err)
+			}
+			for _, node := range nodes {
+				got = append(got, node.ID+" "+node.Host)
+			}
+		}
+		if len(want) != 3 || !slices.Equal(got, want) {
+			t.Errorf("the nodes are %q, the pods %q", got, want)
+		}
+		return
+	}
+}

@@ -1,0 +1,233 @@
+package commands
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"leat/client"
+	"leat/internal/testenv"
+	"leat/tests/nodetest"
+)
+
+// desk is a node, and a folder for the files of commands.
+type desk struct {
+	*testing.T
+	url, dir string
+}
+
+func newDesk(t *testing.T, flags ...string) desk {
+	return desk{t, start(t, t.TempDir(), flags...).URL, t.TempDir()}
+}
+
+func (d desk) try(stdin string, args ...string) outcome {
+	return leat(d.T, stdin, map[string]string{"LEAT_SERVER": d.url}, args...)
+}
+
+// do runs a command that has to succeed. Its words are separated by spaces; more are added as they are.
+func (d desk) do(stdin, command string, more ...string) outcome {
+	d.Helper()
+	got := d.try(stdin, append(strings.Fields(command), more...)...)
+	if got.exit != exitOK {
+		d.Fatalf("leat %s %q: %+v", command, more, got)
+	}
+	return got
+}
+
+// await waits until a query has written a number of rows.
+func (d desk) await(query string, rows int64) {
+	d.Helper()
+	queries := nodetest.Dial(d, d.url).Queries()
+	testenv.Succeeds(d, "the rows of "+query, func() error {
+		q, err := queries.Get(d.Context(), query)
+		if err == nil && q.Rows.Out != rows {
+			err = fmt.Errorf("it has written %d of %d", q.Rows.Out, rows)
+		}
+		return err
+	})
+}
+
+// present returns the sorted values of the member n in the rows of a file. If they are marked, it applies the changes.
+func (d desk) present(file string) string {
+	d.Helper()
+	latest := map[any]any{}
+	for i, line := range strings.Fields(d.do(`{"name":"r","source":{"topic":"t"}}`, "query run - --input", file).out) {
+		var row map[string]any
+		if err := json.Unmarshal([]byte(line), &row); err != nil {
+			d.Fatal(err)
+		}
+		switch row["_op"] {
+		case "delete":
+			delete(latest, row["_key"])
+		case "upsert":
+			latest[row["_key"]] = row["n"]
+		default:
+			latest[i] = row["n"]
+		}
+	}
+	var values []string
+	for _, n := range latest {
+		values = append(values, fmt.Sprint(n))
+	}
+	slices.Sort(values)
+	return strings.Join(values, " ")
+}
+
+// TestExportsOfChangingRows: every file has the present rows, or changes from which they follow.
+func TestExportsOfChangingRows(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	d := newDesk(t)
+	const (
+		table  = `"source":{"topic":"in","table":{"key":"id"}},"filter":"n > 0"`
+		stream = `"source":{"topic":"in","event_time":"t"},"emit":"changes","aggregate":{"n":"sum(n)"}`
+		first  = `{"id":1,"n":40,"t":1,"_op":"mine"}` + "\n" + `{"id":2,"n":5,"t":2}` + "\n"
+		second = `{"id":1,"n":39,"t":3}` + "\n" + `{"id":2,"n":0,"t":4}` + "\n"
+	)
+	cases := []struct {
+		name, members string
+		rows          [2]int64 // written after the first and the second records
+		want          string
+	}{
+		{"whole", table, [2]int64{2, 4}, "39"},
+		{"keyless", table + `,"select":{"n":"n"}`, [2]int64{2, 4}, "39"},
+		{"grouped", table + `,"group_by":["id"],"aggregate":{"n":"sum(n)"}`, [2]int64{2, 4}, "39"},
+		{"running", stream + `,"max_disk_bytes":"1GiB"`, [2]int64{1, 2}, "84"},
+		{"windows", stream + `,"window":{"tumbling":"1h"}`, [2]int64{1, 2}, "84"},
+	}
+	d.do("", "topic create in --partitions 1")
+	for round, records := range []string{first, second} {
+		d.do(records, "produce in -f -")
+		for _, c := range cases {
+			d.do(`{"name":"`+c.name+`",`+c.members+"}", "query create -f -")
+			d.await(c.name, c.rows[round])
+		}
+	}
+	input := filepath.Join(d.dir, "in.ndjson")
+	if err := os.WriteFile(input, []byte(first+second), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range cases {
+		for _, kind := range []string{"ndjson", "csv", "tsv", "avro", "parquet"} {
+			file := filepath.Join(d.dir, "out."+kind)
+			commands := []string{"results " + c.name, "view " + c.name}
+			if kind != "avro" { // a run needs rows of known types for that
+				commands = append(commands, "run - --input "+input)
+			}
+			for _, command := range commands {
+				got := d.do(`{"name":"q",`+c.members+"}", "query "+command+" --to", file)
+				warns := strings.Contains(got.err, "leat query view "+c.name+" --to")
+				if rows := d.present(file); rows != c.want || warns != strings.HasPrefix(command, "results") {
+					t.Errorf("%s of %s to %s: got %q, want %q; it says %q", command, c.name, kind, rows, c.want, got.err)
+				}
+			}
+		}
+	}
+
+	for _, format := range []string{"table", "json"} {
+		if got := d.do("", "query results whole -o", format); !strings.Contains(got.out+got.err, "changes") {
+			t.Errorf("the printed results do not say that they are changes: %+v", got)
+		}
+	}
+
+	file := filepath.Join(d.dir, "out.csv")
+	d.do("", "topic create stock --partitions 1 --compact")
+	d.do("", `produce stock {"n":1} --key a`)
+	for topic, warns := range map[string]bool{"stock": true, "in": false} {
+		if got := d.do("", "consume "+topic+" --to", file); strings.Contains(got.err, `"table": true`) != warns {
+			t.Errorf("consume %s: %+v", topic, got)
+		}
+	}
+}
+
+// TestViewsExplainThemselves: a view says why it is empty, and when its filter cannot select what was meant.
+func TestViewsExplainThemselves(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	d := newDesk(t)
+	d.do("", "topic create in --partitions 1")
+	d.do(`{"at":"2024-03-05T10:00:00Z","city":"York"}`+"\n"+`{"at":"2024-03-05T10:05:00Z","city":"York"}`, "produce in -f -")
+	const counts = `"source":{"topic":"in","event_time":"at"},"aggregate":{"n":"count()"}`
+	d.do(`{"name":"total",`+counts+`,"max_disk_bytes":"1GiB"}`, "query create -f -")
+	d.do(`{"name":"groups",`+counts+`,"group_by":["city"],"max_disk_bytes":"1GiB"}`, "query create -f -")
+	d.do(`{"name":"q",`+counts+`,"group_by":["city"],"window":{"tumbling":"1m"}}`, "query create -f -")
+	d.await("q", 1)
+	c := nodetest.Dial(t, d.url)
+	c.AwaitRows(t, "total", 2)
+	c.AwaitRows(t, "groups", 2)
+	to := "--to " + filepath.Join(d.dir, "out.csv")
+	for _, command := range []string{"total", "total -o json", "groups", "groups -o json", "groups --key York", "total " + to} {
+		if got := d.try("", strings.Fields("query view "+command)...); !strings.Contains(got.out+got.err, "to the query with") {
+			t.Errorf("view %s does not say that emit is missing: %+v", command, got)
+		}
+	}
+	if got := d.try("", "query", "view", "q", "--key", "Hull"); !strings.Contains(got.err, "no row for that key") {
+		t.Errorf("another key: %+v", got)
+	}
+
+	for _, f := range []struct {
+		filter, warning string
+		found           bool
+	}{
+		{`window_start >= "2024-03-01T00:00:00Z"`, "", true},
+		{`"2024-03-05T11:01:00+01:00" == window_end`, "", true},
+		{`window_start in ["2024-03-05T10:00:00Z"]`, "", true},
+		{`window_start < "2024-03-01T00:00:00Z"`, "", false},
+		{`window_start >= "2024-03-01"`, "no time zone", false},
+		{`n == "1"`, "is never true", false},
+		{`n in ["1"]`, "is never true", false},
+		{`city > 5`, "the filter fails", false},
+	} {
+		for _, how := range []string{"", "--format csv", "--format ndjson", "--format prometheus", to} {
+			got := d.do("", "query view q "+how+" --filter", f.filter)
+			found := strings.Contains(got.out, "York") || strings.HasPrefix(got.out, "1 row")
+			if found != f.found || !strings.Contains(got.err, f.warning) || (got.err == "") != (f.warning == "") {
+				t.Errorf("%s with %s: %+v", f.filter, how, got)
+			}
+		}
+		changes, err := c.Queries().FollowView(t.Context(), "q", client.ViewOrder{Filter: f.filter}, "")
+		if err != nil {
+			t.Fatal(err)
+		}
+		reset, err := changes.Next()
+		changes.Close()
+		if err != nil || (reset.Warnings == nil) != (f.warning == "") {
+			t.Errorf("%s, followed: %+v, %v", f.filter, reset, err)
+		}
+	}
+	for _, call := range []string{"records", "search"} {
+		body, err := c.Get(t.Context(), "/broker/topics/in/"+call, url.Values{"filter": {"city > 5"}})
+		if !strings.Contains(string(body), "the filter fails") {
+			t.Errorf("%s: %s, %v", call, body, err)
+		}
+	}
+}
+
+// TestDoctorOfBackups: the doctor names the error of a failing backup, and is content once the cause is removed.
+func TestDoctorOfBackups(t *testing.T) {
+	t.Parallel()
+	folder := filepath.Join(t.TempDir(), "backups")
+	if err := os.WriteFile(folder, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d := newDesk(t, "--backup-to", filepath.Join(folder, "leat"), "--backup-every", "1s")
+	says := func(pattern string) {
+		testenv.Succeeds(t, pattern, func() error {
+			if got := d.try("", "doctor", "--data-dir", d.dir); !regexp.MustCompile(pattern).MatchString(got.out) {
+				return fmt.Errorf("%+v", got)
+			}
+			return nil
+		})
+	}
+	says(`warn +backups .* fail.*not a directory`)
+	if err := os.Remove(folder); err != nil {
+		t.Fatal(err)
+	}
+	says(`ok +backups +the newest backup is`)
+}

@@ -1,0 +1,140 @@
+package commands
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"leat/internal/testenv"
+	"leat/tests/nodetest"
+)
+
+// sameRows reports whether two texts have the same rows in any order. A null is the same as a missing member, and the
+// members that a sink adds do not count.
+func sameRows(a, b string) bool {
+	normal := func(text string) (rows []string) {
+		for line := range strings.Lines(text) {
+			var row map[string]any
+			_ = json.Unmarshal([]byte(line), &row) // other lines equal no row
+			for name, value := range row {
+				if value == nil || strings.HasPrefix(name, "_") && name != "_rest" {
+					delete(row, name)
+				}
+			}
+			rows = append(rows, fmt.Sprintf("%#v", row))
+		}
+		slices.Sort(rows)
+		return rows
+	}
+	return slices.Equal(normal(a), normal(b))
+}
+
+func TestArchiveIsReadBack(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	dir := t.TempDir()
+	node := start(t, filepath.Join(dir, "data"), "--files", "lake="+dir)
+	c := nodetest.Dial(t, node.URL)
+	must := func(stdin string, args ...string) string {
+		t.Helper()
+		got := leat(t, stdin, map[string]string{"LEAT_SERVER": node.URL}, args...)
+		if got.exit != exitOK {
+			t.Fatalf("%v: %+v", args, got)
+		}
+		return got.out
+	}
+	long := strings.Repeat("long ", 60)
+	present := `{"id":1,"city":"Hull","year":2021,"note":"123"}` + "\n" + `{"id":3,"city":"","year":2020,"note":""}` + "\n" +
+		`{"id":4,"city":"../a b%","year":null,"note":"=1\r\n\"x\""}` + "\n" + `{"id":5,"city":"NULL","year":2020,"note":null}` + "\n" +
+		`{"id":6,"city":"` + long + `","year":2020,"note":"NA"}` + "\n"
+	// Row 1 moves to another folder and back, within one batch.
+	changes := `{"id":1,"city":"Hull","year":2021,"note":"a"}` + "\n" + `{"id":1,"city":"York","year":2020,"note":"b"}` + "\n" +
+		`{"id":2,"city":"York","year":2020,"note":"c"}` + "\n" + present
+	withZip := strings.NewReplacer(`"year"`, `"zip":"7","year"`) // the folder zip=7 does not tell that this is a text
+	present, changes = withZip.Replace(present), withZip.Replace(changes)
+	const deletion, late = `{"id":2,"__deleted":"true"}` + "\n", `{"id":7.5,"city":"York","zip":8,"year":2020,"more":true}` + "\n"
+	must("", "topic", "create", "in", "--partitions", "1")
+	must(changes+deletion, "produce", "in", "-f", "-")
+	sinks := map[string]string{
+		"parquet": `"compression":"zstd"`, "ndjson": `"format":"ndjson"`, "csv": `"format":"csv"`,
+		"ndjson.zst": `"format":"ndjson","compression":"zstd"`, "csv.gz": `"format":"csv","compression":"gzip"`,
+	}
+	for name, format := range sinks {
+		for prefix, table := range map[string]string{"stream_": "", "table_": `,"table":{"key":"id"}`} {
+			c.MustStart(t, fmt.Appendf(nil, `{"name":%q,"source":{"topic":"in"%s},"sink":{"files":"lake",%s,"every":"10ms",`+
+				`"partition_by":["city","year","zip"]}}`, prefix+name, table, format))
+		}
+	}
+	spec := filepath.Join(dir, "spec.json")
+	await := func(source, input, want string) {
+		t.Helper()
+		if err := os.WriteFile(spec, []byte(`{"name":"r","source":{"topic":"t"`+source+`}}`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		testenv.Succeeds(t, input+" has the rows", func() error {
+			if got := leat(t, "", nil, "query", "run", spec, "--input", input); !sameRows(got.out, want) {
+				return fmt.Errorf("%+v", got)
+			}
+			return nil
+		})
+	}
+	const asTable = `,"table":{"key":"id"}`
+	for name := range sinks {
+		await("", filepath.Join(dir, "stream_"+name), changes+deletion)
+		await(asTable, filepath.Join(dir, "table_"+name), present)
+	}
+	// These changes come after the columns have been chosen.
+	must(strings.Replace(changes, `"id":2`, `"id":8`, 1)+late+`{"id":8,"__deleted":"true"}`, "produce", "in", "-f", "-")
+	for name := range sinks {
+		table := filepath.Join(dir, "table_"+name)
+		await(asTable, filepath.Join(table, "**", "*."+name), present+late)
+		must("", "produce", "copy_"+name, "-f", table, "--partition", "0")
+		records := filepath.Join(dir, "copy_"+name+".ndjson")
+		must("", "consume", "copy_"+name, "--limit", "0", "--to", records)
+		await(asTable, records, present+late)
+	}
+}
+
+func TestFoldersThatAreNotAllTheirFiles(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for _, name := range []string{"spec.json", "plain/a.json", "linked/a.json", "broken/a.json", "delta/a.json",
+		"delta/_delta_log/0.json", "hudi/a.json", "hudi/.hoodie/hoodie.properties"} {
+		file := filepath.Join(dir, name)
+		if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o700),
+			os.WriteFile(file, []byte(`{"name":"r","source":{"topic":"t"}}`), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for link, to := range map[string]string{"linked/more": "../plain", "broken/b.json": "gone", "plain/b.json": "a.json"} {
+		if err := os.Symlink(to, filepath.Join(dir, link)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, c := range []struct {
+		input   string
+		rows    int
+		warning string
+	}{
+		{"plain", 2, ""},
+		{"linked", 1, "linked/more"},
+		{"linked/**/*.json", 1, "linked/more"},
+		{"linked/*.json", 1, ""},
+		{"linked/more", 2, ""},
+		{"broken", 1, "broken/b.json"},
+		{"broken/*.json", 1, "broken/b.json"},
+		{"delta", 1, "Delta Lake"},
+		{"hudi", 1, "Hudi"},
+	} {
+		got := leat(t, "", nil, "query", "run", filepath.Join(dir, "spec.json"), "--input", filepath.Join(dir, c.input))
+		if strings.Count(got.out, "\n") != c.rows || strings.Contains(got.err, "warning:") != (c.warning != "") ||
+			!strings.Contains(got.err, c.warning) {
+			t.Errorf("%s gives %+v, want %d rows and the warning %q", c.input, got, c.rows, c.warning)
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package commands
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"leat/internal/testenv"
+)
+
+const sixCallsHeading = "Join Avro with Protobuf"
+
+// readmeSection returns the text below a third-level heading of README.md.
+func readmeSection(t *testing.T, heading string) string {
+	t.Helper()
+	_, rest, _ := strings.Cut(readPage(t, "../README.md"), "\n### "+heading+"\n")
+	section, _, _ := strings.Cut(rest, "\n#")
+	if !strings.Contains(section, "```console\n") {
+		t.Fatalf("the README has no commands under %q", heading)
+	}
+	return section
+}
+
+// copyReadmeFiles gives the directory the files of the folder in which the README's commands run.
+func (w *workplace) copyReadmeFiles(t *testing.T) {
+	t.Helper()
+	testenv.Tool(t, "curl")
+	if err := os.CopyFS(w.dir, os.DirFS("../../examples/first")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// followReadme runs the commands of README.md that need no Postgres, and compares their output.
+func (w *workplace) followReadme(t *testing.T, kafkaPort string) {
+	t.Helper()
+	w.copyReadmeFiles(t)
+	withCurl, _, _ := strings.Cut(readPage(t, "../README.md"), "\n### Kafka\n")
+	if _, commands := w.follow(t, withCurl, func(b block) { t.Errorf("nothing checks this block:\n%s", b.text) }); commands < 16 {
+		t.Errorf("the README has only %d commands", commands)
+	}
+	t.Run("Kafka", func(t *testing.T) {
+		testenv.Tool(t, "kcat")
+		w.follow(t, strings.ReplaceAll(readmeSection(t, "Kafka"), "9092", kafkaPort), nil)
+	})
+}
+
+// TestSixCalls runs the first calls of the README on fresh nodes with default settings. In a cluster, each call goes to
+// another node than the one before, and over all subtests to every node. Curl follows no redirects.
+func TestSixCalls(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	calls := shownCalls(blocksOf(readmeSection(t, sixCallsHeading))[0].text)
+	const row = `{"item":"lamp","cents":1900}`
+	if len(calls) != 6 || !strings.Contains(calls[5].output, row) {
+		t.Fatalf("the README has the calls %q", calls)
+	}
+	run := func(t *testing.T, w *workplace, urls ...string) {
+		w.copyReadmeFiles(t)
+		for i, call := range calls {
+			w.url = urls[i%len(urls)]
+			w.shows(t, call.command, call.output)
+		}
+		for _, w.url = range urls {
+			for _, once := range []string{
+				strings.Replace(calls[4].command, "/queries", "/queries/run", 1),
+				`curl localhost:1109/queries/run -d '{"source":{"query":"paid"}}'`,
+			} {
+				w.shows(t, once+` | sed 's/,"counts".*//'`, `{"ok":true,"rows":[`+row+`]`)
+			}
+		}
+	}
+	t.Run("one node", func(t *testing.T) {
+		w := newWorkplace(t)
+		run(t, w, w.url)
+	})
+	for _, order := range [][]string{{"a", "b", "c"}, {"b", "c", "a"}, {"c", "a", "b"}} {
+		t.Run("three nodes from "+order[0], func(t *testing.T) {
+			m := startMembers(t)
+			run(t, m.workplace, m.url[order[0]], m.url[order[1]], m.url[order[2]])
+		})
+	}
+}

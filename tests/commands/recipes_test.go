@@ -1,0 +1,55 @@
+package commands
+
+import (
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"leat/internal/testenv"
+)
+
+// TestRecipes runs the commands of all recipes on one node, and checks that the spec and the SQL show the same rows.
+func TestRecipes(t *testing.T) {
+	testenv.Slow(t)
+	t.Parallel()
+	pages, err := filepath.Glob(filepath.Join(manualPages, "recipes", "[a-z]*.md"))
+	if err != nil || len(pages) < 7 {
+		t.Fatalf("the recipes are %v, %v", pages, err)
+	}
+	testenv.Tool(t, "curl")
+	w := newWorkplace(t)
+	for _, path := range pages {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			page := readPage(t, filepath.Join("recipes", filepath.Base(path)))
+			w.follow(t, page, func(b block) { t.Errorf("nothing checks this block:\n%s", b.text) })
+			_, rest, _ := strings.Cut(page, "\n## Spec\n")
+			spec, sql, _ := strings.Cut(rest, "\n## SQL\n")
+			if rows := firstTable(spec); rows == "" || rows != firstTable(sql) {
+				t.Errorf("the spec shows %q, and the SQL %q", rows, firstTable(sql))
+			}
+		})
+	}
+	w.needsNoHand(t)
+}
+
+var (
+	csvOutput  = regexp.MustCompile(`^\w+(,\w+)+\n`)
+	runRows    = regexp.MustCompile(`"rows":\[\{(.*?)\}\]`)
+	memberName = regexp.MustCompile(`"(\w+)":`)
+)
+
+// firstTable returns the first rows that the commands of a section print, as CSV.
+func firstTable(section string) string {
+	for _, e := range shownCalls(blocksOf(section)[0].text) {
+		if csvOutput.MatchString(e.output) {
+			return strings.TrimSpace(e.output)
+		}
+		if m := runRows.FindStringSubmatch(e.output); m != nil {
+			rows := strings.Split(m[1], "},{")
+			header := strings.ReplaceAll(strings.Join(memberName.FindAllString(rows[0], -1), ","), ":", "")
+			return strings.ReplaceAll(header+"\n"+memberName.ReplaceAllString(strings.Join(rows, "\n"), ""), `"`, "")
+		}
+	}
+	return ""
+}
