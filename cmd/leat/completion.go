@@ -6,16 +6,17 @@ import (
 	"strings"
 	"time"
 
-	"leat/client"
-	"leat/cmd/internal/output"
-
 	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
 )
 
 // completionTimeout is how long a completion waits for the server.
 const completionTimeout = 2 * time.Second
 
-func newCompletion(s *session) *cobra.Command {
+func newCompletion(s *cli.Session) *cobra.Command {
 	shells := []string{"bash", "zsh", "fish", "powershell"}
 	return &cobra.Command{
 		Use:   "completion SHELL",
@@ -38,15 +39,15 @@ For every session:
 			root := cmd.Root()
 			switch args[0] {
 			case "bash":
-				return root.GenBashCompletionV2(s.out, true)
+				return root.GenBashCompletionV2(s.Out, true)
 			case "zsh":
-				return root.GenZshCompletion(s.out)
+				return root.GenZshCompletion(s.Out)
 			case "fish":
-				return root.GenFishCompletion(s.out, true)
+				return root.GenFishCompletion(s.Out, true)
 			case "powershell":
-				return root.GenPowerShellCompletionWithDesc(s.out)
+				return root.GenPowerShellCompletionWithDesc(s.Out)
 			}
-			return usage("%q knows bash, zsh, fish and powershell, not %q", cmd.CommandPath(), args[0])
+			return cli.Usagef("%q knows bash, zsh, fish and powershell, not %q", cmd.CommandPath(), args[0])
 		},
 	}
 }
@@ -56,12 +57,12 @@ For every session:
 type names func(ctx context.Context, c *client.Client, args []string, begin string) ([]string, error)
 
 // arguments sets the check of the arguments of every command, and the completion of those that have none.
-func (s *session) arguments(root *cobra.Command) {
+func arguments(s *cli.Session, root *cobra.Command) {
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		c.Args = checkArguments
 		if !c.HasSubCommands() && c.ValidArgsFunction == nil {
-			c.ValidArgsFunction = s.complete(existing(c))
+			c.ValidArgsFunction = complete(s, existing(c))
 		}
 		for _, inner := range c.Commands() {
 			visit(inner)
@@ -95,15 +96,15 @@ func existing(c *cobra.Command) (arguments []names) {
 
 // complete returns a completion function that requests names from the server and keeps those that begin with the typed
 // text. On an error it completes nothing, because the shell has no place for a message.
-func (s *session) complete(arguments []names) cobra.CompletionFunc {
+func complete(s *cli.Session, arguments []names) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, begin string) ([]string, cobra.ShellCompDirective) {
 		if len(args) >= len(arguments) || arguments[len(args)] == nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
 		}
-		if s.configure(cmd) != nil {
+		if s.Configure(cmd) != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
-		c, err := s.client()
+		c, err := s.Client()
 		if err != nil {
 			return nil, cobra.ShellCompDirectiveError
 		}
@@ -149,6 +150,22 @@ func keyNames(ctx context.Context, c *client.Client, args []string, begin string
 	list, err := kv.List(ctx, client.KeyRange{Prefix: begin, Limit: 100})
 	for _, key := range list.Keys {
 		found = append(found, key.Key)
+	}
+	return found, err
+}
+
+func sourceNameList(ctx context.Context, c *client.Client, _ []string, _ string) (found []string, err error) {
+	list, err := c.Sources().List(ctx)
+	for i := range list.Sources {
+		found = append(found, list.Sources[i].Name)
+	}
+	return found, err
+}
+
+func connectionNames(ctx context.Context, c *client.Client, _ []string, _ string) (found []string, err error) {
+	list, err := c.Sources().Connections(ctx)
+	for _, connection := range list.Connections {
+		found = append(found, connection.Name)
 	}
 	return found, err
 }

@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"leat/cmd/internal/cli"
 )
 
 // TestCompletionScripts: each shell has one, and bash can read its own.
@@ -11,7 +13,7 @@ func TestCompletionScripts(t *testing.T) {
 	t.Parallel()
 	for _, shell := range []string{"bash", "zsh", "fish", "powershell"} {
 		got := leat(t.Context(), "", nil, "completion", shell)
-		if got.exit != exitOK || !strings.Contains(got.out, "__complete") || !strings.Contains(got.out, "leat") {
+		if got.exit != cli.ExitOK || !strings.Contains(got.out, "__complete") || !strings.Contains(got.out, "leat") {
 			t.Errorf("%s: exit %d, %s", shell, got.exit, got.err)
 		}
 		if shell == "bash" {

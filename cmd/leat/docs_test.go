@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"leat/cmd/internal/cli"
 )
 
 var update = flag.Bool("update", false, "rewrite docs/cli.md")
@@ -20,7 +22,7 @@ var update = flag.Bool("update", false, "rewrite docs/cli.md")
 // TestManual holds docs/cli.md to the commands; -update writes it anew.
 func TestManual(t *testing.T) {
 	t.Parallel()
-	root := newRoot(&session{shell: osShell()})
+	root := commandTree()
 	m := manual{client: flagsOf(t, root, "topic", "list"), node: flagsOf(t, root, "serve")}
 	for _, path := range []string{"produce", "apply", "schema register", "source create"} {
 		m.models = append(m.models, model{"leat " + path, flagsOf(t, root, strings.Fields(path)...)})
@@ -136,7 +138,7 @@ func described(flags *pflag.FlagSet, brief bool) string {
 		default:
 			name += "=" + value
 		}
-		variable := "LEAT_" + strings.ToUpper(configKey(f.Name))
+		variable := "LEAT_" + strings.ToUpper(cli.ConfigKey(f.Name))
 		if brief {
 			usage = strings.Replace(strings.TrimSuffix(usage, " ["+variable+"]"), "["+variable+", ", "[", 1)
 		}
@@ -157,9 +159,9 @@ func fenced(text string) string {
 // from each other, as docs/configuration.md says.
 func TestNamesOfSettings(t *testing.T) {
 	t.Parallel()
-	visitOptions(newRoot(&session{shell: osShell()}), func(_ *cobra.Command, f *pflag.Flag) {
-		if want := "LEAT_" + strings.ToUpper(configKey(f.Name)); f.Annotations[envAnnotation][0] != want {
-			t.Errorf("the variable of --%s is %s, not %s", f.Name, f.Annotations[envAnnotation][0], want)
+	eachFlag(func(_ []string, f *pflag.Flag) {
+		if want := "LEAT_" + strings.ToUpper(cli.ConfigKey(f.Name)); cli.EnvVars(f) != nil && cli.EnvVars(f)[0] != want {
+			t.Errorf("the variable of --%s is %s, not %s", f.Name, cli.EnvVars(f)[0], want)
 		}
 	})
 }

@@ -3,14 +3,15 @@ package main
 import (
 	"bytes"
 	"context"
-	"net/http"
-	"net/http/httptest"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"leat/cmd/internal/cli"
 )
 
 // outcome is what a command line came to.
@@ -22,23 +23,9 @@ type outcome struct {
 // leat runs a command line in this process.
 func leat(ctx context.Context, stdin string, environment map[string]string, args ...string) outcome {
 	var out, errs bytes.Buffer
-	sh := &shell{in: strings.NewReader(stdin), out: &out, err: &errs, getenv: func(name string) string { return environment[name] }}
+	sh := cli.Shell{In: strings.NewReader(stdin), Out: &out, Err: &errs, Getenv: func(name string) string { return environment[name] }}
 	exit := run(ctx, sh, args)
 	return outcome{exit: exit, out: out.String(), err: errs.String()}
-}
-
-// refusal is what the client makes of an answer.
-func refusal(status int, body []byte) error {
-	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		w.WriteHeader(status)
-		_, _ = w.Write(body)
-	}))
-	defer server.Close()
-	c, err := newClient(server.URL, "", nil, nil)
-	if err == nil {
-		_, err = c.Topics(context.Background())
-	}
-	return err
 }
 
 func write(t *testing.T, name, text string) string {
@@ -61,3 +48,11 @@ func commands(root *cobra.Command) []*cobra.Command {
 	}
 	return found
 }
+
+// newSession returns a session that prints its warnings to stderr.
+func newSession(environment map[string]string, stderr io.Writer, args ...string) *cli.Session {
+	return cli.NewSession(context.Background(), cli.Shell{Err: stderr, Getenv: func(name string) string { return environment[name] }}, args)
+}
+
+// commandTree returns a root command for tests that only inspect it.
+func commandTree() *cobra.Command { return newRoot(newSession(nil, io.Discard)) }

@@ -8,6 +8,8 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"leat/cmd/internal/cli"
 )
 
 // TestInterrupted: an interrupted command ends at once, also while it waits for input. That is a failure unless the
@@ -15,9 +17,9 @@ import (
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	for line, exit := range map[string]int{
-		"produce t -f -": exitFailure, "queue take t g --wait 1m": exitFailure,
-		"consume t --partition 0 --follow": exitOK, "consume t --group g --share --follow": exitOK,
-		"kv watch app": exitOK, "query results q --follow": exitOK,
+		"produce t -f -": cli.ExitFailure, "queue take t g --wait 1m": cli.ExitFailure,
+		"consume t --partition 0 --follow": cli.ExitOK, "consume t --group g --share --follow": cli.ExitOK,
+		"kv watch app": cli.ExitOK, "query results q --follow": cli.ExitOK,
 	} {
 		t.Run(line, func(t *testing.T) {
 			t.Parallel()
@@ -42,11 +44,11 @@ func TestInterrupted(t *testing.T) {
 				}()
 			}
 			var errs bytes.Buffer
-			sh := &shell{in: input, out: io.Discard, err: &errs, getenv: func(name string) string {
+			sh := cli.Shell{In: input, Out: io.Discard, Err: &errs, Getenv: func(name string) string {
 				return map[string]string{"LEAT_SERVER": server.URL}[name]
 			}}
 			got := run(ctx, sh, strings.Fields(line))
-			if got != exit || strings.Contains(errs.String(), "interrupted") != (exit != exitOK) {
+			if got != exit || strings.Contains(errs.String(), "interrupted") != (exit != cli.ExitOK) {
 				t.Errorf("exit %d, %s", got, errs.String())
 			}
 		})

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"leat/cmd/internal/cli"
 )
 
 // interrupting calls interrupt when it is read from or written to.
@@ -73,17 +75,17 @@ func TestInterruptFinishesWork(t *testing.T) {
 		sent        string // to the node
 		file, rows  string
 	}{
-		{"produce t -f -", lines, exitFailure, "{\"a\":1}\n", "", ""},
-		{"produce t -f - --separator comma", "a,b\n1,2\n3,", exitFailure, "{\"a\":1,\"b\":2}\n", "", ""},
-		{"produce t -f - --idempotency-key k", lines, exitFailure, "", "", ""},    // a repetition would be refused
-		{"kv put n k -f -", lines, exitFailure, "", "", ""},                       // a part is no value
-		{"sql -f - --to DIR/old.csv", "DELETE FROM t\n", exitFailure, "", "", ""}, // its WHERE may be missing
-		{"consume t --group g --partition 0", "", exitFailure, committed, "", ""},
-		{"consume t --group g --share --follow", "", exitOK, committed, "", ""},
-		{"consume t --group g --partition 0 --to DIR/new.csv", "", exitFailure, committed, "new.csv", "a\r\n1\r\n"},
-		{"consume t --group g --partition 0 --to DIR/old.csv", "", exitFailure, committed, "old.partial.csv", "a\r\n1\r\n"},
-		{"query run " + spec + " --input - --to DIR/new.csv", lines, exitFailure, "", "new.csv", "a\r\n1\r\n"},
-		{"query run " + spec + " --input - --to DIR/old.csv", "a,b\n1,2\n3,", exitFailure, "", "old.partial.csv", "a,b\r\n1,2\r\n"},
+		{"produce t -f -", lines, cli.ExitFailure, "{\"a\":1}\n", "", ""},
+		{"produce t -f - --separator comma", "a,b\n1,2\n3,", cli.ExitFailure, "{\"a\":1,\"b\":2}\n", "", ""},
+		{"produce t -f - --idempotency-key k", lines, cli.ExitFailure, "", "", ""},    // a repetition would be refused
+		{"kv put n k -f -", lines, cli.ExitFailure, "", "", ""},                       // a part is no value
+		{"sql -f - --to DIR/old.csv", "DELETE FROM t\n", cli.ExitFailure, "", "", ""}, // its WHERE may be missing
+		{"consume t --group g --partition 0", "", cli.ExitFailure, committed, "", ""},
+		{"consume t --group g --share --follow", "", cli.ExitOK, committed, "", ""},
+		{"consume t --group g --partition 0 --to DIR/new.csv", "", cli.ExitFailure, committed, "new.csv", "a\r\n1\r\n"},
+		{"consume t --group g --partition 0 --to DIR/old.csv", "", cli.ExitFailure, committed, "old.partial.csv", "a\r\n1\r\n"},
+		{"query run " + spec + " --input - --to DIR/new.csv", lines, cli.ExitFailure, "", "new.csv", "a\r\n1\r\n"},
+		{"query run " + spec + " --input - --to DIR/old.csv", "a,b\n1,2\n3,", cli.ExitFailure, "", "old.partial.csv", "a,b\r\n1,2\r\n"},
 	}
 	// These read a whole document before they act, or only print: see TestInterrupted.
 	covered := []string{"query create", "query validate", "query edit", "query test", "query results", "query view",
@@ -97,8 +99,8 @@ func TestInterruptFinishesWork(t *testing.T) {
 		old := write(t, "old.csv", "kept")
 		dir, stop := filepath.Dir(old), interrupting{interrupt, t.Context().Done()}
 		var errs bytes.Buffer
-		sh := &shell{in: io.MultiReader(strings.NewReader(c.input), stop), out: stop, err: &errs,
-			getenv: func(name string) string { return map[string]string{"LEAT_SERVER": server.URL}[name] }}
+		sh := cli.Shell{In: io.MultiReader(strings.NewReader(c.input), stop), Out: stop, Err: &errs,
+			Getenv: func(name string) string { return map[string]string{"LEAT_SERVER": server.URL}[name] }}
 		exit := run(ctx, sh, strings.Fields(strings.ReplaceAll(c.line, "DIR", dir)))
 		server.Close()
 		rows, _ := os.ReadFile(filepath.Join(dir, c.file))

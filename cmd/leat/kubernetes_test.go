@@ -9,6 +9,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"leat/cmd/internal/cli"
 	"leat/cmd/server"
 )
 
@@ -38,7 +39,7 @@ func TestKubernetesManifests(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer file.Close()
-	known := configKeys(newRoot(&session{shell: osShell()}))
+	known := cli.ConfigKeys(commandTree())
 	documents := yaml.NewDecoder(file)
 	for {
 		var m manifest

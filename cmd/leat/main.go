@@ -4,17 +4,12 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"runtime"
 	"syscall"
 
-	"golang.org/x/term"
-
-	"leat/cmd/internal/output"
-	"leat/internal/usertext"
+	"leat/cmd/internal/cli"
 )
 
 func main() {
@@ -27,41 +22,6 @@ func main() {
 	os.Exit(run(ctx, osShell(), os.Args[1:]))
 }
 
-// shell is the environment of a command: streams, variables and the terminal.
-type shell struct {
-	in         io.Reader
-	out, err   io.Writer
-	getenv     func(string) string
-	warnedOfS3 bool // err has the warnings about the settings for S3
-}
-
-func osShell() *shell {
-	return &shell{in: os.Stdin, out: os.Stdout, err: os.Stderr, getenv: os.Getenv}
-}
-
-// terminal reports whether a stream of the shell is a terminal.
-func terminal(stream any) bool {
-	if text, ok := stream.(output.TextWriter); ok {
-		stream = text.W
-	}
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
-// readTextFile reads a file of text, such as a schema, as UTF-8.
-func readTextFile(name string) ([]byte, error) {
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return nil, err
-	}
-	return decodeText(name, text)
-}
-
-// decodeText converts the text of a file to UTF-8.
-func decodeText(name string, text []byte) ([]byte, error) {
-	decoded, err := usertext.Decode(text)
-	if err != nil {
-		return nil, &failure{exit: exitFailure, code: "invalid_text", text: fmt.Sprintf("%s: %v", name, err)}
-	}
-	return decoded, nil
+func osShell() cli.Shell {
+	return cli.Shell{In: os.Stdin, Out: os.Stdout, Err: os.Stderr, Getenv: os.Getenv}
 }

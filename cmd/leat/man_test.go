@@ -8,17 +8,19 @@ import (
 	"testing"
 
 	"github.com/spf13/pflag"
+
+	"leat/cmd/internal/cli"
 )
 
 // TestManualPages: each command has a page, which shows its help as it was written.
 func TestManualPages(t *testing.T) {
 	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "man1")
-	if got := leat(context.Background(), "", nil, "man", dir); got.exit != exitOK {
+	if got := leat(context.Background(), "", nil, "man", dir); got.exit != cli.ExitOK {
 		t.Fatal(got.err)
 	}
 	plain := strings.NewReplacer(`\\`, `\`, `\&`, "", `\-`, "-")
-	for _, c := range commands(newRoot(&session{shell: osShell()})) {
+	for _, c := range commands(commandTree()) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 		text, err := os.ReadFile(filepath.Join(dir, name+".1"))
 		if err != nil {
@@ -46,7 +48,7 @@ func TestVersionFlag(t *testing.T) {
 	t.Parallel()
 	flag := leat(context.Background(), "", nil, "--version")
 	command := leat(context.Background(), "", nil, "version")
-	if flag != command || flag.exit != exitOK || !strings.HasPrefix(flag.out, "leat ") {
+	if flag != command || flag.exit != cli.ExitOK || !strings.HasPrefix(flag.out, "leat ") {
 		t.Errorf("--version: %+v, version: %+v", flag, command)
 	}
 }

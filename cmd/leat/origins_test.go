@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"leat/cmd/internal/cli"
 	"leat/cmd/server"
 )
 
@@ -48,7 +49,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 	tested := map[string]bool{"webhook-env": true} // any name is valid
 	eachFlag(func(path []string, f *pflag.Flag) {
 		args, runs := commands[strings.Join(path, " ")]
-		if len(f.Annotations[envAnnotation]) == 0 || tested[f.Name] {
+		if len(cli.EnvVars(f)) == 0 || tested[f.Name] {
 			return
 		}
 		tested[f.Name] = runs
@@ -59,7 +60,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 		args = append(append(path, args...), needs[f.Name]...)
 		for place, env := range placesOfSetting(t, f, value) {
 			env["HOME"] = t.TempDir()
-			if strings.HasPrefix(place, haPrefix) {
+			if strings.HasPrefix(place, "RF_HA_") {
 				env[server.HAEnabled] = "1"
 			}
 			if f.Name != "port" {
@@ -68,7 +69,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // in case a node starts
 			got := leat(ctx, "", env, args...)
 			cancel()
-			if got.exit == exitOK || !strings.Contains(got.err, place) || strings.Contains(got.err, "--"+f.Name+" ") {
+			if got.exit == cli.ExitOK || !strings.Contains(got.err, place) || strings.Contains(got.err, "--"+f.Name+" ") {
 				t.Errorf("%s from %s: exit %d, %s", f.Name, place, got.exit, got.err)
 			}
 		}
@@ -84,13 +85,13 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 func placesOfSetting(t *testing.T, f *pflag.Flag, value string) map[string]map[string]string {
 	t.Helper()
 	places := map[string]map[string]string{}
-	for _, variable := range f.Annotations[envAnnotation] {
-		if !strings.HasPrefix(variable, haPrefix) || f.Name == "nodes" {
+	for _, variable := range cli.EnvVars(f) {
+		if !strings.HasPrefix(variable, "RF_HA_") || f.Name == "nodes" {
 			places[variable] = map[string]string{variable: value}
 		}
 	}
-	if f.Name != configFlag {
-		file := write(t, "leat.yaml", fmt.Sprintf("%s: %q\n", configKey(f.Name), value))
+	if f.Name != "config" {
+		file := write(t, "leat.yaml", fmt.Sprintf("%s: %q\n", cli.ConfigKey(f.Name), value))
 		places["leat.yaml:1"] = map[string]string{"LEAT_CONFIG": file}
 	}
 	return places
@@ -105,14 +106,5 @@ func TestMessagesNameTheOriginOfTokens(t *testing.T) {
 		if got := leat(t.Context(), "", env, "serve", "--data-dir", t.TempDir()); !strings.Contains(got.err, place) {
 			t.Errorf("tokens from %s: %s", place, got.err)
 		}
-	}
-}
-
-func TestReword(t *testing.T) {
-	t.Parallel()
-	o := origins{"port": {place: "LEAT_PORT"}}
-	const kept = ` --kafka-port, --ports, a--port, "leat serve --port 0"`
-	if got := o.reword("--port, --port:" + kept); got != "LEAT_PORT, LEAT_PORT:"+kept {
-		t.Error(got)
 	}
 }

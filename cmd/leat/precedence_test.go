@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -24,7 +25,7 @@ func TestPrecedence(t *testing.T) {
 		{map[string]string{"LEAT_CONFIG": "gone.yaml", "LEAT_PORT": "2"}, []string{"--config", file, "--port", "3"}, "file 3 file"},
 		{map[string]string{"LEAT_NODE_ID": "a", "RF_HA_NODE_ID": "b", server.HAEnabled: "1"}, nil, "differ"},
 	} {
-		s := &session{shell: &shell{getenv: func(name string) string { return c.env[name] }}}
+		s := newSession(c.env, io.Discard)
 		serve, args, err := newRoot(s).Find(append([]string{"serve"}, c.args...))
 		if err == nil {
 			err = serve.ParseFlags(args)
@@ -32,7 +33,7 @@ func TestPrecedence(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := s.configure(serve); err != nil {
+		if err := s.Configure(serve); err != nil {
 			if !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%+v: %v", c, err)
 			}

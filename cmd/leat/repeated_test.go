@@ -2,12 +2,15 @@ package main
 
 import (
 	"bytes"
+	"io"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"leat/cmd/internal/cli"
 )
 
 // eachFlag calls visit for every flag of every command that does something. path has the words that name the command.
@@ -23,7 +26,7 @@ func eachFlag(visit func(path []string, f *pflag.Flag)) {
 			c.InheritedFlags().VisitAll(each)
 		}
 	}
-	walk(newRoot(&session{shell: osShell()}))
+	walk(commandTree())
 }
 
 // TestRepeatedFlags: of a flag with two values, both are kept or a message names the flag. The same value twice is
@@ -31,8 +34,7 @@ func eachFlag(visit func(path []string, f *pflag.Flag)) {
 func TestRepeatedFlags(t *testing.T) {
 	t.Parallel()
 	var warnings bytes.Buffer
-	s := &session{shell: &shell{err: &warnings}}
-	root := newRoot(s)
+	root := commandTree()
 	eachFlag(func(path []string, f *pflag.Flag) {
 		values := map[string][]string{"bool": {"false", "true"}, "duration": {"1s", "2s"}}[f.Value.Type()]
 		if values == nil {
@@ -48,7 +50,7 @@ func TestRepeatedFlags(t *testing.T) {
 			if err := c.ParseFlags(args); err != nil {
 				t.Fatal(err)
 			}
-			return s.settleRepeated(c, args)
+			return newSession(nil, &warnings, args...).ResolveRepeatedFlags(c)
 		}
 		if err := settle(values[0], values[0]); err != nil || warnings.Len() > 0 {
 			t.Errorf("%s --%s with the same value: %v, %s", path, f.Name, err, &warnings)
@@ -82,14 +84,14 @@ func TestLists(t *testing.T) {
 		{[]string{"doctor", "--server", "a:1, b:2 ,c:3 d:4,"}, "http://a:1 http://b:2 http://c:3 http://d:4"},
 		{[]string{"doctor", "--server=", "--config", file, "--server", "c:3"}, "http://c:3"},
 	} {
-		s := &session{shell: &shell{err: &bytes.Buffer{}, getenv: func(string) string { return "" }}}
+		s := newSession(nil, io.Discard, c.line...)
 		command, _, _ := newRoot(s).Find(c.line)
-		if command.ParseFlags(c.line) != nil || s.settleRepeated(command, c.line) != nil || s.configure(command) != nil {
+		if command.ParseFlags(c.line) != nil || s.ResolveRepeatedFlags(command) != nil || s.Configure(command) != nil {
 			t.Fatalf("%q is refused", c.line)
 		}
 		got := command.Flags().Lookup(strings.Trim(c.line[1], "-=")).Value.String()
 		if c.line[0] == "doctor" {
-			nodes, err := newClient(got, "", nil, nil)
+			nodes, err := cli.NewClient(got, "", nil, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

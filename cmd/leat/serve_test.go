@@ -3,10 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
-	"log/slog"
 	"testing"
 
+	"leat/cmd/internal/cli"
 	"leat/internal/testenv"
 )
 
@@ -17,7 +16,7 @@ func TestServeInThisProcess(t *testing.T) {
 	defer cancel()
 	out := &firstWrite{wrote: make(chan []byte, 16)}
 	var errs testenv.Tail
-	sh := &shell{in: bytes.NewReader(nil), out: out, err: &errs, getenv: func(string) string { return "" }}
+	sh := cli.Shell{In: bytes.NewReader(nil), Out: out, Err: &errs, Getenv: func(string) string { return "" }}
 	exit := make(chan int, 1)
 	go func() { exit <- run(ctx, sh, []string{"serve", "--port", "0", "--data-dir", t.TempDir()}) }()
 	select {
@@ -29,7 +28,7 @@ func TestServeInThisProcess(t *testing.T) {
 		t.Fatalf("exit %d\n%s", code, &errs)
 	}
 	cancel()
-	if code := <-exit; code != exitOK {
+	if code := <-exit; code != cli.ExitOK {
 		t.Errorf("exit %d\n%s", code, &errs)
 	}
 	if len(out.wrote) != 0 {
@@ -42,14 +41,4 @@ type firstWrite struct{ wrote chan []byte }
 func (w *firstWrite) Write(p []byte) (int, error) {
 	w.wrote <- bytes.Clone(p)
 	return len(p), nil
-}
-
-func TestLogsAreJSONOffATerminal(t *testing.T) {
-	t.Parallel()
-	var out bytes.Buffer
-	newLogger(&out, slog.LevelInfo).Info("hello", "n", 1)
-	var line map[string]any
-	if err := json.Unmarshal(out.Bytes(), &line); err != nil || line["msg"] != "hello" {
-		t.Errorf("%v in %s", err, out.Bytes())
-	}
 }

@@ -8,6 +8,9 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
 )
 
 // version is set by the linker if the build has no access to the repository, as in a container.
@@ -80,14 +83,14 @@ func addVersionFlag(root *cobra.Command) {
 	root.Flags().Bool("version", false, "print what this binary was built from")
 }
 
-func newVersion(s *session) *cobra.Command {
+func newVersion(s *cli.Session) *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
 		Short:   "Print the version of this binary",
 		Example: "  leat version\n  leat version -o json",
 		RunE: func(*cobra.Command, []string) error {
 			b := readBuild()
-			return s.show(b, line("%s", b))
+			return s.Print(b, output.Line("%s", b))
 		},
 	}
 }

@@ -1,0 +1,96 @@
+package cli
+
+import (
+	"errors"
+	"math"
+	"strconv"
+	"time"
+
+	"github.com/spf13/pflag"
+
+	"leat/codecs"
+	"leat/internal/usertext"
+	"leat/queries/spec"
+)
+
+// sizeFlag is the value of a flag with a number of bytes, which may have a unit, as in 256MiB.
+type sizeFlag[T int | int64] struct{ bytes *T }
+
+// SizeVar is like FlagSet.IntVar for a size.
+func SizeVar[T int | int64](flags *pflag.FlagSet, bytes *T, name string, value T, usage string) {
+	*bytes = value
+	flags.Var(sizeFlag[T]{bytes}, name, usage)
+}
+
+func (f sizeFlag[T]) String() string { return strconv.FormatInt(int64(*f.bytes), 10) }
+
+func (f sizeFlag[T]) Set(text string) error {
+	n, err := strconv.ParseInt(text, 0, 64) // as other flags with integers, for example 1_000_000
+	if err != nil {
+		n, err = usertext.ParseSize(text)
+	}
+	if err == nil {
+		*f.bytes = T(n)
+	}
+	return err
+}
+
+func (sizeFlag[T]) Type() string { return "size" }
+
+// durationFlag is a flag value with a duration, either as in query specs, such as 7d or 1h30m, or as in Go, such as
+// 100us.
+type durationFlag struct{ d *time.Duration }
+
+func DurationVar(flags *pflag.FlagSet, d *time.Duration, name string, absent time.Duration, usage string) {
+	*d = absent
+	flags.Var(durationFlag{d}, name, usage)
+}
+
+func (f durationFlag) Set(text string) error {
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		var ms int64
+		if ms, err = spec.ParseDuration(text); err != nil {
+			return err
+		}
+		if ms > int64(math.MaxInt64/time.Millisecond) {
+			return errors.New("a duration of more than 292 years")
+		}
+		d = time.Duration(ms) * time.Millisecond
+	}
+	*f.d = d
+	return nil
+}
+
+// String returns "" for 0, so that the help does not show 0 as the default.
+func (f durationFlag) String() string {
+	if f.d == nil || *f.d == 0 {
+		return ""
+	}
+	return f.d.String()
+}
+
+func (f durationFlag) Type() string { return "duration" }
+
+// ZoneFlag adds the flag for the rules of time zones.
+func ZoneFlag(flags *pflag.FlagSet, dir *string) {
+	flags.StringVar(dir, "zoneinfo", "",
+		"directory with the rules of time zones, like /usr/share/zoneinfo (default: those of this version)")
+	Configurable(flags, "zoneinfo", "LEAT_ZONEINFO")
+}
+
+func AllowLossFlag(flags *pflag.FlagSet, value *bool) {
+	flags.BoolVar(value, "allow-loss", false, "make a change even if records or rows are lost by it")
+}
+
+// ParseTime parses the time in a flag. It returns the zero time for "".
+func ParseTime(flag, text string) (time.Time, error) {
+	if text == "" {
+		return time.Time{}, nil
+	}
+	ms, err := codecs.Moment(codecs.StringValue(text))
+	if err != nil {
+		return time.Time{}, Usagef("%s has to be a time such as 2026-12-19T00:00:00Z or seconds since 1970: %v", flag, err)
+	}
+	return time.UnixMilli(ms), nil
+}

@@ -1,0 +1,90 @@
+package cli
+
+import (
+	"context"
+	"io"
+	"os"
+	"slices"
+	"time"
+)
+
+// An interrupt stops a command from taking more input, but the command finishes what it has taken: it sends the records
+// that it has read, commits those that it has printed, and completes the files that it has begun. A second interrupt
+// ends the process at once.
+
+const (
+	// finishTime is how long a command may take for that.
+	finishTime = 10 * time.Second
+	// lastRead is how long a Read that is under way at the interrupt may take to return what it has got.
+	lastRead = 20 * time.Millisecond
+)
+
+// GraceContext returns the context for work that has to be finished after an interrupt. It ends finishTime after ctx.
+func GraceContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(finishTime, cancel) })
+	return later, func() {
+		stop()
+		cancel()
+	}
+}
+
+// interruptible is a reader whose Read returns when ctx ends, even if nothing arrives, as on a terminal.
+type interruptible struct {
+	ctx    context.Context
+	from   io.Reader
+	buffer []byte // after ctx has ended, a Read of from may still use it
+}
+
+func (r *interruptible) Read(p []byte) (n int, err error) {
+	if r.ctx.Err() != nil {
+		return 0, r.ctx.Err()
+	}
+	r.buffer = slices.Grow(r.buffer[:0], len(p))[:len(p)]
+	type result struct {
+		n   int
+		err error
+	}
+	done := make(chan result, 1)
+	go func() { // abandoned if ctx ends, because the read cannot be interrupted
+		n, err := r.from.Read(r.buffer)
+		done <- result{n, err}
+	}()
+	var read result
+	select {
+	case read = <-done:
+	case <-r.ctx.Done():
+		select {
+		case read = <-done:
+		case <-time.After(lastRead):
+			return 0, r.ctx.Err()
+		}
+	}
+	if read.err != nil && r.ctx.Err() != nil { // Ctrl-C has also ended the writer of the pipe, perhaps within a line
+		read.err = r.ctx.Err()
+	}
+	return copy(p, r.buffer[:read.n]), read.err
+}
+
+// OpenStream opens a file that may make its reader wait, such as a named pipe. Both opening and reading end with ctx.
+func OpenStream(ctx context.Context, name string) (io.ReadCloser, error) {
+	var file *os.File
+	opened := make(chan error, 1)
+	go func() { // abandoned if ctx ends, because opening a pipe cannot be interrupted
+		var err error
+		file, err = os.Open(name)
+		opened <- err
+	}()
+	select {
+	case err := <-opened:
+		if err != nil {
+			return nil, err
+		}
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{&interruptible{ctx: ctx, from: file}, file}, nil
+}

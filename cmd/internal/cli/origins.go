@@ -1,0 +1,84 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
+	"leat/client"
+)
+
+// origins has every setting that does not come from the command line, by the name of its flag.
+//
+// Messages are written in terms of flags, like "--port has to be from 0 to 65535". They pass through reword before they
+// are printed, so that they name what the user really wrote.
+type origins map[string]origin
+
+type origin struct {
+	place string      // an environment variable, or a key of the configuration file
+	value pflag.Value // nil if the command does not have the flag
+}
+
+// flagOrQuoted matches the name of a flag, or text in quotes. Such text is a value or a command to copy, and is kept.
+var flagOrQuoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\B--[a-z][a-z-]*`)
+
+// reword replaces the flags in a message by the places where they were set. If the message names a file or a host
+// instead, reword adds the place that has this name.
+func (o origins) reword(message string) string {
+	message = flagOrQuoted.ReplaceAllStringFunc(message, func(match string) string {
+		if set, known := o[strings.TrimPrefix(match, "--")]; known {
+			return set.place
+		}
+		return match
+	})
+	for _, flag := range slices.Sorted(maps.Keys(o)) {
+		set := o[flag]
+		names := slices.Contains(fileFlags, flag) || flag == "data-dir" || flag == "host"
+		if !names || set.value == nil || strings.Contains(message, set.place) {
+			continue
+		}
+		value := set.value.String()
+		if len(value) > 1 && regexp.MustCompile(`(^|[\s"])`+regexp.QuoteMeta(strings.ToValidUTF8(value, ""))+`($|[\s":,;/])`).
+			MatchString(message) {
+			message += fmt.Sprintf("; %s is set by %s", value, set.place)
+		}
+	}
+	return message
+}
+
+// blame returns an addition to the text of a failed call: where its address or token was set. It returns "" for a
+// flag, which the user can see, and if the text names the place already.
+func (o origins) blame(refused *client.Error, text string) string {
+	what, place := "address", o["server"].place
+	if refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden {
+		what, place = "token", o["token"].place
+	} else if refused.Status != 0 {
+		return ""
+	}
+	if place == "" || strings.Contains(text, place) {
+		return ""
+	}
+	return fmt.Sprintf("; the %s is set by %s", what, place)
+}
+
+// setBy records the place of a setting.
+func (s *Session) setBy(flag, place string, value pflag.Value) {
+	if s.origins == nil {
+		s.origins = origins{}
+	}
+	s.origins[flag] = origin{place, value}
+}
+
+// Reword replaces each flag that a message names by the variable or the configuration key that has set it.
+func (s *Session) Reword(message string) string { return s.origins.reword(message) }
+
+// Origin returns the variable or the configuration key that has set a flag, or "" if there is none.
+func (s *Session) Origin(flag string) string { return s.origins[flag].place }
+
+// SetOrigin makes error messages name place instead of a flag that the command does not have.
+func (s *Session) SetOrigin(flag, place string) { s.setBy(flag, place, nil) }

@@ -1,0 +1,88 @@
+package cli
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"leat/cmd/internal/output"
+	"leat/internal/howto"
+)
+
+func CheckFormat(format string) error {
+	switch format {
+	case output.FormatTable, output.FormatJSON, output.FormatYAML:
+		return nil
+	}
+	return Usagef("--output has to be table, json or yaml, not %q", format)
+}
+
+// formatOf returns the output format that the command line requests, even if the rest of it cannot be parsed, so that
+// the error is printed in that format. Without a valid flag, it returns the first valid format of others.
+func formatOf(args []string, others ...string) string {
+	format := output.FormatTable
+	for _, other := range slices.Backward(others) {
+		if other = strings.ToLower(other); CheckFormat(other) == nil {
+			format = other
+		}
+	}
+	for i, arg := range args {
+		value, found := strings.CutPrefix(arg, "--output=")
+		switch {
+		case found:
+		case (arg == "-o" || arg == "--output") && i+1 < len(args):
+			value = args[i+1]
+		case strings.HasPrefix(arg, "-o"):
+			value = strings.TrimPrefix(arg[2:], "=")
+		default:
+			continue
+		}
+		if value = strings.ToLower(value); CheckFormat(value) == nil {
+			format = value
+		}
+	}
+	return format
+}
+
+// PrintResponse prints a response of the server, either as the document itself or as draw does.
+// err is that of the request.
+func (s *Session) PrintResponse(body []byte, err error, draw func(io.Writer) error) error {
+	if err != nil {
+		return err
+	}
+	if s.Format != output.FormatTable {
+		return output.WriteDocument(s.Out, s.Format, body)
+	}
+	return draw(s.Text())
+}
+
+// Print prints a value like answer, after encoding it as JSON.
+func (s *Session) Print(value any, draw func(io.Writer) error) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return fmt.Errorf("encode the answer: %w", err)
+	}
+	return s.PrintResponse(body, nil, draw)
+}
+
+// Text returns the writer for human-readable output.
+func (s *Session) Text() io.Writer { return output.TextWriter{W: s.Out} }
+
+// Warn prints warnings to the standard error, with their advice as commands.
+func (s *Session) Warn(warnings ...string) {
+	for _, warning := range warnings {
+		fmt.Fprintf(s.Err, "warning: %s\n", howto.Commands(warning))
+	}
+}
+
+// NewLogger returns a logger that writes text to a terminal, and JSON otherwise.
+func NewLogger(w io.Writer, toTerminal bool, level slog.Level) *slog.Logger {
+	options := &slog.HandlerOptions{Level: level}
+	if toTerminal {
+		return slog.New(slog.NewTextHandler(w, options))
+	}
+	return slog.New(slog.NewJSONHandler(w, options))
+}

@@ -1,0 +1,106 @@
+package cli
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+)
+
+// A flag that is given twice with different values never loses one of them silently:
+//
+//   - The values of a list add up. Lists are the flags of a slice type, and those that are marked with addsUp.
+//   - A flag that is marked with once names what the command works on, so a second value is an error.
+//   - For any other flag the last value counts, because aliases and wrappers rely on that. A warning says so.
+const (
+	separatorAnnotation = "leat-separator" // the flag takes a list with this separator
+	repeatAnnotation    = "leat-repeat"    // repeatAdds or repeatFails
+	repeatAdds          = "adds"
+	repeatFails         = "fails"
+)
+
+func annotate(f *pflag.Flag, key string, values ...string) {
+	if f.Annotations == nil {
+		f.Annotations = make(map[string][]string)
+	}
+	f.Annotations[key] = values
+}
+
+func annotation(f *pflag.Flag, key string) string { return strings.Join(f.Annotations[key], "") }
+
+// CommaList marks flags whose value is a list with commas. A second value replaces the list: the servers or nodes of
+// two clusters must not be mixed.
+func CommaList(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		annotate(flags.Lookup(name), separatorAnnotation, ",")
+	}
+}
+
+// Cumulative marks flags whose value is a list with a separator, to which a second value is appended.
+func Cumulative(flags *pflag.FlagSet, separator string, names ...string) {
+	for _, name := range names {
+		annotate(flags.Lookup(name), separatorAnnotation, separator)
+		annotate(flags.Lookup(name), repeatAnnotation, repeatAdds)
+	}
+}
+
+// SingleValued marks flags that cannot have two values.
+func SingleValued(flags *pflag.FlagSet, names ...string) {
+	for _, name := range names {
+		annotate(flags.Lookup(name), repeatAnnotation, repeatFails)
+	}
+}
+
+// ResolveRepeatedFlags applies the rules above to the flags of a command, which cobra has parsed.
+func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
+	given := map[string][]string{} // the different values, in the order of their last occurrence
+	again := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+	again.AddFlagSet(c.Flags())
+	again.SetOutput(s.Err)
+	again.ParseErrorsAllowlist.UnknownFlags = true                       // those of a shell that asks for completions
+	_ = again.ParseAll(s.args, func(f *pflag.Flag, value string) error { // cobra has reported all errors
+		given[f.Name] = append(slices.DeleteFunc(given[f.Name], func(v string) bool { return v == value }), value)
+		return nil
+	})
+	c.Flags().VisitAll(func(f *pflag.Flag) {
+		if _, slice := f.Value.(pflag.SliceValue); !slice && len(given[f.Name]) > 1 && err == nil {
+			err = s.settle(f, given[f.Name])
+		}
+	})
+	return err
+}
+
+// settle handles a flag that has several values, of which the last one is set.
+func (s *Session) settle(f *pflag.Flag, values []string) error {
+	last, rule := values[len(values)-1], annotation(f, repeatAnnotation)
+	whole := slices.Contains(values, "") || slices.Contains(values, "*") // nothing and everything are no elements
+	switch {
+	case rule == repeatFails:
+		return Usagef("--%s is given more than once, as %q and %q, and takes only one value: run the command once for each",
+			f.Name, values[0], last)
+	case rule == repeatAdds && !whole:
+		return f.Value.Set(strings.Join(values, annotation(f, separatorAnnotation)))
+	}
+	used := fmt.Sprintf("the last value, %q, is used", last)
+	if f.Name == "token" || strings.Contains(last, "@") { // a secret, or a URL that may have a password
+		used = "the last value is used"
+	}
+	if annotation(f, separatorAnnotation) != "" && !whole {
+		used += "; to name several, separate them by commas"
+	}
+	s.Warn(fmt.Sprintf("--%s is given more than once: %s", f.Name, used))
+	return nil
+}
+
+// NormalizeList returns a list with commas in place of its line ends, and without a comma at either end.
+func NormalizeList(list string) string {
+	var lines []string
+	for line := range strings.Lines(strings.ReplaceAll(list, "\r", "\n")) {
+		if line = strings.Trim(line, ", \t\r\n"); line != "" {
+			lines = append(lines, line)
+		}
+	}
+	return strings.Join(lines, ",")
+}

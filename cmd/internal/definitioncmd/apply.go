@@ -1,0 +1,247 @@
+// Package definitioncmd has the commands that keep the definitions of a cluster in a folder: leat export, diff and
+// apply.
+package definitioncmd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+	"leat/internal/howto"
+	"leat/internal/usertext"
+)
+
+// Commands returns the commands of this package.
+func Commands(s *cli.Session) []*cobra.Command {
+	return []*cobra.Command{newExport(s), newDiff(s), newApply(s)}
+}
+
+// applyRun is one run of leat diff or leat apply.
+type applyRun struct {
+	*cli.Session
+	options client.ApplyOptions
+	client  *client.Client
+	folder  string
+	files   []client.DefinitionFile
+	leftOut []string // warnings about the files that are not sent
+}
+
+// sourceWait is how long the node may wait for sources that are behind before it refuses the files.
+const sourceWait = 30 * time.Second
+
+func newDiff(s *cli.Session) *cobra.Command {
+	r := &applyRun{Session: s, options: client.ApplyOptions{DryRun: true, Wait: sourceWait}}
+	return r.command(r.diff, &cobra.Command{
+		Use:   "diff DIR",
+		Short: "Show what applying a folder of definitions would change",
+		Long: `Compare the definitions in a folder with those of the cluster, and check all changes without making
+them. The list includes the queries that are rebuilt because they depend on a change.
+
+The exit code is 0 without changes, 4 with changes, and 1 if the changes would be refused.`,
+		Example: "  leat diff definitions",
+	})
+}
+
+func newApply(s *cli.Session) *cobra.Command {
+	r := &applyRun{Session: s}
+	return r.command(r.apply, &cobra.Command{
+		Use:   "apply DIR",
+		Short: "Make the cluster match a folder of definitions",
+		Long: `Create and change the objects that a folder defines, and wait until all rebuilds have finished. Nothing
+is changed unless all changes pass their checks. If the command is interrupted, rebuilds go on, and
+running it again continues. Tables, topics, sources and subjects are never dropped.`,
+		Example: "  leat apply definitions --prune",
+	})
+}
+
+func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *cobra.Command {
+	c.RunE = r.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+		r.client, r.folder = c, args[0]
+		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
+			return err
+		}
+		if r.Format == output.FormatTable { // otherwise the result has them, and a refusal is only JSON
+			r.Warn(r.leftOut...)
+		}
+		return r.withProblems(run(cmd.Context()))
+	})
+	c.Flags().StringVar(&r.options.Prefix, "prefix", "", prefixUsage)
+	c.Flags().BoolVar(&r.options.Prune, "prune", false, "drop the plain views and queries that have no file")
+	c.Flags().BoolVar(&r.options.FromNow, "from-now", false,
+		"apply changed queries to new records only, if their state fits")
+	cli.AllowLossFlag(c.Flags(), &r.options.AllowLoss)
+	r.ClientFlags(c)
+	return c
+}
+
+func (r *applyRun) diff(ctx context.Context) error {
+	planned, err := r.client.ApplyDefinitions(ctx, r.files, r.options)
+	if err != nil {
+		return err
+	}
+	r.Warn(planned.Warnings...)
+	if len(planned.Rebuilding) > 0 {
+		r.Warn("earlier changes are still being computed for " + strings.Join(planned.Rebuilding, ", "))
+	}
+	planned.Warnings = append(planned.Warnings, r.leftOut...)
+	result := struct {
+		OK bool `json:"ok"`
+		client.AppliedDefinitions
+	}{true, planned}
+	err = r.Print(result, func(w io.Writer) error { return drawChanges(w, planned.Changes) })
+	if err == nil && len(planned.Changes) > 0 {
+		return cli.SilentExit(cli.ExitConflict)
+	}
+	return err
+}
+
+// send applies the files with a short wait, so that the progress of rebuilds can be shown. A refusal may then be due to
+// a source that is behind, so it is tried again with a long one.
+func (r *applyRun) send(ctx context.Context) (client.AppliedDefinitions, error) {
+	options := r.options
+	options.Wait = time.Second
+	applied, err := r.client.ApplyDefinitions(ctx, r.files, options)
+	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == "invalid_definitions" {
+		options.Wait = sourceWait
+		return r.client.ApplyDefinitions(ctx, r.files, options)
+	}
+	return applied, err
+}
+
+func (r *applyRun) apply(ctx context.Context) error {
+	first, err := r.send(ctx)
+	if err != nil {
+		return err
+	}
+	r.Warn(first.Warnings...)
+	if r.Format == output.FormatTable {
+		err = drawChanges(r.Text(), first.Changes)
+	}
+	last := first
+	for err == nil && len(last.Rebuilding) > 0 {
+		if err = r.awaitSwitch(ctx, last.Rebuilding); err == nil {
+			last, err = r.send(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	for _, text := range last.Warnings {
+		if !slices.Contains(first.Warnings, text) {
+			r.Warn(text)
+			first.Warnings = append(first.Warnings, text)
+		}
+	}
+	done := map[string]any{"ok": true, "changes": first.Changes, "warnings": append(first.Warnings, r.leftOut...)}
+	return r.Print(done, func(w io.Writer) error {
+		switch {
+		case len(first.Changes) > 0:
+			return output.Line("applied %s", output.Plural(len(first.Changes), "change"))(w)
+		case len(first.Rebuilding) > 0:
+			return output.Line("the rebuilds have finished")(w)
+		}
+		return nil
+	})
+}
+
+// awaitSwitch reports the progress of rebuilds until one of them has finished or failed. The node decides whether a
+// query still has to follow another one, so this returns after some time in any case.
+func (r *applyRun) awaitSwitch(ctx context.Context, names []string) error {
+	const pause, looks = 500 * time.Millisecond, 60
+	seen, reportEvery := map[string]bool{}, 10
+	for look := range looks {
+		for _, name := range names {
+			q, err := r.client.Queries().Get(ctx, name)
+			next := q.Rebuild
+			switch {
+			case err != nil || q.State == "paused" || next == nil && (seen[name] || len(seen) == 0 && look > 0):
+				return ctx.Err()
+			case next == nil: // it waits for a query that it reads
+				continue
+			case next.State == "failed" && name == names[0]: // a later one may only lack the new version of its input
+				return fmt.Errorf("the rebuild of %s has failed: %v; it keeps running with its earlier definition", name, next.Error)
+			case look%reportEvery == 0:
+				fmt.Fprintf(r.Err, "rebuilding %s: %s\n", name, rebuildProgress(next))
+			}
+			seen[name] = true
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+func rebuildProgress(next *client.Query) string {
+	text := fmt.Sprintf("%s rows read, %s records left", usertext.Thousands(next.Rows.In), usertext.Thousands(next.Lag()))
+	if len(next.Waiting) > 0 {
+		text += "; " + howto.Commands(next.Waiting[0].Message)
+	}
+	return text
+}
+
+func drawChanges(w io.Writer, changes []client.DefinitionChange) error {
+	if len(changes) == 0 {
+		return output.Line("no changes")(w)
+	}
+	var b strings.Builder
+	for _, c := range changes {
+		fmt.Fprintf(&b, "%s %s %s", c.Action, c.Kind, c.Name)
+		if c.RenamedFrom != "" {
+			fmt.Fprintf(&b, " (renamed from %s)", c.RenamedFrom)
+		}
+		if c.Unchecked {
+			b.WriteString(" (checked when its source has been applied)")
+		}
+		b.WriteString("\n")
+		for text := range strings.Lines(c.Diff) {
+			b.WriteString("    " + text)
+		}
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}
+
+// withProblems gives a refusal of definitions a line for each problem, which begins with its place.
+func (r *applyRun) withProblems(err error) error {
+	refused, ok := errors.AsType[*client.Error](err)
+	var body struct {
+		Problems []client.DefinitionProblem
+		Changes  []client.DefinitionChange
+	}
+	if !ok || json.Unmarshal(refused.JSON, &body) != nil || body.Problems == nil {
+		return err
+	}
+	f := cli.Classify(err)
+	f.Text = "the definitions are refused (invalid_definitions)"
+	if refused.Code == "partly_applied" {
+		f.Text = "the definitions have been applied only in part (partly_applied)"
+	}
+	for _, c := range body.Changes {
+		f.Text += fmt.Sprintf("\nstored: %s %s %s", c.Action, c.Kind, c.Name)
+	}
+	for _, p := range body.Problems {
+		f.Text += "\n"
+		if p.File != "" {
+			f.Text += fmt.Sprintf("%s:%d: ", filepath.Join(r.folder, p.File), p.Line)
+		}
+		f.Text += howto.Commands(p.Message)
+		if p.Hint != "" {
+			f.Text += "\n  hint: " + howto.Commands(p.Hint)
+		}
+	}
+	return f
+}

@@ -1,0 +1,159 @@
+package input
+
+import (
+	"bufio"
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+)
+
+const specFlagAdvice = "give the spec with -f FILE or -f -"
+
+// GetCurrent reads an object that is going to be changed and sent back. It skips the nodes that are cut off or behind,
+// because sending their version to another node would undo newer changes.
+func GetCurrent[T any](
+	ctx context.Context, s *cli.Session, c *client.Client, get func(context.Context, string) (T, error), name string,
+) (object T, err error) {
+	for range c.Servers() { // the client moves to the next one after a stale answer
+		object, err = get(ctx, name)
+		if !s.Outdated() {
+			return object, err
+		}
+	}
+	return object, cmp.Or[error](err, &cli.Error{Exit: cli.ExitUnavailable, Code: "not_ready",
+		Text: "the node may have an outdated spec, so nothing was changed; use another node, or " + specFlagAdvice})
+}
+
+// EditSpec lets the user change the text of a spec in an editor, and passes the result to send.
+//
+// In a script, a screen editor would take a piped spec for keystrokes, and could wait for ever if there is no input. So
+// a spec on the standard input is sent without the editor. Other editors, such as "sed -i", run as in a terminal.
+func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, send func([]byte, error) error) error {
+	editor := cmp.Or(s.Getenv("VISUAL"), s.Getenv("EDITOR"), "vi")
+	run := func(file string) error {
+		c := editorCommand(ctx, editor, file)
+		c.Stdin, c.Stdout, c.Stderr = os.Stdin, os.Stdout, os.Stderr
+		if err := c.Run(); err != nil {
+			return fmt.Errorf("the editor %q failed: %w", editor, err)
+		}
+		return nil
+	}
+	if isScreenEditor(editor) && !output.IsTerminal(s.In) {
+		if !output.IsTerminal(s.Err) {
+			s.Warn(fmt.Sprintf("the editor %q has no terminal, so the standard input is read; in a script, %s", editor,
+				specFlagAdvice))
+		}
+		in := bufio.NewReader(s.In)
+		first, err := firstBytes(ctx, in)
+		switch {
+		case err != nil:
+			return err
+		case isSpec(first):
+			return send(specFrom("the standard input", in))
+		case len(first) > 0 || !output.IsTerminal(s.Err): // otherwise vi reads from that terminal, as it does under xargs
+			run = func(file string) error { return typeInto(s, editorCommand(ctx, editor, file), editor, in) }
+		}
+	}
+	file, err := temporarySpec(name, text)
+	if err != nil {
+		return fmt.Errorf("edit the spec: %w", err)
+	}
+	if err := run(file); err != nil {
+		_ = os.Remove(file)
+		return err
+	}
+	if err := send(ReadSpec(s, file)); err != nil {
+		return fmt.Errorf("%w\nthe edited spec is in %s: mend it there and use -f", err, file)
+	}
+	return os.Remove(file)
+}
+
+// IndentSpec indents a stored spec, and undoes the escapes for HTML that it has in the place of <, > and &.
+func IndentSpec(spec []byte) ([]byte, error) {
+	var text bytes.Buffer
+	if err := json.Indent(&text, spec, "", "  "); err != nil {
+		return nil, fmt.Errorf("read the spec: %w", err)
+	}
+	// The first pair skips an escaped backslash, which does not begin another escape.
+	unescape := strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
+	return []byte(unescape.Replace(text.String())), nil
+}
+
+// isScreenEditor reports whether a command is an editor that reads keystrokes. With arguments, it may run a script.
+func isScreenEditor(command string) bool {
+	known := []string{"vi", "vim", "nvim", "nano", "pico", "editor", "sensible-editor"}
+	return !strings.ContainsAny(command, " \t") && slices.Contains(known, filepath.Base(command))
+}
+
+// firstBytes waits for input, and returns what has arrived without consuming it. It is empty if there is no input.
+func firstBytes(ctx context.Context, in *bufio.Reader) ([]byte, error) {
+	arrived := make(chan []byte, 1)
+	go func() { // ends with the first input, or with the process
+		_, _ = in.Peek(1) // an error means that there is no input
+		first, _ := in.Peek(in.Buffered())
+		arrived <- first
+	}()
+	select {
+	case first := <-arrived:
+		return first, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// isSpec reports whether a text begins like a spec: with an object or a comment.
+func isSpec(text []byte) bool {
+	text = bytes.TrimLeft(text, "\ufeff \t\r\n")
+	return bytes.HasPrefix(text, []byte("{")) || bytes.HasPrefix(text, []byte("//"))
+}
+
+func editorCommand(ctx context.Context, editor, file string) *exec.Cmd {
+	return exec.CommandContext(ctx, "sh", "-c", editor+` "$1"`, "sh", file)
+}
+
+// typeInto runs a screen editor with keystrokes from a pipe. At the end of a pipe vi gives up, whereas it keeps waiting
+// on /dev/null. Its screen is only shown in a terminal.
+func typeInto(s *cli.Session, c *exec.Cmd, editor string, keys io.Reader) error {
+	if output.IsTerminal(s.Err) {
+		c.Stdout, c.Stderr = os.Stdout, os.Stderr
+	}
+	pipe, err := c.StdinPipe()
+	if err != nil {
+		return fmt.Errorf("start the editor %q: %w", editor, err)
+	}
+	go func() { // ends with the input, or with the process
+		_, _ = io.Copy(pipe, keys) // the editor may end before it has read all
+		_ = pipe.Close()
+	}()
+	if c.Run() != nil {
+		return fmt.Errorf("the editor %q failed without a terminal, and nothing was changed: %s", editor, specFlagAdvice)
+	}
+	return nil
+}
+
+// temporarySpec writes a spec to a new file, and returns its name. The caller removes the file.
+func temporarySpec(name string, text []byte) (string, error) {
+	f, err := os.CreateTemp("", name+"-*.json")
+	if err != nil {
+		return "", err
+	}
+	_, err = fmt.Fprintf(f, "%s\n", text)
+	if err := errors.Join(err, f.Close()); err != nil {
+		_ = os.Remove(f.Name())
+		return "", err
+	}
+	return f.Name(), nil
+}

@@ -1,0 +1,187 @@
+// Package input reads what a user passes to a command: files, folders and patterns on disk or on S3, the standard
+// input, the imports of a .proto file, and specs, which may also come from an editor.
+package input
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+	"leat/codecs/recordfile"
+	"leat/internal/objectstore"
+	"leat/internal/usertext"
+)
+
+// Open opens a file, which may be s3://…, or the standard input for "-". size is 0 if it is unknown.
+func Open(s *cli.Session, name string) (in io.ReadCloser, size int64, err error) {
+	if name == "-" {
+		return io.NopCloser(s.In), 0, nil
+	}
+	if IsStream(s, name) {
+		in, err = cli.OpenStream(s.Context(), s.ExpandPath(name))
+		return in, 0, err
+	}
+	if objectstore.IsURL(name) {
+		return openObject(s, name)
+	}
+	f, err := os.Open(s.ExpandPath(name))
+	if err != nil {
+		return nil, 0, notOpened(err)
+	}
+	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
+		size = info.Size()
+	}
+	return f, size, nil
+}
+
+func notOpened(err error) error {
+	if errors.Is(err, os.ErrNotExist) {
+		return &cli.Error{Exit: cli.ExitNotFound, Code: "no_such_file", Text: err.Error()}
+	}
+	return err
+}
+
+// openObject is openInput for a file on an object store.
+func openObject(s *cli.Session, address string) (in io.ReadCloser, size int64, err error) {
+	store, name, err := objectstore.Beside(address, s.StoreOptions(address))
+	if err != nil {
+		return nil, 0, cli.Usagef("%v", err)
+	}
+	f, err := store.Open(s.Context(), name)
+	if err != nil {
+		return nil, 0, notOpened(err)
+	}
+	return f, f.Size(), nil
+}
+
+// FullPath returns the absolute name of a file with slashes, and "" for the standard input.
+func FullPath(s *cli.Session, name string) string {
+	if objectstore.IsURL(name) {
+		return name
+	}
+	full, err := filepath.Abs(s.ExpandPath(name))
+	if err != nil || name == "-" {
+		return ""
+	}
+	return filepath.ToSlash(full)
+}
+
+// Find returns the files with records in a folder, or those that match a pattern. It returns nil if the name is
+// that of a single file, or of nothing, which openInput then reports.
+func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
+	address, ctx := s.ExpandPath(name), s.Context()
+	several, pattern := namesSeveral(ctx, s, address)
+	if !several {
+		return nil, nil
+	}
+	store, all, err := objectstore.Find(ctx, address, pattern, s.StoreOptions(address))
+	if err != nil {
+		if !pattern && objectstore.IsURL(address) && !strings.HasSuffix(address, "/") && errors.Is(err, os.ErrPermission) {
+			return nil, nil // most likely a missing file was meant
+		}
+		return nil, err
+	}
+	warnOfTableFormats(s, name, all)
+	var skipped, links []string
+	anyExtension := pattern && !strings.HasSuffix(address, "*") && !strings.HasSuffix(address, "/")
+	for _, e := range all {
+		file := store.Address(e.Name)
+		switch {
+		case recordfile.IsHidden(e.Name):
+		case e.Unfollowed:
+			links = append(links, file)
+		case e.Size == 0:
+		case !anyExtension && !recordfile.IsData(e.Name):
+			skipped = append(skipped, file)
+		default:
+			files = append(files, recordfile.File{Name: file, Path: FullPath(s, file), Size: e.Size,
+				Open: func() (io.ReadCloser, error) { return store.Open(ctx, e.Name) }})
+		}
+	}
+	if len(skipped) > 0 {
+		s.Warn(fmt.Sprintf("%s in %s, such as %s, %s skipped for the extension; to read them, name a pattern like '%s'",
+			output.Plural(len(skipped), "file"), name, skipped[0], output.WasOrWere(int64(len(skipped))),
+			store.Address("**/*"+filepath.Ext(skipped[0]))))
+	}
+	if len(links) > 0 {
+		s.Warn(fmt.Sprintf("%s in %s, such as %s, %s skipped, because links are followed only to files that exist; "+
+			"to read a linked folder, name the link itself", output.Plural(len(links), "symbolic link"), name, links[0],
+			output.WasOrWere(int64(len(links)))))
+	}
+	if len(files) == 0 && (pattern || len(all) > 0 || !objectstore.IsURL(address) || strings.HasSuffix(address, "/")) {
+		return nil, &cli.Error{Exit: cli.ExitNotFound, Code: "no_such_file",
+			Text: "there are no files with records in " + name}
+	}
+	return files, nil
+}
+
+// warnOfTableFormats warns if files belong to a table with a log, which alone tells the present files from former ones.
+func warnOfTableFormats(s *cli.Session, name string, all []objectstore.Entry) {
+	for _, format := range []struct{ log, name string }{{"/_delta_log/", "Delta Lake"}, {"/.hoodie/", "Hudi"}} {
+		if slices.ContainsFunc(all, func(e objectstore.Entry) bool { return strings.Contains("/"+e.Name, format.log) }) {
+			s.Warn(fmt.Sprintf("%s has a table of %s, whose log Leat does not read, so rows that were changed or deleted may "+
+				"be among the records; for the present rows, export the table to Parquet first", name, format.name))
+		}
+	}
+}
+
+// namesSeveral reports whether an address may be a folder or a pattern, and which of them. A file or folder that exists
+// is never a pattern. On S3, all that is not a file may be a folder.
+func namesSeveral(ctx context.Context, s *cli.Session, address string) (several, pattern bool) {
+	pattern = objectstore.IsPattern(address)
+	if !objectstore.IsURL(address) {
+		if info, err := os.Stat(address); err == nil {
+			return info.IsDir() && address != "-", false
+		}
+		return pattern, pattern
+	}
+	store, name, err := objectstore.Beside(address, s.StoreOptions(address))
+	if err != nil {
+		_, err = objectstore.New(address, s.StoreOptions(address))
+		return err == nil || pattern, pattern
+	}
+	f, err := store.Open(ctx, name)
+	if err == nil {
+		_ = f.Close() // nothing was read
+	}
+	// Rights that are limited to a prefix make S3 refuse to say that a file is missing.
+	return errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission), pattern
+}
+
+// IsStream reports whether an input may have no end: the standard input, a pipe or a device.
+func IsStream(s *cli.Session, name string) bool {
+	if name == "-" {
+		return true
+	}
+	info, err := os.Stat(s.ExpandPath(name))
+	return err == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice) != 0
+}
+
+// ReadText reads a file of text, such as a schema, as UTF-8.
+func ReadText(name string) ([]byte, error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return DecodeText(name, text)
+}
+
+// DecodeText converts the text of a file to UTF-8.
+func DecodeText(name string, text []byte) ([]byte, error) {
+	decoded, err := usertext.Decode(text)
+	if err != nil {
+		return nil, &cli.Error{Exit: cli.ExitFailure, Code: "invalid_text", Text: fmt.Sprintf("%s: %v", name, err)}
+	}
+	return decoded, nil
+}
+
+// MaxBytes is more than a server accepts, so that the server refuses values that are too long.
+const MaxBytes = 64 << 20

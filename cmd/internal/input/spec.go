@@ -1,0 +1,42 @@
+package input
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+
+	"leat/cmd/internal/cli"
+	"leat/internal/howto"
+	"leat/queries/spec"
+)
+
+// ReadSpec reads the file of -f.
+func ReadSpec(s *cli.Session, name string) ([]byte, error) {
+	if name == "" {
+		return nil, cli.Usagef("-f SPEC.json is missing; - reads the standard input")
+	}
+	in, _, err := Open(s, name)
+	if err != nil {
+		return nil, cmp.Or(RefuseSQL(name), err)
+	}
+	defer in.Close()
+	return specFrom(name, in)
+}
+
+// specFrom reads a spec to the end of a stream with this name.
+func specFrom(name string, in io.Reader) ([]byte, error) {
+	spec, err := io.ReadAll(io.LimitReader(in, 4<<20)) // the server refuses specs that are too long
+	if err != nil {
+		return nil, fmt.Errorf("read the spec: %w", err)
+	}
+	return DecodeText(name, spec)
+}
+
+// RefuseSQL returns an error if one of some arguments that a command cannot use is an SQL statement.
+func RefuseSQL(args ...string) error {
+	if slices.ContainsFunc(args, spec.IsSQL) {
+		return cli.Usagef("%s", howto.Commands(spec.SQLAdvice))
+	}
+	return nil
+}

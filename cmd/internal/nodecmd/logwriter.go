@@ -1,0 +1,97 @@
+package nodecmd
+
+import (
+	"io"
+	"log/slog"
+	"sync"
+	"time"
+
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+)
+
+const (
+	// logPatience is how long a write waits for the log. It is well below an election timeout.
+	logPatience = 250 * time.Millisecond
+	// logBacklogBytes limits the lines that wait for a blocked log.
+	logBacklogBytes = 1 << 20
+)
+
+// logWriter keeps a node working while its log is blocked, as by a hanging disk or a pipe that nobody reads. Normally a
+// line has been written when Write returns, so a crash loses none. While an earlier write has not returned, lines are
+// queued, and dropped beyond logBacklogBytes. It is safe for concurrent use.
+type logWriter struct {
+	to io.Writer
+
+	mu      sync.Mutex // never held during a write
+	queued  []byte
+	dropped int           // lines that followed those in queued
+	drained chan struct{} // closed when drain returns; nil while it does not run
+}
+
+// Write implements io.Writer for one line. It never fails.
+func (w *logWriter) Write(line []byte) (int, error) {
+	if w.enqueue(line) {
+		go w.drain() // Flush waits for it, unless the log is blocked
+		w.Flush()
+	}
+	return len(line), nil
+}
+
+// enqueue reports whether the caller has to start drain.
+func (w *logWriter) enqueue(line []byte) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.dropped > 0 || len(w.queued) >= logBacklogBytes {
+		w.dropped++
+	} else {
+		w.queued = append(w.queued, line...)
+	}
+	if w.drained != nil {
+		return false
+	}
+	w.drained = make(chan struct{})
+	return true
+}
+
+// drain writes lines until none is queued.
+func (w *logWriter) drain() {
+	for {
+		lines, dropped := w.take()
+		if len(lines) == 0 {
+			return
+		}
+		_, _ = w.to.Write(lines) // there is nowhere to report a failure
+		if dropped > 0 {
+			logger := cli.NewLogger(w.to, output.IsTerminal(w.to), slog.LevelWarn)
+			logger.Warn("the log was blocked, and lines were dropped", "lines", dropped)
+		}
+	}
+}
+
+// take empties the queue. If it was empty already, drain counts as ended.
+func (w *logWriter) take() (lines []byte, dropped int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	lines, dropped = w.queued, w.dropped
+	w.queued, w.dropped = nil, 0
+	if len(lines) == 0 {
+		close(w.drained)
+		w.drained = nil
+	}
+	return lines, dropped
+}
+
+// Flush waits up to logPatience until all lines have been written.
+func (w *logWriter) Flush() {
+	w.mu.Lock()
+	drained := w.drained
+	w.mu.Unlock()
+	if drained == nil {
+		return
+	}
+	select {
+	case <-drained:
+	case <-time.After(logPatience):
+	}
+}

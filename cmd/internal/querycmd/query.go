@@ -1,0 +1,485 @@
+// Package querycmd has the command leat query, which manages continuous queries, prints their results, and runs
+// queries once, on a node or over files.
+package querycmd
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/input"
+	"leat/cmd/internal/output"
+	"leat/internal/howto"
+	"leat/internal/usertext"
+)
+
+// Command returns the command leat query.
+func Command(s *cli.Session) *cobra.Command {
+	commands := []*cobra.Command{
+		newQueryCreate(s), newQueryList(s), newQueryShow(s), newQueryResults(s), newQueryView(s), newQueryPlan(s),
+		newQueryTop(s), newQueryValidate(s), newQueryLate(s), newQueryDead(s),
+	}
+	commands = append(append(commands, newQueryActions(s)...), newQueryEdit(s), newQueryRun(s))
+	s.ClientFlags(commands...)
+	commands = append(commands, newQueryTest(s)) // it needs no server
+	return cli.Group("query", "Start, watch and delete queries, and run them once", commands...)
+}
+
+// specCommand completes a command that sends a query spec. outcome returns its output if the server accepts the query.
+func specCommand(s *cli.Session, c *cobra.Command,
+	send func(queries client.Queries, ctx context.Context, spec []byte) (client.Accepted, error),
+	outcome func(ctx context.Context, c *client.Client, name string) string) *cobra.Command {
+	var file string
+	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
+	cli.SingleValued(c.Flags(), "file")
+	c.RunE = s.WithClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+		spec, err := input.ReadSpec(s, file)
+		if err != nil {
+			return err
+		}
+		accepted, err := send(c.Queries(), cmd.Context(), spec)
+		return s.PrintResponse(accepted.JSON(), err, func(w io.Writer) error {
+			s.Warn(accepted.Warnings...)
+			return output.Line("%s", outcome(cmd.Context(), c, accepted.Name))(w)
+		})
+	})
+	return c
+}
+
+func newQueryCreate(s *cli.Session) *cobra.Command {
+	var node string
+	create := func(q client.Queries, ctx context.Context, spec []byte) (client.Accepted, error) {
+		return q.On(node).Create(ctx, spec)
+	}
+	c := specCommand(s, &cobra.Command{
+		Use:     "create -f SPEC.json",
+		Short:   "Start a query, unless it already exists with the same spec",
+		Example: "  leat query create -f delays_by_day.json",
+	}, create, createdOutcome)
+	nodeFlag(c, &node, "the node with the least load")
+	return c
+}
+
+// nodeFlag adds the flag that names the node of a query. otherwise says where the query goes without it.
+func nodeFlag(c *cobra.Command, node *string, otherwise string) {
+	c.Flags().StringVar(node, "node", "", "node that runs the query (default: "+otherwise+")")
+	cli.SingleValued(c.Flags(), "node")
+}
+
+// createdOutcome describes a query after "query create". One that already existed may not be running.
+func createdOutcome(ctx context.Context, c *client.Client, name string) string {
+	switch stateOf(ctx, c, name) {
+	case "paused":
+		return fmt.Sprintf(`query %s is paused; "leat query resume %[1]s" continues it`, name)
+	case "failed":
+		return fmt.Sprintf(`query %s has failed; "leat query show %[1]s" says why`, name)
+	}
+	return "query " + name + " is running"
+}
+
+// stateOf returns the state of a query; "" if its status cannot be read.
+func stateOf(ctx context.Context, c *client.Client, name string) string {
+	status, _ := c.Queries().Get(ctx, name) // the command itself has succeeded
+	return status.State
+}
+
+func newQueryValidate(s *cli.Session) *cobra.Command {
+	return specCommand(s, &cobra.Command{
+		Use:     "validate -f SPEC.json",
+		Short:   "Check a query spec and list all problems",
+		Example: "  leat query validate -f delays_by_day.json",
+	}, client.Queries.Validate, func(context.Context, *client.Client, string) string { return "the spec is good" })
+}
+
+func newQueryList(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:     "list",
+		Short:   "List the queries with their counters",
+		Long:    `List the queries with their counters. The column NOTE marks those that need attention.`,
+		Example: "  leat query list\n  leat query list -o yaml",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
+			list, err := c.Queries().List(cmd.Context())
+			return s.PrintResponse(list.JSON(), err, func(w io.Writer) error { return drawQueries(w, s.Err, list.Queries) })
+		}),
+	}
+}
+
+// drawQueries writes the table of the queries to w, and the reasons for its notes to warnings.
+func drawQueries(w, warnings io.Writer, list []client.Query) error {
+	g := &output.Table{Header: []string{"QUERY", "STATE", "LAG", "IN", "USED", "FILTERED", "LATE", "DEAD", "OUT"}}
+	noted := slices.ContainsFunc(list, func(q client.Query) bool { return noteOf(&q) != "" })
+	if noted {
+		g.Header = append(g.Header, "NOTE")
+	}
+	var reasons []string
+	for i := range list {
+		q := &list[i]
+		row := []any{q.Name, q.State, q.Lag(), q.Rows.In, q.Rows.Used, q.Rows.Filtered, q.Rows.Late,
+			q.Rows.Dead + q.Rows.FailedPanes, q.Rows.Out}
+		if noted {
+			row = append(row, noteOf(q))
+		}
+		g.Add(row...)
+		if noteOf(q) == "" {
+			continue
+		}
+		for v := q; v != nil; v = v.Rebuild {
+			if v.State == "failed" || v.State == "paused" && v.Error != nil {
+				reasons = append(reasons, fmt.Sprintf("%s: %v", q.Name, v.Error))
+			}
+			for _, warning := range v.Warnings {
+				reasons = append(reasons, q.Name+": "+warning)
+			}
+		}
+	}
+	err := g.Write(w)
+	for _, reason := range reasons {
+		fmt.Fprintf(warnings, "warning: %s\n", howto.Commands(reason))
+	}
+	return err
+}
+
+// noteOf says in a few words why a query writes no rows, or not all; "" if there is no such reason.
+func noteOf(q *client.Query) string {
+	var notes []string
+	if q.State == "failed" {
+		notes = append(notes, "has failed")
+	}
+	if q.State == "paused" && q.Error != nil {
+		notes = append(notes, "paused after crashes")
+	}
+	if c := q.CatchingUp; c != nil && q.State == "running" {
+		notes = append(notes, fmt.Sprintf("catching up (%d%%)", 100*(c.Records-c.Left)/max(1, c.Records)))
+	}
+	if q.Stale != nil {
+		notes = append(notes, fmt.Sprintf("stale (%v old)", q.Stale.Age()))
+	}
+	for _, w := range q.Waiting {
+		if q.Restoring && w.Reason == "start" {
+			notes = append(notes, "restoring its state")
+		} else {
+			notes = append(notes, "waiting ("+w.Reason+")")
+		}
+	}
+	if slices.ContainsFunc(q.Sinks, func(s client.Sink) bool { return s.Skipped > 0 }) {
+		notes = append(notes, "sink skipped rows")
+	}
+	if q.Rebuild != nil && noteOf(q.Rebuild) != "" {
+		notes = append(notes, "rebuild "+noteOf(q.Rebuild))
+	}
+	return strings.Join(slices.Compact(notes), ", ")
+}
+
+func newQueryShow(s *cli.Session) *cobra.Command {
+	return &cobra.Command{
+		Use:     "show NAME",
+		Short:   "Show the status of a query",
+		Example: "  leat query show delays_by_day",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			q, err := c.Queries().Get(cmd.Context(), args[0])
+			return s.PrintResponse(q.JSON(), err, func(w io.Writer) error { return drawQuery(w, &q) })
+		}),
+	}
+}
+
+// stateText describes the size of a query's state, and where it is if some of it can be on disk.
+func stateText(q *client.Query) string {
+	text := usertext.Thousands(q.StateBytes) + " bytes"
+	if q.StateDiskBytes > 0 {
+		text += fmt.Sprintf("; %s in memory, %s on disk, %s reads from disk", usertext.Size(q.StateMemoryBytes),
+			usertext.Size(q.StateDiskBytes), usertext.Thousands(q.StateMisses))
+	}
+	return text
+}
+
+// drawRebuild describes the rebuild of a query that has one.
+func drawRebuild(w io.Writer, q *client.Query) {
+	next := q.Rebuild
+	fmt.Fprintf(w, "a new spec is %s: %s rows read, %s records left\n", next.State, usertext.Thousands(next.Rows.In),
+		usertext.Thousands(next.Lag()))
+	if next.Node != q.Node && next.Node != "" {
+		fmt.Fprintf(w, "  on node %s\n", next.Node)
+	}
+	if next.Error != nil {
+		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(fmt.Sprint(next.Error)))
+	}
+	for _, wait := range next.Waiting {
+		fmt.Fprintf(w, "  waiting: %s; %s\n", howto.Commands(wait.Message), howto.Commands(wait.Advice))
+	}
+}
+
+func drawQuery(w io.Writer, q *client.Query) error {
+	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
+	if q.Error != nil {
+		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(fmt.Sprint(q.Error)))
+	}
+	if q.Stale != nil {
+		fmt.Fprintln(w, howto.Commands(q.Stale.String()))
+	}
+	if c := q.CatchingUp; c != nil && c.Left > 0 {
+		fmt.Fprintf(w, "catching up: %s of %s records read; it writes no rows until it has read all\n",
+			usertext.Thousands(c.Records-c.Left), usertext.Thousands(c.Records))
+	} else if c != nil && len(q.Waiting) == 0 {
+		fmt.Fprintf(w, "catching up: all %s records read; it is writing the rows\n", usertext.Thousands(c.Records))
+	}
+	if q.Rebuild != nil {
+		drawRebuild(w, q)
+	}
+	for _, warning := range q.Warnings {
+		fmt.Fprintf(w, "warning: %s\n", howto.Commands(warning))
+	}
+	fmt.Fprintf(w, "rows: %s\nstate: %s\n", counted(q.Rows), stateText(q))
+	for _, j := range q.Joins {
+		fmt.Fprintln(w, unmatchedText(j))
+	}
+	if now := q.Now; now != nil && now.DueMs != nil {
+		fmt.Fprintf(w, "now(): %s; the next row enters or leaves at %s\n", output.Time(now.TimeMs), output.Time(*now.DueMs))
+	} else if now != nil {
+		fmt.Fprintf(w, "now(): %s\n", output.Time(now.TimeMs))
+	}
+	fmt.Fprintf(w, "on disk: %s MiB of results, %s of late rows, %s of dead letters\n",
+		usertext.Thousands(q.ResultsBytes>>20), usertext.Thousands(q.LateBytes>>20), usertext.Thousands(q.DeadBytes>>20))
+	for _, sink := range q.Sinks {
+		fmt.Fprintf(w, "%s to %s %s: %s written", sink.Log, sink.Kind, sink.Name, usertext.Thousands(sink.Written))
+		if sink.Skipped > 0 {
+			fmt.Fprintf(w, ", %s skipped", usertext.Thousands(sink.Skipped))
+		}
+		if sink.Error != "" {
+			fmt.Fprintf(w, "; waiting: %s", howto.Commands(sink.Error))
+		}
+		fmt.Fprintln(w)
+	}
+	if q.Node != "" {
+		fmt.Fprintf(w, "node: %s\n", q.Node)
+	}
+	if q.Readers != nil {
+		fmt.Fprintf(w, "read by: %s\n", strings.Join(q.Readers, ", "))
+	}
+	fmt.Fprintln(w)
+	g := &output.Table{Header: []string{"TOPIC", "PARTITION", "OFFSET", "LAG", "WATERMARK", "HOLDS"}}
+	sources := sourceNames(q)
+	for i, p := range q.Partitions {
+		watermark, holds := "-", ""
+		if p.Watermark != nil {
+			watermark = output.Time(*p.Watermark)
+		}
+		switch {
+		case p.FollowsLogTime && p.Lag == 0 && p.HeldBy == nil:
+			holds = "log time"
+		case p.Holds:
+			holds = "yes"
+		case p.Idle:
+			holds = "idle"
+		}
+		g.Add(sources[i], p.Partition, p.Offset, p.Lag, watermark, holds)
+	}
+	return g.Write(w)
+}
+
+// unmatchedText returns the line for a join in the status of its query.
+func unmatchedText(j client.Join) string {
+	text := fmt.Sprintf("rows without a partner in %s: %s left", j.Step, usertext.Thousands(j.UnmatchedLeft))
+	if j.UnmatchedRight != nil {
+		text += fmt.Sprintf(", %s right", usertext.Thousands(*j.UnmatchedRight))
+	}
+	return text
+}
+
+// sourceNames returns, for each partition that a query reads, its topic or the query whose results it has.
+func sourceNames(q *client.Query) []string {
+	var status struct{ Partitions []struct{ Query string } }
+	_ = json.Unmarshal(q.JSON(), &status) // q has been decoded from it
+	names := make([]string, len(q.Partitions))
+	for i, p := range q.Partitions {
+		names[i] = p.Topic
+		if i < len(status.Partitions) && status.Partitions[i].Query != "" {
+			names[i] = "query " + status.Partitions[i].Query
+		} else if p.Source != "" {
+			names[i] += " (source " + p.Source + ")"
+		}
+	}
+	return names
+}
+
+// counted describes the row counts of a query in words.
+func counted(r client.RowCounts) string {
+	text := fmt.Sprintf("%s in = %s used + %s filtered + %s late + %s dead-lettered; %s out", usertext.Thousands(r.In),
+		usertext.Thousands(r.Used), usertext.Thousands(r.Filtered), usertext.Thousands(r.Late), usertext.Thousands(r.Dead),
+		usertext.Thousands(r.Out))
+	if r.FailedPanes > 0 {
+		text += fmt.Sprintf(", %s rows of groups or joins dead-lettered", usertext.Thousands(r.FailedPanes))
+	}
+	return text
+}
+
+func newQueryPlan(s *cli.Session) *cobra.Command {
+	var mermaid bool
+	c := &cobra.Command{
+		Use:     "plan NAME",
+		Short:   "Show the operators of a query",
+		Example: "  leat query plan delays_by_day\n  leat query plan delays_by_day --mermaid",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			format := "json"
+			if s.Format == output.FormatTable {
+				format = "text"
+			}
+			if mermaid {
+				format = "mermaid"
+			}
+			body, err := c.Queries().Plan(cmd.Context(), args[0], format)
+			if err != nil {
+				return err
+			}
+			if format == "json" {
+				return output.WriteDocument(s.Out, s.Format, body)
+			}
+			_, err = fmt.Fprintf(s.Text(), "%s\n", bytes.TrimRight(body, "\n"))
+			return err
+		}),
+	}
+	c.Flags().BoolVar(&mermaid, "mermaid", false, "as a diagram in the language of mermaid.js")
+	return c
+}
+
+// newQueryActions returns the commands that pause, resume, restart and delete a query.
+func newQueryActions(s *cli.Session) []*cobra.Command {
+	var commands []*cobra.Command
+	var node string
+	for _, action := range []struct {
+		name, short, outcome string
+		do                   func(queries client.Queries, ctx context.Context, name string) (client.Answer, error)
+	}{
+		{"pause", "Stop a query until it is resumed", "is paused", client.Queries.Pause},
+		{"resume", "Continue a paused or failed query where it stopped", "is running", client.Queries.Resume},
+		{"restart", "Start a query over, with empty state and results", "begins again", client.Queries.Restart},
+		{"delete", "Stop a query and delete its state and results", "is deleted", client.Queries.Delete},
+	} {
+		commands = append(commands, &cobra.Command{
+			Use:     action.name + " NAME",
+			Short:   action.short,
+			Example: "  leat query " + action.name + " delays_by_day",
+			RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+				done, err := action.do(c.Queries().On(node), cmd.Context(), args[0])
+				var answer struct{ Warnings []string }
+				if json.Unmarshal(done.JSON(), &answer) == nil {
+					s.Warn(answer.Warnings...)
+				}
+				return s.PrintResponse(done.JSON(), err, func(w io.Writer) error {
+					outcome := action.outcome
+					if action.name == "resume" {
+						outcome = resumedOutcome(stateOf(cmd.Context(), c, args[0]), answer.Warnings)
+					}
+					return output.Line("query %s %s", args[0], outcome)(w)
+				})
+			}),
+		})
+		if action.name == "restart" {
+			nodeFlag(commands[len(commands)-1], &node, "the node with the least load")
+		}
+	}
+	return commands
+}
+
+// resumedOutcome describes a query after "query resume". Without a warning, a failed query is about to run again.
+func resumedOutcome(state string, warnings []string) string {
+	switch {
+	case state == "completed":
+		return "has completed, and reads nothing more"
+	case state == "failed" && len(warnings) > 0:
+		return "has failed, and is not resumed"
+	}
+	return "is running"
+}
+
+func newQueryEdit(s *cli.Session) *cobra.Command {
+	var file, node string
+	var rebuild, allowLoss bool
+	c := &cobra.Command{
+		Use:   "edit NAME [-f SPEC.json]",
+		Short: "Change the spec of a query, which keeps its state and results",
+		Long: `Change the spec of a query, and keep its state and results. Give the new spec with -f, or omit -f to
+open the current spec in your editor (VISUAL or EDITOR). A change that does not fit the existing
+state is refused.
+
+--rebuild computes the results again from the start, with a changed or an unchanged spec. It
+allows any change. The old spec keeps running until the new one has caught up. To cancel a rebuild,
+send the old spec without --rebuild.
+
+A rebuild warns if records have expired, or if a sink would get rows twice. With an unchanged spec,
+it then starts only with --allow-loss.`,
+		Example: "  leat query edit delays_by_day\n  leat query edit delays_by_day -f delays_by_day.json --rebuild",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			if node != "" && !rebuild {
+				return cli.Usagef("--node needs --rebuild, because an edit keeps the state on its node")
+			}
+			queries := c.Queries().On(node)
+			if allowLoss {
+				queries = queries.AllowingLoss()
+			}
+			send := func(spec []byte, err error) error {
+				if err != nil {
+					return err
+				}
+				return sendSpec(cmd.Context(), s, queries, args[0], spec, rebuild)
+			}
+			if file != "" {
+				return send(input.ReadSpec(s, file))
+			}
+			status, err := input.GetCurrent(cmd.Context(), s, c, c.Queries().Get, args[0])
+			if err != nil {
+				return err
+			}
+			return editQuerySpec(cmd.Context(), s, args[0], status.Text, status.Spec, send)
+		}),
+	}
+	c.Flags().StringVarP(&file, "file", "f", "", "file with the query spec, - for the standard input")
+	cli.SingleValued(c.Flags(), "file")
+	c.Flags().BoolVar(&rebuild, "rebuild", false, "compute the results again, from the start of the sources")
+	cli.AllowLossFlag(c.Flags(), &allowLoss)
+	nodeFlag(c, &node, "its present one")
+	return c
+}
+
+// sendSpec changes the spec of a query.
+func sendSpec(ctx context.Context, s *cli.Session, q client.Queries, name string, spec []byte, rebuild bool) error {
+	change, outcome := client.Queries.Edit, "has the new spec"
+	if rebuild {
+		change, outcome = client.Queries.Rebuild, "is being rebuilt"
+	}
+	done, err := change(q, ctx, name, spec)
+	if done.Rebuilding != nil && !*done.Rebuilding {
+		outcome = "has this spec, and is not being rebuilt"
+	}
+	return s.PrintResponse(done.JSON(), err, func(w io.Writer) error {
+		s.Warn(done.Warnings...)
+		return output.Line("query %s %s", name, outcome)(w)
+	})
+}
+
+// editQuerySpec is editSpec for the text that the author of a query has written, or else for its stored spec. The
+// server would keep added indentation as the query's text, so an unchanged spec is sent as it is stored.
+func editQuerySpec(
+	ctx context.Context, s *cli.Session, name, written string, stored []byte, send func([]byte, error) error,
+) error {
+	if text := strings.TrimSpace(written); text != "" {
+		return input.EditSpec(ctx, s, name, []byte(text), send)
+	}
+	shown, err := input.IndentSpec(stored)
+	if err != nil {
+		return err
+	}
+	return input.EditSpec(ctx, s, name, shown, func(edited []byte, err error) error {
+		if bytes.Equal(bytes.TrimSpace(edited), shown) {
+			edited = stored
+		}
+		return send(edited, err)
+	})
+}

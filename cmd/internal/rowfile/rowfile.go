@@ -1,0 +1,263 @@
+// Package rowfile writes the file of the flag --to, on disk or on S3. The file gets its name only when it is complete.
+package rowfile
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rows"
+	"leat/codecs"
+	"leat/codecs/avrocodec/container"
+	"leat/codecs/formats"
+	"leat/internal/objectstore"
+	"leat/queries/plan"
+)
+
+// File is a file of rows. It has a temporary name until it is complete.
+type File struct {
+	name    string // a path or s3://…
+	options func(address string) objectstore.Options
+	store   *objectstore.Store // nil for a path
+	object  string             // the name in store
+	file    *os.File           // under its temporary name
+	out     rows.Writer
+
+	Written   int  // number of rows
+	KeepTypes bool // see formats.NewTypedRowFile
+}
+
+// New returns a file that has not been created yet. name is a path or s3://…. The caller has to defer Discard.
+func New(s *cli.Session, name string) *File { return &File{name: name, options: s.StoreOptions} }
+
+// Create creates the temporary file, whose rows are encoded by the writer that newWriter returns.
+func (f *File) Create(newWriter func(*os.File) (rows.Writer, error)) (err error) {
+	if err = f.create(); err == nil {
+		f.out, err = newWriter(f.file)
+	}
+	return err
+}
+
+// CloseWriter releases the encoder of a file that will not be committed.
+func (f *File) CloseWriter() error { return f.out.Close() }
+
+func (f *File) create() (err error) {
+	if objectstore.IsURL(f.name) {
+		if f.store, f.object, err = objectstore.Beside(f.name, f.options(f.name)); err != nil {
+			return cli.Usagef("%v", err)
+		}
+		f.file, err = os.CreateTemp("", ".leat-")
+		return err
+	}
+	name := filepath.Join(filepath.Dir(f.name), ".leat-"+rand.Text())
+	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // less the umask, as others write files
+	return err
+}
+
+// Add adds a row, or returns the reason why the file cannot store it.
+func (f *File) Add(row []byte) (reason string, err error) {
+	if reason, err = f.out.Add(row); reason == "" && err == nil {
+		f.Written++
+	}
+	return reason, err
+}
+
+// Commit completes the file and renames it to its final name, or uploads it.
+func (f *File) Commit(ctx context.Context) error {
+	if err := errors.Join(f.out.Close(), f.file.Close()); err != nil {
+		return fmt.Errorf("write %s: %w", f.name, err)
+	}
+	if f.store == nil {
+		return os.Rename(f.file.Name(), f.name)
+	}
+	complete, err := os.Open(f.file.Name())
+	if err != nil {
+		return err
+	}
+	defer complete.Close()
+	return f.store.Put(ctx, f.object, func(to io.Writer) error {
+		_, err := io.Copy(to, complete)
+		return err
+	})
+}
+
+// KeepPartial reports whether the file is to be completed although the command ends with err: after an interrupt, if it
+// has rows. A part never replaces a file that exists, so the name may change, as from rows.csv to rows.partial.csv.
+// A part is not uploaded.
+func (f *File) KeepPartial(err error) bool {
+	if !errors.Is(err, context.Canceled) || f.Written == 0 || f.store != nil {
+		return false
+	}
+	extension := filepath.Ext(f.name)
+	stem := strings.TrimSuffix(f.name, extension) + ".partial"
+	for n := 1; ; n++ {
+		if _, err := os.Lstat(f.name); err != nil {
+			return true
+		}
+		f.name = stem + extension
+		if n > 1 {
+			f.name = stem + strconv.Itoa(n) + extension
+		}
+	}
+}
+
+// Interrupted returns the error of a command that has written only a part of its rows.
+func (f *File) Interrupted() error {
+	return fmt.Errorf("%w: %s has the %s so far", context.Canceled, f.name, output.Plural(f.Written, "row"))
+}
+
+// Discard removes the temporary file if it was not completed.
+func (f *File) Discard() {
+	if f.file != nil {
+		_ = f.file.Close()
+		_ = os.Remove(f.file.Name()) // has no effect if the file has been renamed
+	}
+}
+
+// CreateForPlan creates the file for the rows of a plan.
+func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
+	if err := f.create(); err != nil {
+		return err
+	}
+	switch kind := rows.FileKind(f.name); kind {
+	case rows.FileNDJSON:
+		f.out = rows.NewLines(f.file)
+		return nil
+	case rows.FileParquet:
+		f.out, err = rows.NewParquetFile(f.file, plan.Row)
+		return err
+	case rows.FileCSV, rows.FileTSV:
+		f.out, err = rows.NewFile(f.file, kind, plan.Name, container.Null)
+		return err
+	}
+	newFile := formats.NewRowFile
+	if f.KeepTypes {
+		newFile = formats.NewTypedRowFile
+	}
+	rows, err := newFile(f.file, plan.Name, plan.Row, container.Deflate, rows.SyncMarker())
+	f.out = planSink{rows}
+	if member, ok := errors.AsType[*codecs.MemberError](err); ok {
+		return &cli.Error{Exit: cli.ExitFailure, Code: "invalid_schema", Text: fmt.Sprintf(
+			"the rows cannot be written to %s: %v; convert the value in \"select\", as with string(x), int(x) or float(x)",
+			f.name, member)}
+	}
+	return err
+}
+
+// beginAny creates the file for rows that need not have their type, as those of a query that was edited. name is that
+// of the rows in a schema, and row may be nil.
+func (f *File) beginAny(name string, row *codecs.Type) (err error) {
+	if err := f.create(); err != nil {
+		return err
+	}
+	switch kind := rows.FileKind(f.name); kind {
+	case rows.FileNDJSON:
+		f.out = rows.NewLines(f.file)
+	case rows.FileParquet:
+		f.out, err = rows.NewParquetFile(f.file, row)
+	default:
+		f.out, err = rows.NewFile(f.file, kind, name, container.Deflate)
+	}
+	return err
+}
+
+// Warnings returns what has to be said about a complete file.
+func (f *File) Warnings() []string {
+	if p, ok := f.out.(*rows.ParquetFile); ok {
+		return p.Warnings()
+	}
+	if p, ok := f.out.(planSink); ok && p.HasRoundedIntegers() {
+		return []string{fmt.Sprintf(`long integers are rounded in %s, because their member may also have fractions; `+
+			`convert it in "select" with int(x) or string(x), or write .parquet or .ndjson`, f.name)}
+	}
+	return nil
+}
+
+// put adds a row. It returns an error if the file cannot store the row.
+func (f *File) put(row []byte) error {
+	reason, err := f.Add(row)
+	if reason != "" {
+		err = errors.New(reason)
+	}
+	if err != nil {
+		return fmt.Errorf("row %d, written to %s: %w", f.Written, f.name, err)
+	}
+	return nil
+}
+
+// TakesDetails reports whether the file can store details, see engine.Output.
+func (f *File) TakesDetails() bool {
+	kind := rows.FileKind(f.name)
+	return kind == rows.FileAvro || kind == rows.FileParquet
+}
+
+// PutDetailed is like put for a row that may have details.
+func (f *File) PutDetailed(row []byte) error {
+	if p, ok := f.out.(*rows.ParquetFile); ok {
+		row = p.ResolveDetails(row)
+	}
+	return f.put(row)
+}
+
+// planSink adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.
+type planSink struct{ *formats.RowFile }
+
+func (p planSink) Add(row []byte) (string, error) { return "", p.Append(row) }
+
+// ErrExtension is the error for a file of --to whose name does not say how to write it.
+func ErrExtension() error {
+	return cli.Usagef("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv")
+}
+
+// Write writes the rows that each passes to put to a file. row is their type, and may be nil.
+func Write(ctx context.Context, s *cli.Session, name, query string, row *codecs.Type,
+	each func(put func(row []byte) error) error) (written int, _ error) {
+	file := New(s, name)
+	defer file.Discard()
+	if err := file.beginAny(query, row); err != nil {
+		return 0, err
+	}
+	ended := each(file.put)
+	if ended != nil && !file.KeepPartial(ended) {
+		return 0, ended
+	}
+	if err := file.Commit(ctx); err != nil {
+		return 0, err
+	}
+	s.Warn(file.Warnings()...)
+	if ended != nil {
+		return 0, file.Interrupted()
+	}
+	return file.Written, nil
+}
+
+// SplitLines returns a writer that calls put for each complete line, without its line break.
+func SplitLines(put func(line []byte) error) io.Writer { return &lineSplitter{put: put} }
+
+type lineSplitter struct {
+	put  func(line []byte) error
+	line []byte
+}
+
+func (l *lineSplitter) Write(text []byte) (int, error) {
+	for part := range bytes.Lines(text) {
+		part, complete := bytes.CutSuffix(part, []byte{'\n'})
+		l.line = append(l.line, part...)
+		if complete {
+			if err := l.put(l.line); err != nil {
+				return 0, err
+			}
+			l.line = l.line[:0]
+		}
+	}
+	return len(text), nil
+}

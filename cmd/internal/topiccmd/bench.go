@@ -1,0 +1,333 @@
+package topiccmd
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/HdrHistogram/hdrhistogram-go"
+	"github.com/spf13/cobra"
+
+	"leat/api/access"
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+	"leat/internal/usertext"
+)
+
+// benchLoad has the arguments of a bench command.
+type benchLoad struct {
+	kind        string // produce or consume
+	topic       string
+	connections int
+	size        int // bytes of a record, produce
+	batch       int // records of a request
+	duration    time.Duration
+	mode        string
+	remote      bool // the server may be on another machine
+}
+
+const (
+	maxBenchConnections = 1024
+	maxBenchBytes       = 8 << 20
+	maxBenchTime        = time.Hour
+)
+
+func newBench(s *cli.Session) *cobra.Command {
+	commands := []*cobra.Command{newBenchProduce(s), newBenchConsume(s)}
+	s.ClientFlags(commands...)
+	return cli.Group("bench", "Load a server and measure it", commands...)
+}
+
+// commonFlags adds the flags that both bench commands have.
+func (l *benchLoad) commonFlags(c *cobra.Command, batch int, meaning string) {
+	c.Flags().IntVar(&l.connections, "connections", 16, "connections, each with one request at a time")
+	c.Flags().IntVar(&l.batch, "batch", batch, meaning)
+	cli.DurationVar(c.Flags(), &l.duration, "duration", 10*time.Second, "how long")
+	c.Flags().BoolVar(&l.remote, "yes", false, "confirm that a node on another machine may be put under load")
+}
+
+func newBenchProduce(s *cli.Session) *cobra.Command {
+	l := benchLoad{kind: "produce"}
+	c := &cobra.Command{
+		Use:   "produce TOPIC",
+		Short: "Append records as fast as the server takes them",
+		Long: `Measure how fast a topic can be written. The command appends records as fast as the node accepts
+them, and prints the throughput and the latency. The records stay in the topic.`,
+		Example: `  leat bench produce flights --duration 500ms
+  leat bench produce flights --connections 4 --size 100 --batch 500 --duration 500ms -o json`,
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			l.topic = args[0]
+			return bench(cmd.Context(), s, c, l)
+		}),
+	}
+	l.commonFlags(c, 1, "records of a request; above 1 they are sent as lines")
+	c.Flags().IntVar(&l.size, "size", 256, "bytes of a record")
+	c.Flags().StringVar(&l.mode, "mode", "sealed", "sealed waits until the records are durable, rocket until they are queued")
+	return c
+}
+
+func newBenchConsume(s *cli.Session) *cobra.Command {
+	l := benchLoad{kind: "consume"}
+	c := &cobra.Command{
+		Use:   "consume TOPIC",
+		Short: "Read records as fast as the server gives them",
+		Long: `Measure how fast a topic can be read. The command reads the topic from the beginning repeatedly, and
+prints the throughput and the latency. It commits no offsets.`,
+		Example: "  leat bench consume flights --duration 500ms",
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
+			l.topic = args[0]
+			return bench(cmd.Context(), s, c, l)
+		}),
+	}
+	l.commonFlags(c, consumePage, "most records of a request")
+	return c
+}
+
+// check returns an error if an argument is out of range, or if the server is on another machine without --yes.
+func (l *benchLoad) check(server string) error {
+	address, err := url.Parse(server)
+	if err != nil {
+		return err
+	}
+	switch {
+	case l.connections < 1 || l.connections > maxBenchConnections:
+		return cli.Usagef("--connections has to be from 1 to %d", maxBenchConnections)
+	case l.batch < 1 || l.kind == "consume" && l.batch > consumePage:
+		return cli.Usagef("--batch has to be 1 or above, and with consume at most %d", consumePage)
+	case l.kind == "produce" && (l.size < 1 || l.size > maxBenchBytes || (l.size+1)*l.batch > maxBenchBytes):
+		return cli.Usagef("--size has to be 1 or above, and a request at most %d bytes", maxBenchBytes)
+	case l.duration <= 0 || l.duration > maxBenchTime:
+		return cli.Usagef("--duration has to be above 0 and at most %s", maxBenchTime)
+	case l.kind == "produce" && l.mode != "sealed" && l.mode != "rocket":
+		return cli.Usagef("--mode has to be sealed or rocket, not %q", l.mode)
+	case !l.remote && !access.Loopback(address.Host):
+		return cli.Usagef("%s is not this machine: a load slows down whoever else uses that server; add --yes to go on",
+			address.Host)
+	}
+	return nil
+}
+
+// measured is the result of a load.
+type measured struct {
+	OK                bool             `json:"ok"`
+	Load              string           `json:"load"`
+	Topic             string           `json:"topic"`
+	Connections       int              `json:"connections"`
+	Batch             int              `json:"batch"`
+	Seconds           float64          `json:"seconds"`
+	Requests          int64            `json:"requests"`
+	Records           int64            `json:"records"`
+	Bytes             int64            `json:"bytes"`
+	RequestsPerSecond float64          `json:"requests_per_second"`
+	RecordsPerSecond  float64          `json:"records_per_second"`
+	BytesPerSecond    float64          `json:"bytes_per_second"`
+	Latency           latencies        `json:"latency_ms"`
+	Failed            int64            `json:"failed"`
+	Reasons           map[string]int64 `json:"failed_by_error"`
+}
+
+// latencies are the percentiles of the duration of successful requests, in milliseconds.
+type latencies struct {
+	P50 float64 `json:"p50"`
+	P90 float64 `json:"p90"`
+	P99 float64 `json:"p99"`
+	Max float64 `json:"max"`
+}
+
+func bench(ctx context.Context, s *cli.Session, c *client.Client, l benchLoad) error {
+	for _, server := range c.Servers() {
+		if err := l.check(server); err != nil {
+			return err
+		}
+	}
+	m, err := runLoad(ctx, c, l)
+	if err != nil {
+		return err
+	}
+	if err := s.Print(m, func(w io.Writer) error { return drawMeasured(w, &m) }); err != nil {
+		return err
+	}
+	if m.Failed > 0 {
+		return &cli.Error{Exit: cli.ExitUnavailable, Code: "requests_failed", Text: fmt.Sprintf(
+			"%s of %s failed: %v", usertext.Thousands(m.Failed), output.Plural(int(m.Requests+m.Failed), "request"), m.Reasons)}
+	}
+	return nil
+}
+
+func drawMeasured(w io.Writer, m *measured) error {
+	_, err := fmt.Fprintf(w, `%s of %s, %s, for %.1fs
+  requests  %14s   %12s/s
+  records   %14s   %12s/s
+  bytes     %14s   %12s/s
+  latency   p50 %.2fms   p90 %.2fms   p99 %.2fms   max %.2fms
+`, m.Load, m.Topic, output.Plural(m.Connections, "connection"), m.Seconds,
+		usertext.Thousands(m.Requests), usertext.Thousands(int64(m.RequestsPerSecond)),
+		usertext.Thousands(m.Records), usertext.Thousands(int64(m.RecordsPerSecond)),
+		usertext.Thousands(m.Bytes), usertext.Thousands(int64(m.BytesPerSecond)),
+		m.Latency.P50, m.Latency.P90, m.Latency.P99, m.Latency.Max)
+	return err
+}
+
+// Latencies are recorded in microseconds, up to slowest, with three significant digits.
+const (
+	slowest = int64(2 * time.Minute / time.Microsecond)
+	digits  = 3
+)
+
+// tally counts the requests of one connection.
+type tally struct {
+	requests, records, bytes int64
+	failed                   map[string]int64 // number of failed requests by error code
+	took                     *hdrhistogram.Histogram
+}
+
+// exchange makes one request and returns how many records and bytes it has transferred.
+type exchange func(ctx context.Context) (records, bytes int64, err error)
+
+// runLoad runs the connections until the time is over. A permanent error ends the load; temporary errors are only
+// counted.
+func runLoad(ctx context.Context, c *client.Client, l benchLoad) (measured, error) {
+	topic, err := c.Topic(ctx, l.topic)
+	if err != nil {
+		return measured{}, err
+	}
+	var filled []client.Partition
+	for _, p := range topic.Partitions {
+		if p.Next > p.First {
+			filled = append(filled, p)
+		}
+	}
+	if l.kind == "consume" && len(filled) == 0 {
+		return measured{}, &cli.Error{Exit: cli.ExitFailure, Code: "empty_topic",
+			Text: "topic " + l.topic + " has no records"}
+	}
+	started := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, l.duration)
+	defer cancel()
+	tallies := make([]tally, l.connections)
+	failed := make(chan error, l.connections)
+	var connections sync.WaitGroup
+	for i := range tallies {
+		tallies[i] = tally{failed: make(map[string]int64), took: hdrhistogram.New(1, slowest, digits)}
+		exchange := l.produce(c)
+		if l.kind == "consume" {
+			exchange = l.consume(c, filled[i%len(filled)])
+		}
+		connections.Go(func() {
+			if err := tallies[i].run(ctx, exchange); err != nil {
+				failed <- err
+				cancel()
+			}
+		})
+	}
+	connections.Wait()
+	select {
+	case err := <-failed:
+		return measured{}, err
+	default:
+	}
+	return sumUp(l, tallies, time.Since(started)), nil
+}
+
+// run makes one request after another until ctx ends. It does not count the request that is cancelled then.
+func (t *tally) run(ctx context.Context, request exchange) error {
+	for {
+		began := time.Now()
+		records, bytes, err := request(ctx)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err == nil:
+			t.requests, t.records, t.bytes = t.requests+1, t.records+records, t.bytes+bytes
+			// RecordValue only fails for values over the range, and a request times out earlier.
+			_ = t.took.RecordValue(max(time.Since(began).Microseconds(), 1))
+		case cli.Classify(err).Exit == cli.ExitUnavailable && cli.Classify(err).Code != "unreachable":
+			t.failed[cli.Classify(err).Code]++
+		default:
+			return err
+		}
+	}
+}
+
+// produce returns an exchange that appends the same records every time.
+func (l *benchLoad) produce(c *client.Client) exchange {
+	send, body := c.Produce, bytes.Repeat([]byte{'x'}, l.size)
+	if l.batch > 1 {
+		send, body = c.ProduceLines, bytes.Repeat(append(body, '\n'), l.batch)
+	}
+	return func(ctx context.Context) (int64, int64, error) {
+		_, err := send(ctx, l.topic, body, client.ProduceOptions{Mode: l.mode})
+		return int64(l.batch), int64(l.size) * int64(l.batch), err
+	}
+}
+
+// consume returns an exchange that reads a partition page by page, repeatedly from the beginning. It does not decode
+// the records, because only the server is measured.
+func (l *benchLoad) consume(c *client.Client, partition client.Partition) exchange {
+	next := partition.First
+	path := client.Path("broker", "consume", l.topic, "leat-bench", strconv.Itoa(partition.Partition))
+	return func(ctx context.Context) (int64, int64, error) {
+		body, err := c.Call(ctx, client.Request{Method: http.MethodGet, Path: path,
+			Query: url.Values{"offset": {strconv.FormatInt(next, 10)}, "limit": {strconv.Itoa(l.batch)}}})
+		if err != nil {
+			return 0, 0, err
+		}
+		records, end := pageEnd(body)
+		next = end
+		if records == 0 || end >= partition.Next {
+			next = partition.First
+		}
+		return records, int64(len(body)), nil
+	}
+}
+
+// pageEnd returns the number of records in a page and the offset at which to continue, without decoding the records.
+func pageEnd(body []byte) (count, next int64) {
+	return lastNumber(body, `"count":`), lastNumber(body, `"next_offset":`)
+}
+
+// lastNumber returns the number after the last occurrence of a member. The last one is that of the response itself,
+// because the records come first.
+func lastNumber(body []byte, member string) (n int64) {
+	at := bytes.LastIndex(body, []byte(member))
+	if at < 0 {
+		return 0
+	}
+	for _, digit := range body[at+len(member):] {
+		if digit < '0' || digit > '9' {
+			break
+		}
+		n = n*10 + int64(digit-'0')
+	}
+	return n
+}
+
+func sumUp(l benchLoad, tallies []tally, elapsed time.Duration) measured {
+	m := measured{OK: true, Load: l.kind, Topic: l.topic, Connections: l.connections, Batch: l.batch,
+		Seconds: elapsed.Seconds(),
+		Reasons: make(map[string]int64)}
+	all := hdrhistogram.New(1, slowest, digits)
+	for i := range tallies {
+		t := &tallies[i]
+		m.Requests, m.Records, m.Bytes = m.Requests+t.requests, m.Records+t.records, m.Bytes+t.bytes
+		all.Merge(t.took)
+		for reason, n := range t.failed {
+			m.Reasons[reason] += n
+			m.Failed += n
+		}
+	}
+	m.OK = m.Failed == 0
+	m.RequestsPerSecond = float64(m.Requests) / m.Seconds
+	m.RecordsPerSecond = float64(m.Records) / m.Seconds
+	m.BytesPerSecond = float64(m.Bytes) / m.Seconds
+	ms := func(quantile float64) float64 { return float64(all.ValueAtQuantile(quantile)) / 1000 }
+	m.Latency = latencies{P50: ms(50), P90: ms(90), P99: ms(99), Max: float64(all.Max()) / 1000}
+	return m
+}

@@ -1,0 +1,618 @@
+package topiccmd
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/cmd/internal/output"
+	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/rows"
+	"leat/codecs"
+	"leat/codecs/avrocodec/container"
+	"leat/codecs/formats"
+)
+
+// consumption has the arguments of a consume command.
+type consumption struct {
+	topic      string
+	group      string
+	share      bool
+	member     string // name, with share
+	partitions []int  // none = all
+	offset     int64  // -1 = after the group's committed offset, or the first record
+	limit      int64  // 0 = no limit
+	limited    bool   // --limit is given
+	from       time.Time
+	follow     bool
+	commit     bool
+	decode     bool
+	rows       formatFlags
+	to         string // file for the rows, "" = print them
+	codec      string // of a container file
+}
+
+// consumePage is the maximum number of records per request.
+const consumePage = 1000
+
+// maxReported is the number of records for which --to says why they are left out.
+const maxReported = 5
+
+// memberWait is how long a member of a group waits for records in one request.
+const memberWait = 30 * time.Second
+
+func newConsume(s *cli.Session) *cobra.Command {
+	r, from := consumption{}, ""
+	c := &cobra.Command{
+		Use:   "consume TOPIC",
+		Short: "Read records",
+		Long: `Print the records of a topic, one partition after the other, beginning with the oldest record. With
+-o json, each record is one line of JSON.
+
+With --group, reading begins after the group's committed offset, and the printed records are
+committed. Add --share to divide the partitions among several consumers of the group.
+
+--decode prints each value as a JSON row, or says why it cannot be decoded.
+With -o json, a key that has a registered schema is also shown as "decoded_key".
+A record that begins with a schema's id is decoded with that schema. Other records get the schema
+from --schema or --subject, or else the newest one of the subject TOPIC-value. Without any schema,
+they are read as JSON.
+
+--to writes all decoded rows to a file, whose extension chooses the format. The file appears when
+the command ends, and only then does --group commit the offsets.
+
+When --to writes an Avro file, it uses the schema from --schema, or else the topic's schema. Without
+either, a schema is inferred from the rows. If the topic's records are JSON and the Avro schema is
+meant only for the file, add --format json.`,
+		Example: `  leat consume flights
+  leat consume flights --partition 0 --offset 2 --limit 5 -o json
+  leat consume flights --group billing
+  leat consume flights --group billing --share
+  leat consume flights --from 2026-12-19T00:00:00Z
+  leat consume flights --follow
+  leat consume flights --decode
+  leat consume weather --decode --schema weather.avsc --limit 5 -o json
+  leat consume flights --to flights.csv
+  leat consume flights --to flights.parquet
+  leat consume flights --to flights.avro --codec zstandard
+  leat consume weather --limit 5 --to records.ndjson`,
+		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
+			flags := cmd.Flags()
+			r.topic, r.limited = args[0], flags.Changed("limit")
+			switch {
+			case r.limit < 0:
+				return cli.Usagef("--limit has to be 0 or above")
+			case flags.Changed("offset") && (r.offset < 0 || len(r.partitions) == 0):
+				return cli.Usagef("--offset has to be 0 or above and needs --partition")
+			case len(r.partitions) > 0 && slices.Min(r.partitions) < 0:
+				return cli.Usagef("--partition has to be 0 or above")
+			case r.member != "" || r.share:
+				r.share = true
+				if r.group == "" || len(r.partitions) > 0 || r.to != "" || !r.commit {
+					return cli.Usagef("--share and --member need --group, and do not go with --partition, --to or --commit=false")
+				}
+			}
+			switch {
+			case !r.decode && r.to == "" && r.rows != (formatFlags{}):
+				return cli.Usagef("--schema, --subject, --message and --format need --decode or --to")
+			case (r.follow || r.to != "") && !r.limited:
+				r.limit = 0
+			}
+			if err := r.checkTo(); err != nil {
+				return err
+			}
+			if r.from, err = cli.ParseTime("--from", from); err != nil {
+				return err
+			}
+			if from != "" && (r.offset >= 0 || r.share) {
+				return cli.Usagef("--from does not go with --offset and --share")
+			}
+			r.decode = r.decode || r.to != ""
+			if err := r.rows.known(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
+				return err
+			}
+			r.rows.schema, r.rows.folders, r.to = s.ExpandPath(r.rows.schema), s.ExpandPath(r.rows.folders), s.ExpandPath(r.to)
+			return consume(cmd.Context(), s, c, r)
+		}),
+	}
+	r.register(c, &from)
+	s.ClientFlags(c)
+	return c
+}
+
+func (r *consumption) register(c *cobra.Command, from *string) {
+	flags := c.Flags()
+	flags.StringVar(&r.group, "group", "", "consumer group to read and commit as")
+	flags.BoolVar(&r.share, "share", false, "share the partitions with the other members of --group")
+	flags.StringVar(&r.member, "member", "", "name of this member of --group, which implies --share")
+	flags.BoolVar(&r.commit, "commit", true, "commit what was printed, with --group")
+	flags.IntSliceVar(&r.partitions, "partition", nil, "partition to read, all by default; can be repeated")
+	flags.Int64Var(&r.offset, "offset", -1, "offset to start at")
+	flags.StringVar(from, "from", "", "append time to start at, like 2026-12-19T00:00:00Z or seconds since 1970")
+	flags.Int64Var(&r.limit, "limit", 100, "most records to print, 0 for all there are; no limit with --follow and --to")
+	flags.BoolVarP(&r.follow, "follow", "f", false, "wait for more records, until interrupted")
+	flags.BoolVar(&r.decode, "decode", false, "print values as rows in JSON")
+	flags.StringVar(&r.rows.format, "format", "", "with --decode: json, avro or protobuf; by default that of the schema")
+	flags.StringVar(&r.to, "to", "", "file to write the rows to: .parquet, .avro, .ndjson, .csv or .tsv")
+	flags.StringVar(&r.codec, "codec", "deflate", "how an Avro container file is compressed: null, deflate, snappy or zstandard")
+	cli.SingleValued(flags, "to")
+	r.rows.register(c)
+}
+
+func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumption) (err error) {
+	s.Endless = r.follow
+	partitions := slices.Compact(slices.Sorted(slices.Values(r.partitions)))
+	if (len(partitions) == 0 || r.follow) && !r.share { // a command that follows first shows that the server answers
+		topic, err := c.Topic(ctx, r.topic)
+		if err != nil {
+			return err
+		}
+		if len(partitions) == 0 {
+			for _, p := range topic.Partitions {
+				partitions = append(partitions, p.Partition)
+			}
+		}
+	}
+	finish, cancel := cli.GraceContext(ctx)
+	defer cancel()
+	p := &recordPrinter{Session: s, client: c, consumption: r, finish: finish, noted: map[int]int64{}}
+	switch {
+	case r.to != "":
+		return p.consumeTo(ctx, partitions)
+	case r.decode:
+		if p.rows, err = r.reader(finish, c); err != nil {
+			return err
+		}
+	}
+	if r.share {
+		return p.asMember(ctx)
+	}
+	if r.follow {
+		return p.follow(ctx, partitions)
+	}
+	return p.read(ctx, partitions)
+}
+
+// start returns the first offset to read in each partition. nil means that the group or --from determines it.
+func (r *consumption) start() *int64 {
+	switch {
+	case r.offset >= 0:
+		return &r.offset
+	case r.group == "" && r.from.IsZero():
+		return new(int64(0)) // explicit, so that the server reports how many records have been deleted
+	}
+	return nil
+}
+
+// recordPrinter prints the records of any partitions, or writes them to a file.
+type recordPrinter struct {
+	*cli.Session
+	client *client.Client
+	consumption
+	finish  context.Context // for decoding and committing the records that have arrived, also after an interrupt
+	titled  bool
+	rows    rows.Reader   // nil = print values without decoding them
+	file    *rowfile.File // nil = print to the standard output
+	left    int           // number of records that could not be written to the file
+	deletes bool          // one of them deletes its key
+	last    map[int]int64 // by partition, the offset to be committed when the file is complete
+	noted   map[int]int64 // by partition, when the last transaction that was named began
+}
+
+// read prints the existing records, one partition after another.
+func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
+	left := p.limit
+	for _, partition := range partitions {
+		next := client.Fetch{Topic: p.topic, Group: p.group, Partition: partition, Offset: p.start(), From: p.from}
+		for p.limit == 0 || left > 0 {
+			next.Limit = consumePage
+			if p.limit > 0 {
+				next.Limit = int(min(left, consumePage))
+			}
+			page, err := p.client.Fetch(ctx, next)
+			if err != nil {
+				return err
+			}
+			if len(page.Records) == 0 {
+				noteHolds(p.Session, page.HeldBy...)
+				if page.PastEnd > 0 && p.group != "" {
+					warnPastEnd(p.Session, p.group, p.topic, page.PastEnd, partition)
+				}
+				break
+			}
+			left -= int64(len(page.Records))
+			if err := p.print(page); err != nil {
+				return err
+			}
+			next.Offset = &page.Next
+		}
+	}
+	p.noteLimit(left)
+	return nil
+}
+
+// noteLimit says that there may be more records if the default limit has been reached. left is what remains of it.
+func (p *recordPrinter) noteLimit(left int64) {
+	if p.limit > 0 && left == 0 && !p.limited {
+		output.NoteLimit(p.Err, "record", int(p.limit))
+	}
+}
+
+// noteNewHolds names each transaction once for a partition, however long the command waits for it.
+func (p *recordPrinter) noteNewHolds(holds []client.Hold) {
+	for _, h := range holds {
+		if p.noted[h.Partition] != h.StartedMs {
+			p.noted[h.Partition] = h.StartedMs
+			noteHolds(p.Session, h)
+		}
+	}
+}
+
+// follow prints the existing and new records until ctx ends or the limit is reached. Records of a partition are printed
+// in order.
+func (p *recordPrinter) follow(ctx context.Context, partitions []int) error {
+	if len(p.partitions) == 0 {
+		partitions = nil // all partitions, including those that are added later
+	}
+	consumer, err := p.client.NewConsumer(ctx, client.ConsumerOptions{Topic: p.topic, Group: p.group,
+		Partitions: partitions, Offset: p.start(), From: p.from, Holds: true})
+	if err != nil {
+		return err
+	}
+	defer consumer.Close()
+	var silent cli.Outage
+	for left := p.limit; p.limit == 0 || left > 0; {
+		page, err := consumer.Poll(ctx)
+		if silent.Retry(ctx, err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		p.noteNewHolds(page.HeldBy)
+		if p.limit > 0 && int64(len(page.Records)) > left {
+			page.Records = page.Records[:left]
+		}
+		left -= int64(len(page.Records))
+		if err := p.print(page); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// asMember prints the records that the consumer receives as a member of the group: the existing ones, and with --follow
+// also new ones.
+func (p *recordPrinter) asMember(ctx context.Context) (err error) {
+	o := client.MemberOptions{Topic: p.topic, Group: p.group, Name: p.member, Limit: consumePage}
+	if o.Name == "" {
+		o.Name = "leat-" + rand.Text()
+	}
+	joined := false
+	defer func() {
+		if joined {
+			err = errors.Join(err, p.client.NewMember(o).Leave(p.finish))
+		}
+	}()
+	var silent cli.Outage
+	wait := time.Duration(0) // at first, so that a server that does not answer is noticed at once
+	warned := false
+	for left := p.limit; p.limit == 0 || left > 0; {
+		if p.limit > 0 {
+			o.Limit = int(min(left, consumePage))
+		}
+		member := p.client.NewMember(o)
+		batch, err := member.Poll(ctx, wait)
+		if joined && p.consumption.follow && silent.Retry(ctx, err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		joined = true
+		p.noteNewHolds(batch.HeldBy)
+		if len(batch.Records) == 0 {
+			wait = memberWait
+		}
+		if batch.PastEnd > 0 && !warned {
+			warnPastEnd(p.Session, p.group, p.topic, batch.PastEnd)
+			warned = true
+		}
+		if len(batch.Records) == 0 && !p.consumption.follow {
+			return nil
+		}
+		left -= int64(len(batch.Records))
+		if batch.Skipped > 0 {
+			fmt.Fprintf(p.Err, "leat: %s have been deleted: the log begins later\n", output.Plural(int(batch.Skipped), "record"))
+		}
+		for i := range batch.Records {
+			if err := p.printOne(&batch.Records[i]); err != nil {
+				return err
+			}
+		}
+		err = member.Commit(p.finish, batch.Records)
+		if refusal, ok := errors.AsType[*client.Error](err); ok && refusal.Code == "not_assigned" {
+			fmt.Fprintf(p.Err, "leat: another member receives some of these records again: %s\n", refusal.Message)
+		} else if err != nil {
+			return err
+		}
+	}
+	p.noteLimit(0)
+	return nil
+}
+
+// print prints a page of records, and commits it if a group is given and --commit is not false.
+func (p *recordPrinter) print(page client.Page) error {
+	if page.Skipped > 0 {
+		fmt.Fprintf(p.Err, "leat: %s of partition %d have been deleted: the log begins later\n", output.Plural(int(page.Skipped), "record"),
+			page.Partition)
+	}
+	for i := range page.Records {
+		if err := p.printOne(&page.Records[i]); err != nil {
+			return err
+		}
+	}
+	if p.group == "" || !p.commit || len(page.Records) == 0 {
+		return nil
+	}
+	last := page.Records[len(page.Records)-1].Offset
+	if p.file != nil {
+		p.last[page.Partition] = last
+		return nil
+	}
+	_, err := p.client.Commit(p.finish, p.topic, p.group, page.Partition, last)
+	return err
+}
+
+func (p *recordPrinter) printOne(r *client.Record) error {
+	switch {
+	case p.rows != nil:
+		return p.printRow(r)
+	case p.Format == output.FormatTable:
+		return p.line(r, string(r.Value))
+	}
+	text, err := recordJSON(r)
+	if err != nil {
+		return err
+	}
+	return output.WriteItem(p.Out, p.Format, text)
+}
+
+// recordJSON returns a record as the server writes it, which is also a line for "leat produce --envelope". A key or
+// value that is not UTF-8 is there in base64 too, because JSON text cannot have all of its bytes.
+func recordJSON(r *client.Record) ([]byte, error) {
+	text := fmt.Appendf(nil, `{"offset":%d,"partition":%d`, r.Offset, r.Partition)
+	add := func(name string, value []byte) {
+		text = codecs.AppendJSONText(fmt.Appendf(text, `,"%s":`, name), value)
+		if !utf8.Valid(value) {
+			text = fmt.Appendf(text, `,"%s_b64":"%s"`, name, base64.StdEncoding.EncodeToString(value))
+		}
+	}
+	add("value", r.Value)
+	if r.Key != nil {
+		add("key", r.Key)
+	}
+	if !r.Time.IsZero() {
+		text = fmt.Appendf(text, `,"time_ms":%d`, r.Time.UnixMilli())
+	}
+	if r.Headers != nil {
+		headers, err := codecs.MarshalJSON(r.Headers)
+		if err != nil {
+			return nil, err
+		}
+		text = append(append(text, `,"headers":`...), headers...)
+	}
+	return append(text, '}'), nil
+}
+
+// line prints a record as a line of a table.
+func (p *recordPrinter) line(r *client.Record, value string) error {
+	if !p.titled {
+		p.titled = true
+		if _, err := fmt.Fprintf(p.Out, "%-9s  %-10s  %-12s  %s\n", "PARTITION", "OFFSET", "KEY", "VALUE"); err != nil {
+			return err
+		}
+	}
+	key := "-"
+	if r.Key != nil {
+		key = string(r.Key)
+	}
+	_, err := fmt.Fprintf(p.Out, "%-9d  %-10d  %-12s  %s\n", r.Partition, r.Offset, output.Printable(key),
+		output.Printable(value))
+	return err
+}
+
+// printRow prints a record as a row, or the reason why it cannot be decoded.
+func (p *recordPrinter) printRow(r *client.Record) (err error) {
+	row, reason := p.rows.Row(r.Value)
+	if reason != "" && len(r.Value) == 0 { // a tombstone: it deletes its key
+		if p.file != nil {
+			p.left, p.deletes = p.left+1, p.deletes || r.Key != nil
+			return nil
+		}
+		row, reason = []byte("null"), ""
+	}
+	if p.file != nil {
+		if reason == "" {
+			if reason, err = p.file.Add(row); err != nil {
+				return err
+			}
+		}
+		if reason != "" {
+			if p.left++; p.left <= maxReported {
+				fmt.Fprintf(p.Err, "leat: partition %d, offset %d is left out: %s\n", r.Partition, r.Offset, reason)
+			}
+		}
+		return nil
+	}
+	if p.Format == output.FormatTable {
+		if reason != "" {
+			return p.line(r, "("+reason+")")
+		}
+		return p.line(r, string(row))
+	}
+	shown := struct {
+		Offset    int64           `json:"offset"`
+		Partition int             `json:"partition"`
+		Key       *string         `json:"key,omitempty"`
+		KeyRow    json.RawMessage `json:"decoded_key,omitempty"`
+		Row       json.RawMessage `json:"row,omitempty"`
+		Error     string          `json:"error,omitempty"`
+		ValueB64  []byte          `json:"value_b64,omitempty"`
+
+		Headers map[string]string `json:"headers,omitempty"`
+	}{Headers: r.Headers, Offset: r.Offset, Partition: r.Partition, Row: row, Error: reason}
+	if r.Key != nil {
+		shown.Key = new(string(r.Key))
+		if framed, ok := p.rows.(*rows.FramedReader); ok {
+			shown.KeyRow = framed.Key(r.Key)
+		}
+	}
+	if reason != "" {
+		shown.ValueB64 = r.Value
+	}
+	text, err := codecs.MarshalJSON(&shown)
+	if err != nil {
+		return fmt.Errorf("encode the record: %w", err)
+	}
+	return output.WriteItem(p.Out, p.Format, text)
+}
+
+// reader returns the reader that decodes the records of the topic to rows.
+func (r *consumption) reader(ctx context.Context, c *client.Client) (rows.Reader, error) {
+	var bare *formats.Codec
+	if r.rows != (formatFlags{}) {
+		var err error
+		if bare, err = r.rows.load(ctx, c); err != nil {
+			return nil, err
+		}
+	}
+	return rows.NewReader(ctx, c.Schemas(), r.topic, bare)
+}
+
+// consumeTo writes the rows to the file of --to and then commits the offsets.
+func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err error) {
+	var schema *formats.Codec
+	if p.rows, schema, err = p.fileReader(p.finish, p.client); err != nil {
+		return err
+	}
+	p.file, p.last = rowfile.New(p.Session, p.to), make(map[int]int64)
+	defer p.file.Discard()
+	if err := p.file.Create(func(f *os.File) (rows.Writer, error) { return p.sink(f, schema, p.rows) }); err != nil {
+		return err
+	}
+	ended := p.read(ctx, partitions)
+	if ended != nil && !p.file.KeepPartial(ended) {
+		return errors.Join(ended, p.file.CloseWriter())
+	}
+	if err := p.file.Commit(ctx); err != nil {
+		return err
+	}
+	p.Warn(p.file.Warnings()...)
+	p.warnOfChanges()
+	for partition, last := range p.last {
+		if _, err := p.client.Commit(p.finish, p.topic, p.group, partition, last); err != nil {
+			return err
+		}
+	}
+	if ended != nil {
+		return p.file.Interrupted()
+	}
+	note := ""
+	if p.left > 0 {
+		note = fmt.Sprintf(", %d left out", p.left)
+	}
+	return p.Print(map[string]any{"ok": true, "file": p.to, "rows": p.file.Written, "left_out": p.left},
+		output.Line("%s to %s%s", output.Plural(p.file.Written, "row"), p.to, note))
+}
+
+// warnOfChanges says that a file does not have the present rows of a table, if the topic is known to be one.
+func (p *recordPrinter) warnOfChanges() {
+	var settings struct{ Cleanup string }
+	topic, err := p.client.Topic(p.finish, p.topic)
+	if err == nil {
+		_ = json.Unmarshal(topic.JSON(), &settings) // topic has been decoded from it
+	}
+	if p.deletes || topic.Source != "" || strings.Contains(settings.Cleanup, "compact") {
+		p.Warn(fmt.Sprintf(`the records of topic %q are changes of a table, so the file may have rows that were replaced `+
+			`or deleted since; for the present rows, create the query {"name": "present", "source": {"topic": %[1]q, `+
+			`"table": true}} and run "leat query view present --to FILE"`, p.topic))
+	}
+}
+
+// fileReader returns the reader of the records, and the Avro schema for a container file: that of --schema or of the
+// topic's subject, nil if there is none.
+func (r *consumption) fileReader(ctx context.Context, c *client.Client) (reader rows.Reader, schema *formats.Codec,
+	err error) {
+	if r.rows.schema != "" && r.fileKind() == rows.FileAvro {
+		file := formatFlags{format: codecs.FormatAvro, schema: r.rows.schema}
+		if schema, err = file.read(); err != nil {
+			return nil, nil, err
+		}
+		if r.rows.format == "" || r.rows.format == codecs.FormatAvro {
+			reader, err = rows.NewReader(ctx, c.Schemas(), r.topic, schema)
+			return reader, schema, err
+		}
+		source := formatFlags{format: r.rows.format, subject: r.rows.subject}
+		reader, err = source.load(ctx, c)
+		return reader, schema, err
+	}
+	if reader, err = r.reader(ctx, c); err != nil {
+		return nil, nil, err
+	}
+	if framed, ok := reader.(*rows.FramedReader); ok {
+		schema = framed.FileSchema()
+	}
+	return reader, schema, nil
+}
+
+// fileKind returns the format of the file of --to, "" if neither its name nor a flag determines it.
+func (r *consumption) fileKind() string {
+	if kind := rows.FileKind(r.to); kind != "" || r.rows.schema == "" {
+		return kind
+	}
+	return rows.FileAvro
+}
+
+// checkTo returns an error if --to is used with an unsupported file type, codec or flag.
+func (r *consumption) checkTo() error {
+	switch {
+	case r.to == "":
+		return nil
+	case r.follow:
+		return cli.Usagef("--to writes what there is and does not go with --follow")
+	case r.fileKind() == "":
+		return cli.Usagef("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv, which says how " +
+			"it is written")
+	case !slices.Contains(container.Codecs(), container.Codec(r.codec)):
+		return cli.Usagef("--codec is null, deflate, snappy or zstandard, not %q", r.codec)
+	}
+	return nil
+}
+
+// sink returns the writer for the rows.
+func (r *consumption) sink(f *os.File, schema *formats.Codec, reader rows.Reader) (rows.Writer, error) {
+	switch kind := r.fileKind(); {
+	case kind == rows.FileNDJSON:
+		return rows.NewLines(f), nil
+	case kind == rows.FileParquet:
+		return rows.NewParquetFile(f, reader.RowType())
+	case kind == rows.FileAvro && schema != nil:
+		framed, _ := reader.(*rows.FramedReader)
+		return rows.NewAvroFile(f, schema, container.Codec(r.codec), framed)
+	default:
+		return rows.NewFile(f, kind, r.topic, container.Codec(r.codec))
+	}
+}

@@ -1,0 +1,71 @@
+package topiccmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"leat/client"
+	"leat/cmd/internal/cli"
+	"leat/codecs/recordfile"
+	"leat/queries/sql/sqltable"
+	"leat/queries/sql/sqltype"
+)
+
+// declaredColumns has the columns that tables declare for a topic. It asks the node only for a file that does not
+// consist of JSON objects. It is safe for concurrent use.
+type declaredColumns struct {
+	load func() ([]sqltable.Member, error)
+
+	mu      sync.Mutex
+	failure error
+}
+
+func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *declaredColumns {
+	return &declaredColumns{load: sync.OnceValues(func() (members []sqltable.Member, _ error) {
+		ctx, cancel := cli.GraceContext(ctx) // the rows that were read before an interrupt are still sent
+		defer cancel()
+		columns, err := c.DeclaredColumns(ctx, topic)
+		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
+			return nil, nil // a node of release 0.5 lacks the call
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the declared columns of %q: %w", topic, err)
+		}
+		for _, column := range columns {
+			m := sqltable.Member{Name: column.Name, Line: sqltable.Line{
+				Format: column.Format, Position: column.Position, Delimiter: column.Delimiter, Skips: column.Skips,
+			}}
+			if m.Type.UnmarshalText([]byte(column.Type)) != nil { // a later release may have more types
+				m.Type = sqltype.Of(sqltype.Text)
+			}
+			members = append(members, m)
+		}
+		return members, nil
+	})}
+}
+
+// members returns the columns. The rows of a file must not be sent if err reports a failure afterwards.
+func (d *declaredColumns) members() []sqltable.Member {
+	members, err := d.load()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.failure = err
+	return members
+}
+
+// cells implements recordfile.Declared.
+func (d *declaredColumns) cells(column string) recordfile.Cells {
+	return sqltable.CellsOf(d.members(), column)
+}
+
+// lines implements recordfile.Options.LineTables.
+func (d *declaredColumns) lines() []recordfile.LineTable { return sqltable.LineTables(d.members()) }
+
+func (d *declaredColumns) err() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.failure
+}
