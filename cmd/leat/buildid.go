@@ -7,9 +7,9 @@ import (
 	"os"
 )
 
-// name returns a name that distinguishes builds: the version, and for a build outside of a repository, whose
-// commit is not known, also a checksum of the build ID.
-func (b build) name() string {
+// name returns a name that distinguishes builds. That is the version, followed by a checksum of the build ID if the
+// commit is unknown.
+func (b buildInfo) name() string {
 	if b.Version != unversioned {
 		return b.Version
 	}

@@ -8,11 +8,11 @@ import (
 
 func TestBuildName(t *testing.T) {
 	t.Parallel()
-	if got := (build{Version: "v1.2.3"}).name(); got != "v1.2.3" {
+	if got := (buildInfo{Version: "v1.2.3"}).name(); got != "v1.2.3" {
 		t.Errorf("a build with a version is %q", got)
 	}
 	want := regexp.MustCompile(`^v[0-9.]+-dev [0-9a-f]{8}$`)
-	if got := (build{Version: unversioned}).name(); runtime.GOOS == "linux" && !want.MatchString(got) {
+	if got := (buildInfo{Version: unversioned}).name(); runtime.GOOS == "linux" && !want.MatchString(got) {
 		t.Errorf("a build without a version is %q", got)
 	}
 }

@@ -52,17 +52,18 @@ For every session:
 	}
 }
 
-// names requests the possible values of an argument from a server. args are the arguments before it, and begin is the
-// text typed so far.
-type names func(ctx context.Context, c *client.Client, args []string, begin string) ([]string, error)
+// nameLister requests the possible values of an argument from a server. args are the arguments before it, and begin is
+// the text typed so far.
+type nameLister func(ctx context.Context, c *client.Client, args []string, begin string) ([]string, error)
 
-// arguments sets the check of the arguments of every command, and the completion of those that have none.
-func arguments(s *cli.Session, root *cobra.Command) {
+// setArgumentRules makes every command check its number of arguments, and adds completion to the commands that have
+// none of their own.
+func setArgumentRules(s *cli.Session, root *cobra.Command) {
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		c.Args = checkArguments
 		if !c.HasSubCommands() && c.ValidArgsFunction == nil {
-			c.ValidArgsFunction = complete(s, existing(c))
+			c.ValidArgsFunction = complete(s, argumentListers(c))
 		}
 		for _, inner := range c.Commands() {
 			visit(inner)
@@ -75,15 +76,15 @@ func arguments(s *cli.Session, root *cobra.Command) {
 	_ = root.RegisterFlagCompletionFunc("output", forms)
 }
 
-// existing returns the function that lists the possible values of each argument of a command, nil for any value. The
-// usage line of the command says what its arguments are.
-func existing(c *cobra.Command) (arguments []names) {
-	kinds := map[string]names{"TOPIC": topicNames, "SUBJECT": subjectNames, "PREFIX": subjectNames, "KEY": keyNames}
+// argumentListers returns a nameLister for each argument in the usage line of a command. It is nil for an argument that
+// cannot be completed.
+func argumentListers(c *cobra.Command) (arguments []nameLister) {
+	kinds := map[string]nameLister{"TOPIC": topicNames, "SUBJECT": subjectNames, "PREFIX": subjectNames, "KEY": keyNames}
 	if c.Parent().Name() == "query" {
 		kinds["NAME"] = queryNames
 	}
 	if c.Parent().Name() == "source" {
-		kinds["NAME"], kinds["CONNECTION"] = sourceNameList, connectionNames
+		kinds["NAME"], kinds["CONNECTION"] = sourceNames, connectionNames
 	}
 	if c.Name() == "create" {
 		return nil
@@ -96,7 +97,7 @@ func existing(c *cobra.Command) (arguments []names) {
 
 // complete returns a completion function that requests names from the server and keeps those that begin with the typed
 // text. On an error it completes nothing, because the shell has no place for a message.
-func complete(s *cli.Session, arguments []names) cobra.CompletionFunc {
+func complete(s *cli.Session, arguments []nameLister) cobra.CompletionFunc {
 	return func(cmd *cobra.Command, args []string, begin string) ([]string, cobra.ShellCompDirective) {
 		if len(args) >= len(arguments) || arguments[len(args)] == nil {
 			return nil, cobra.ShellCompDirectiveNoFileComp
@@ -154,7 +155,7 @@ func keyNames(ctx context.Context, c *client.Client, args []string, begin string
 	return found, err
 }
 
-func sourceNameList(ctx context.Context, c *client.Client, _ []string, _ string) (found []string, err error) {
+func sourceNames(ctx context.Context, c *client.Client, _ []string, _ string) (found []string, err error) {
 	list, err := c.Sources().List(ctx)
 	for i := range list.Sources {
 		found = append(found, list.Sources[i].Name)

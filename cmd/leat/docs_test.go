@@ -19,7 +19,7 @@ import (
 
 var update = flag.Bool("update", false, "rewrite docs/cli.md")
 
-// TestManual holds docs/cli.md to the commands; -update writes it anew.
+// TestManual checks that docs/cli.md matches the help of the commands. -update rewrites the file.
 func TestManual(t *testing.T) {
 	t.Parallel()
 	root := commandTree()
@@ -53,7 +53,7 @@ type manual struct {
 	models []model
 }
 
-// model is a command that describes its flags for the other commands that have them too.
+// model is a command whose flags are described in full. Other commands with the same flags refer to it.
 type model struct {
 	path  string
 	flags *pflag.FlagSet
@@ -67,7 +67,7 @@ func flagsOf(t *testing.T, root *cobra.Command, path ...string) *pflag.FlagSet {
 	return c.LocalNonPersistentFlags()
 }
 
-// command writes a command and those in it. A command that only has others in it needs no words.
+// command writes the sections of a command and its subcommands. A group of commands gets no section of its own.
 func (m *manual) command(c *cobra.Command) {
 	if c.Name() == "help" {
 		return

@@ -14,7 +14,7 @@ import (
 	"leat/cmd/internal/cli"
 )
 
-// outcome is what a command line came to.
+// outcome is the exit code and the output of a command.
 type outcome struct {
 	exit     int
 	out, err string
@@ -28,7 +28,7 @@ func leat(ctx context.Context, stdin string, environment map[string]string, args
 	return outcome{exit: exit, out: out.String(), err: errs.String()}
 }
 
-func write(t *testing.T, name, text string) string {
+func writeFile(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
@@ -37,8 +37,8 @@ func write(t *testing.T, name, text string) string {
 	return path
 }
 
-// commands lists every command that does something.
-func commands(root *cobra.Command) []*cobra.Command {
+// leafCommands returns the commands that have no subcommands.
+func leafCommands(root *cobra.Command) []*cobra.Command {
 	var found []*cobra.Command
 	for pending := []*cobra.Command{root}; len(pending) > 0; pending = pending[1:] {
 		pending = append(pending, pending[0].Commands()...)

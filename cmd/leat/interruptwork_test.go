@@ -68,7 +68,7 @@ func (n *oneRecordNode) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func TestInterruptFinishesWork(t *testing.T) {
 	t.Parallel()
 	const lines, committed = "{\"a\":1}\n{\"a\":", `"offset":41`
-	spec := write(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
+	spec := writeFile(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
 	cases := []struct {
 		line, input string
 		exit        int
@@ -96,7 +96,7 @@ func TestInterruptFinishesWork(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		node := &oneRecordNode{interrupt: interrupt}
 		server := httptest.NewServer(node)
-		old := write(t, "old.csv", "kept")
+		old := writeFile(t, "old.csv", "kept")
 		dir, stop := filepath.Dir(old), interrupting{interrupt, t.Context().Done()}
 		var errs bytes.Buffer
 		sh := cli.Shell{In: io.MultiReader(strings.NewReader(c.input), stop), Out: stop, Err: &errs,

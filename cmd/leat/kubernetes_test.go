@@ -30,8 +30,8 @@ type manifest struct {
 	}
 }
 
-// TestKubernetesManifests: the node knows each variable, and each pod is in the list of nodes
-// under the name that Kubernetes gives it.
+// TestKubernetesManifests checks that each variable in the manifest is a setting, and that LEAT_NODES lists each pod
+// under its DNS name.
 func TestKubernetesManifests(t *testing.T) {
 	t.Parallel()
 	file, err := os.Open("../../deploy/kubernetes.yaml")

@@ -36,8 +36,8 @@ func newMan() *cobra.Command {
 	}
 }
 
-// quoteHelp changes the help of a command and its subcommands so that it stays as it is when cobra/doc reads it as
-// Markdown. Descriptions keep their line breaks, because they contain commands and lists.
+// quoteHelp escapes the help of a command and its subcommands, because cobra/doc reads it as Markdown. Descriptions
+// keep their line breaks, because they contain commands and lists.
 func quoteHelp(c *cobra.Command) {
 	escape := strings.NewReplacer(`\`, `\\`, "*", `\*`, "_", `\_`, "<", `\<`, "[", `\[`).Replace
 	c.DisableAutoGenTag = true

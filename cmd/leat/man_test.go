@@ -20,7 +20,7 @@ func TestManualPages(t *testing.T) {
 		t.Fatal(got.err)
 	}
 	plain := strings.NewReplacer(`\\`, `\`, `\&`, "", `\-`, "-")
-	for _, c := range commands(commandTree()) {
+	for _, c := range leafCommands(commandTree()) {
 		name := strings.ReplaceAll(c.CommandPath(), " ", "-")
 		text, err := os.ReadFile(filepath.Join(dir, name+".1"))
 		if err != nil {

@@ -25,7 +25,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 		http.Error(w, `{"ok":false,"error":"unauthorized","message":"No"}`, http.StatusUnauthorized)
 	}))
 	defer refusing.Close()
-	plain := write(t, "plain", "{}")
+	plain := writeFile(t, "plain", "{}")
 	commands := map[string][]string{ // every other command has the settings of one of these
 		"serve": nil, "topic list": nil, "query run": {plain},
 	}
@@ -91,7 +91,7 @@ func placesOfSetting(t *testing.T, f *pflag.Flag, value string) map[string]map[s
 		}
 	}
 	if f.Name != "config" {
-		file := write(t, "leat.yaml", fmt.Sprintf("%s: %q\n", cli.ConfigKey(f.Name), value))
+		file := writeFile(t, "leat.yaml", fmt.Sprintf("%s: %q\n", cli.ConfigKey(f.Name), value))
 		places["leat.yaml:1"] = map[string]string{"LEAT_CONFIG": file}
 	}
 	return places
@@ -101,7 +101,7 @@ func TestMessagesNameTheOriginOfTokens(t *testing.T) {
 	t.Parallel()
 	for place, env := range map[string]map[string]string{
 		"LEAT_TOKENS": {"LEAT_TOKENS": "a@nothing"}, "RF_BEARER_TOKENS": {"RF_BEARER_TOKENS": "a@nothing"},
-		`"tokens" in `: {"LEAT_CONFIG": write(t, "leat.toml", `tokens = "a@nothing"`)},
+		`"tokens" in `: {"LEAT_CONFIG": writeFile(t, "leat.toml", `tokens = "a@nothing"`)},
 	} {
 		if got := leat(t.Context(), "", env, "serve", "--data-dir", t.TempDir()); !strings.Contains(got.err, place) {
 			t.Errorf("tokens from %s: %s", place, got.err)

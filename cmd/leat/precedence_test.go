@@ -11,7 +11,7 @@ import (
 // TestPrecedence: flag, environment, file, default, for every option of a node.
 func TestPrecedence(t *testing.T) {
 	t.Parallel()
-	file := write(t, "leat.yaml", "host: file\nport: 1\ntoken: file\nnode_id: file\n")
+	file := writeFile(t, "leat.yaml", "host: file\nport: 1\ntoken: file\nnode_id: file\n")
 	for _, c := range []struct {
 		env  map[string]string
 		args []string

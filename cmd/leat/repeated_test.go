@@ -13,7 +13,8 @@ import (
 	"leat/cmd/internal/cli"
 )
 
-// eachFlag calls visit for every flag of every command that does something. path has the words that name the command.
+// eachFlag calls visit for every flag of every command that has no subcommands. path has the words that name the
+// command.
 func eachFlag(visit func(path []string, f *pflag.Flag)) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
@@ -29,8 +30,8 @@ func eachFlag(visit func(path []string, f *pflag.Flag)) {
 	walk(commandTree())
 }
 
-// TestRepeatedFlags: of a flag with two values, both are kept or a message names the flag. The same value twice is
-// never a reason for a message.
+// TestRepeatedFlags checks that a flag with two different values either keeps both or causes a message that names it.
+// Repeating the same value causes no message.
 func TestRepeatedFlags(t *testing.T) {
 	t.Parallel()
 	var warnings bytes.Buffer
@@ -68,10 +69,11 @@ func TestRepeatedFlags(t *testing.T) {
 	})
 }
 
-// TestLists: lists are accepted as people write them, and a list that stands for nothing or everything is replaced.
+// TestLists checks that lists may have spaces, line breaks and trailing commas, and that "" and "*" are never combined
+// with another value.
 func TestLists(t *testing.T) {
 	t.Parallel()
-	file := write(t, "leat.yaml", "server: [a:1, b:2]\n")
+	file := writeFile(t, "leat.yaml", "server: [a:1, b:2]\n")
 	for _, c := range []struct {
 		line []string
 		want string

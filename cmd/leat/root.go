@@ -90,6 +90,6 @@ Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 conflict, 5 unavailable.`,
 	root.AddCommand(democmd.Command(s), querycmd.Command(s), sqlcmd.Command(s), sourcecmd.Command(s),
 		schemacmd.Command(s), kvcmd.Command(s), newCompletion(s), newMan(), newVersion(s))
 	addVersionFlag(root)
-	arguments(s, root)
+	setArgumentRules(s, root)
 	return root
 }

@@ -9,7 +9,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestServeInThisProcess: ready is said once and first, and the end is a good one.
+// TestServeInThisProcess checks that the ready line is the only standard output, and that cancelling the node gives
+// exit code 0.
 func TestServeInThisProcess(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())

@@ -22,8 +22,8 @@ const comingRelease = "v0.7.0"
 // unversioned is the version of a build of which no commit is known.
 const unversioned = comingRelease + "-dev"
 
-// moduleVersion returns the version of a build for which Go reports the given one. A tag is kept. Without any tag, Go
-// makes a version such as v0.0.0-20260102030405-abcdef123456 from the commit.
+// moduleVersion converts the module version that Go reports to Leat's version. A tag is kept. A pseudo-version such as
+// v0.0.0-20260102030405-abcdef123456 becomes a pre-release of comingRelease.
 func moduleVersion(reported string) string {
 	if commit, untagged := strings.CutPrefix(reported, "v0.0.0-"); untagged {
 		return comingRelease + "-0." + commit
@@ -34,8 +34,8 @@ func moduleVersion(reported string) string {
 	return reported
 }
 
-// build has the version information of the binary.
-type build struct {
+// buildInfo has the version information of the binary.
+type buildInfo struct {
 	Version  string `json:"version"`
 	Revision string `json:"revision"`
 	Time     string `json:"time"`
@@ -44,8 +44,9 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
-func readBuild() build {
-	b := build{Version: cmp.Or(version, unversioned), Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+func readBuild() buildInfo {
+	b := buildInfo{Version: cmp.Or(version, unversioned), Go: runtime.Version(),
+		Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
 		return b
@@ -65,7 +66,7 @@ func readBuild() build {
 }
 
 // String returns the version information as one line of text.
-func (b build) String() string {
+func (b buildInfo) String() string {
 	source := ""
 	switch {
 	case b.Modified:

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// TestAdviceOnTimes: for dates that cannot be read as they are, a warning or a dead letter names an expression, and that
+// TestAdviceOnTimes checks that the warning or dead letter for an unreadable date suggests an expression, and that this
 // expression gives the right time.
 func TestAdviceOnTimes(t *testing.T) {
 	t.Parallel()
@@ -19,7 +19,7 @@ func TestAdviceOnTimes(t *testing.T) {
 		`"3/15/2026, 12:00:00 PM"`: noon, `"15.3.2026 0:00"`: day,
 	} {
 		runWith := func(eventTime string) outcome {
-			spec := write(t, "q.json", fmt.Sprintf(`{"name":"q","source":{"topic":"t","event_time":%q,"time_zone":"UTC"},
+			spec := writeFile(t, "q.json", fmt.Sprintf(`{"name":"q","source":{"topic":"t","event_time":%q,"time_zone":"UTC"},
 				"window":{"tumbling":"1s"},"aggregate":{"n":"count()"}}`, eventTime))
 			return leat(t, `{"x":`+value+"}\n", nil, "query", "run", spec, "--input", "-")
 		}
@@ -36,11 +36,12 @@ func TestAdviceOnTimes(t *testing.T) {
 	}
 }
 
-// TestWarningsOfFiles: every command that reads tables warns of a second reading, and takes the flag that it advises.
+// TestWarningsOfFiles checks that every command that reads CSV warns about an ambiguous number, and accepts the flag
+// that the warning suggests.
 func TestWarningsOfFiles(t *testing.T) {
 	t.Parallel()
 	env := map[string]string{"LEAT_SERVER": start(t, t.TempDir()).URL}
-	table, spec := write(t, "t.csv", "item;qty\nA;1.204\n"), write(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
+	table, spec := writeFile(t, "t.csv", "item;qty\nA;1.204\n"), writeFile(t, "q.json", `{"name":"q","source":{"topic":"t"}}`)
 	for _, line := range [][]string{
 		{"produce", "t", "-f", table}, {"produce", "t", "-f", table, "-o", "json"}, {"query", "run", spec, "--input", table},
 		{"query", "test", spec, "--input", "t=" + table, "--update"},
@@ -57,7 +58,7 @@ func TestWarningsOfFiles(t *testing.T) {
 // TestAdviceOnKeys: a table with a primary key refuses a plain file, and both remedies in the message load it.
 func TestAdviceOnKeys(t *testing.T) {
 	t.Parallel()
-	d := newDesk(t)
+	d := newCommandNode(t)
 	d.do("", "sql", "CREATE TABLE docks (id int PRIMARY KEY)")
 	refused := d.try(`{"id":17}`, "produce", "docks", "-f", "-")
 	advice := regexp.MustCompile(`(?s)like (\S+) with (\S+).*'(COPY .*)'`).FindStringSubmatch(refused.err)
@@ -71,7 +72,8 @@ func TestAdviceOnKeys(t *testing.T) {
 	}
 }
 
-// TestAdviceOnUnboundedGroups: the members that the refusal names give rows, with either limit.
+// TestAdviceOnUnboundedGroups checks that the fields which the error suggests make the query produce rows, with either
+// limit.
 func TestAdviceOnUnboundedGroups(t *testing.T) {
 	t.Parallel()
 	n := sqlNode{t, start(t, t.TempDir()).URL}

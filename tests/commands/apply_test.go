@@ -23,7 +23,7 @@ func newDeployment(t *testing.T, flags ...string) deployment {
 	return deployment{t, t.TempDir(), map[string]string{"LEAT_SERVER": start(t, t.TempDir(), flags...).URL}}
 }
 
-// write writes files, given by their paths and texts. An empty text removes the file.
+// write takes pairs of a path and a text, and writes those files. An empty text removes the file.
 func (d deployment) write(files ...string) {
 	d.t.Helper()
 	for i := 0; i < len(files); i += 2 {
@@ -40,7 +40,8 @@ func (d deployment) write(files ...string) {
 	}
 }
 
-// want runs a command in which DIR is the folder. Its output, without the lines of diffs, has to have a text.
+// want runs a command, with DIR replaced by the folder, and checks its exit code. Its output, without the lines of
+// diffs, has to contain text.
 func (d deployment) want(exit int, text string, args ...string) {
 	d.t.Helper()
 	for i := range args {
@@ -57,7 +58,7 @@ func (d deployment) want(exit int, text string, args ...string) {
 	}
 }
 
-// await runs a statement until its output has a text.
+// await repeats a statement until its output contains text.
 func (d deployment) await(statement, text string) {
 	d.t.Helper()
 	testenv.Succeeds(d.t, statement, func() error {
@@ -99,7 +100,7 @@ func TestApply(t *testing.T) {
 	d.write("a.sql", viewsFile)
 	d.want(0, "no changes", "diff", "DIR")
 
-	// The view gives up its column before the table does.
+	// The view drops its column before the table does.
 	d.write("a.sql", strings.NewReplacer(", note", "", "> 5", "> 1").Replace(viewsFile),
 		"tables/z.SQL", strings.Replace(ordersFile, ", note text", "", 1))
 	d.want(4, "alter view shop.large\nrebuild materialized view shop.total\nalter table shop.orders\n", "diff", "DIR")
@@ -160,7 +161,8 @@ func TestRefusedDefinitions(t *testing.T) {
 	d.want(1, "its query dropped", "diff", "DIR", "--prune")
 }
 
-// TestApplyAwaitsDependents: the changed view has the form of an export, and its reader has no file.
+// TestApplyAwaitsDependents checks that apply reports the failed rebuild of a dependent view that has no file. The
+// changed view is written as an export would write it.
 func TestApplyAwaitsDependents(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)

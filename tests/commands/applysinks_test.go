@@ -69,13 +69,14 @@ func (r *alertReceiver) await(request string, values ...int) {
 	})
 }
 
-// alert returns the spec of a query that calls the receiver. rest follows the origin of the URL.
+// alert returns the spec of a query whose sink is the receiver. rest is the JSON text after the host and port in the
+// webhook's URL.
 func (r *alertReceiver) alert(name string, threshold int, rest string) string {
 	return fmt.Sprintf(`{ // an alert
 "name": %q, "source": {"topic": "heat"}, "filter": "v > %d", "sink": {"webhook": "%s%s}}`, name, threshold, r.URL, rest)
 }
 
-// edit applies the folder while the query hot is paused, so that no later row meets its old spec.
+// edit applies the folder while the query "hot" is paused, so that no later row is processed with its old spec.
 func (d deployment) edit(flags ...string) {
 	d.t.Helper()
 	d.want(0, "", "query", "pause", "hot")

@@ -8,9 +8,9 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestBenchCountsWhatItDid: what the load says was written is in the log, to the
-// requests under way when its time was over; what it reads is there.
-func TestBenchCountsWhatItDid(t *testing.T) {
+// TestBenchCounters checks that the topic has the records that leat bench reports, plus at most those of the requests
+// in flight at the end.
+func TestBenchCounters(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
 	c := nodetest.Dial(t, server.URL)

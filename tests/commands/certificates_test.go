@@ -22,7 +22,7 @@ import (
 	"leat/tests/nodetest"
 )
 
-// replaceFile puts the contents of one file into the place of another in one step.
+// replaceFile atomically replaces the file at path by a copy of the file from.
 func replaceFile(t *testing.T, path, from string) {
 	t.Helper()
 	text, err := os.ReadFile(from)
@@ -34,7 +34,7 @@ func replaceFile(t *testing.T, path, from string) {
 	}
 }
 
-// serial is the number of the certificate that a server shows.
+// serial returns the serial number of a server's certificate.
 func serial(t *testing.T, address string) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", address, &tls.Config{InsecureSkipVerify: true})
@@ -45,9 +45,9 @@ func serial(t *testing.T, address string) string {
 	return c.ConnectionState().PeerCertificates[0].SerialNumber.String()
 }
 
-// TestServeTLS: a node with a certificate says https, is reached with the CA and not
-// without, tells who speaks plain HTTP, and changes its certificate with its files or a
-// signal while calls go on, on the connections they have.
+// TestServeTLS checks that a node with a certificate serves HTTPS to clients that trust its CA, and explains the
+// mistake to those that use plain HTTP. It reloads the certificate when the files change or on SIGHUP, without breaking
+// open connections.
 func TestServeTLS(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -112,8 +112,8 @@ func TestServeTLS(t *testing.T) {
 	load()
 }
 
-// underLoad has clients call a server on one connection each until the function that it
-// returns is called, which checks that all calls were answered on that connection.
+// underLoad starts clients that each send requests on one connection. stop ends them, and checks that all requests were
+// answered on those connections.
 func underLoad(t *testing.T, url, ca string) (stop func()) {
 	t.Helper()
 	const clients = 4
@@ -175,8 +175,7 @@ func produceOnce(conn net.Conn, answers *bufio.Reader, url string, n int) error 
 	return nil
 }
 
-// TestServeTLSRefused: half of the files, files that do not belong together and files
-// that are none are told before anything is opened.
+// TestServeTLSRefused checks that a missing, mismatched or invalid certificate or key is a usage error.
 func TestServeTLSRefused(t *testing.T) {
 	t.Parallel()
 	_, cert, key := nodetest.Tested.Certificates(t, t.TempDir(), "127.0.0.1")

@@ -11,12 +11,12 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestClientOutlivesALeader: while the leader of half the partitions is killed, a producer loses no record,
-// stores none twice and keeps the order of each key, and a consumer reads on.
-func TestClientOutlivesALeader(t *testing.T) {
+// TestClientSurvivesLeaderFailure kills a leader under load. The producer must not lose, duplicate or reorder the
+// records of a key, and the consumer has to continue.
+func TestClientSurvivesLeaderFailure(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	c, err := client.New(client.Options{Servers: []string{m.url["a"], m.url["b"], m.url["c"]}, Retry: testenv.Patience})
 	if err != nil {
 		t.Fatal(err)

@@ -9,8 +9,8 @@ import (
 	"testing"
 )
 
-// TestCertsOfAddedNode: the CA that is there signs for a node that is added, and nothing
-// that is there changes.
+// TestCertsOfAddedNode checks that the existing CA signs the certificate of an added node, and that no existing file
+// changes.
 func TestCertsOfAddedNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -46,7 +46,7 @@ func TestCertsOfAddedNode(t *testing.T) {
 	if _, err := os.Stat(at("node-d.crt")); err == nil {
 		t.Error("a refused command has written a file")
 	}
-	// What is no CA does not sign.
+	// An incomplete or invalid CA is refused.
 	for _, spoil := range []struct {
 		do   func() error
 		want string

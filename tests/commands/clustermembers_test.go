@@ -15,17 +15,17 @@ import (
 	"leat/tests/nodetest"
 )
 
-// memberCluster is a cluster of processes that commands are run against.
-type memberCluster struct {
-	*workplace
+// processCluster is a cluster of processes that commands are run against.
+type processCluster struct {
+	*workspace
 	port  int // the first of two for each node: raft and HTTP
 	url   map[string]string
 	list  string // --nodes of the first three
 	nodes map[string]*nodetest.Node
 }
 
-// begin starts a node; what it returns waits until it is ready.
-func (m *memberCluster) begin(t *testing.T, id string, args ...string) (wait func()) {
+// begin starts a node, and returns a function that waits until it is ready.
+func (m *processCluster) begin(t *testing.T, id string, args ...string) (wait func()) {
 	t.Helper()
 	_, port, _ := strings.Cut(strings.TrimPrefix(m.url[id], "http://"), ":")
 	c := launch(t, filepath.Join(m.dir, id), append([]string{"--node-id", id, "--port", port}, args...)...)
@@ -33,11 +33,11 @@ func (m *memberCluster) begin(t *testing.T, id string, args ...string) (wait fun
 	return func() { c.Ready(t) }
 }
 
-// startMembers starts a, b and c.
-func startMembers(t *testing.T) *memberCluster {
+// startCluster starts a, b and c.
+func startCluster(t *testing.T) *processCluster {
 	t.Helper()
-	m := &memberCluster{
-		workplace: &workplace{dir: t.TempDir()}, port: testenv.Ports(t, 8), url: make(map[string]string), nodes: make(map[string]*nodetest.Node),
+	m := &processCluster{
+		workspace: &workspace{dir: t.TempDir()}, port: testenv.Ports(t, 8), url: make(map[string]string), nodes: make(map[string]*nodetest.Node),
 	}
 	var list []string
 	for i, id := range []string{"a", "b", "c", "d"} {
@@ -46,7 +46,7 @@ func startMembers(t *testing.T) *memberCluster {
 	}
 	m.list = strings.Join(list[:3], ",")
 	m.env = append(os.Environ(), "LEAT_SERVER="+m.url["a"], "LEAT_TOKEN=", "LEAT_TOKENS=", "RF_BEARER_TOKENS=", "HOME="+t.TempDir(),
-		"PATH="+tool(t, nodetest.Tested)+string(os.PathListSeparator)+os.Getenv("PATH"))
+		"PATH="+pathDir(t, nodetest.Tested)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	var waits []func()
 	for _, id := range []string{"a", "b", "c"} {
 		waits = append(waits, m.begin(t, id, "--nodes", m.list))
@@ -58,14 +58,14 @@ func startMembers(t *testing.T) *memberCluster {
 }
 
 // example runs the example of a command with the addresses of this cluster.
-func (m *memberCluster) example(t *testing.T, path string) {
+func (m *processCluster) example(t *testing.T, path string) {
 	t.Helper()
 	addresses := strings.NewReplacer("10.0.0.4:7001", fmt.Sprintf("127.0.0.1:%d", m.port+6), "http://10.0.0.4:1109", m.url["d"])
 	m.runExample(t, addresses.Replace(strings.Join(examplesOf(t, path), "\n")))
 }
 
-// await waits until these are the members.
-func (m *memberCluster) await(t *testing.T, want string) {
+// await waits until the cluster has the members in want, each as "ID/REPLICA STATE".
+func (m *processCluster) await(t *testing.T, want string) {
 	t.Helper()
 	testenv.Succeeds(t, "the members are "+want, func() error {
 		var all struct {
@@ -89,8 +89,8 @@ func (m *memberCluster) await(t *testing.T, want string) {
 	})
 }
 
-// ended waits until a node has ended by itself, as it should where it cannot go on.
-func (m *memberCluster) ended(t *testing.T, id, why string) {
+// ended waits until a node exits by itself, and checks that it has exitConflict and has logged why.
+func (m *processCluster) ended(t *testing.T, id, why string) {
 	t.Helper()
 	c := m.nodes[id]
 	<-c.Exited
@@ -99,12 +99,12 @@ func (m *memberCluster) ended(t *testing.T, id, why string) {
 	}
 }
 
-// TestMembersByCommand: the examples of the commands about members, on a cluster of
-// three: a node is added, is started with --join and again without, and removed.
+// TestMembersByCommand runs the help examples of "leat cluster members" on three nodes. A fourth node is added, started
+// with --join, restarted without it, and removed.
 func TestMembersByCommand(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	m.example(t, "leat cluster members add")
 	m.await(t, "a/1 voting b/2 voting c/3 voting d/4 joining")
 	m.begin(t, "d", "--join", m.url["b"])()
@@ -121,12 +121,12 @@ func TestMembersByCommand(t *testing.T) {
 	m.await(t, "a/1 voting b/2 voting c/3 voting")
 }
 
-// TestRejoinByCommand: a node that has lost its directory is refused and told how to
-// rejoin, does, and has the records.
+// TestRejoinByCommand checks that a node without its data directory refuses to start and suggests "leat cluster
+// rejoin". After that command, it has the records again.
 func TestRejoinByCommand(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	c := nodetest.Dial(t, m.url["a"])
 	c.MustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
 	c.MustPost(t, "/broker/topics/orders/produce?partition=0", "first")

@@ -11,9 +11,9 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestFollowOverRetention: a follower that retention has overtaken goes on with what
-// there is, and commits what it printed.
-func TestFollowOverRetention(t *testing.T) {
+// TestFollowSkipsDeletedRecords checks that consume --follow continues with the oldest remaining record, and commits
+// what it has printed.
+func TestFollowSkipsDeletedRecords(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
 	c := nodetest.Dial(t, server.URL)

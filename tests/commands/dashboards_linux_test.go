@@ -163,7 +163,8 @@ func (n *dashboardNode) testFollower(t *testing.T, query string) {
 	next(`{"reset":true}`)
 }
 
-// testEvents: a browser that reconnects gets only what it has missed, or all rows if that is gone.
+// testEvents checks that a reconnecting browser gets only the changes that it has missed, or all rows if those changes
+// have expired.
 func (n *dashboardNode) testEvents(t *testing.T, query string) {
 	read := func(lastID string) (text, id string) {
 		response := n.open(t, "GET", "reader", "/queries/"+query+"/view?follow=1&filter=total<6",

@@ -27,7 +27,7 @@ var (
 )
 
 // startDemo starts leat demo as a process of its own. It runs the program as it is released, because the race detector
-// makes the demonstration exceed demoTime.
+// makes the demonstration exceed demoTimeout.
 func startDemo(t *testing.T, args ...string) (*exec.Cmd, *bufio.Reader, *testenv.Tail) {
 	t.Helper()
 	cmd := exec.Command(nodetest.Released.MustPath(t), append([]string{"demo"}, args...)...)
@@ -46,8 +46,8 @@ func startDemo(t *testing.T, args ...string) (*exec.Cmd, *bufio.Reader, *testenv
 	return cmd, bufio.NewReader(out), errs
 }
 
-// TestDemoOnce: the demonstration ends by itself, in time, and prints the same as
-// ever. "go test ./tests/commands -run TestDemoOnce -update" rewrites the golden file.
+// TestDemoOnce checks that the demonstration exits by itself and prints the golden output. "go test ./tests/commands
+// -run TestDemoOnce -update" rewrites the golden file.
 func TestDemoOnce(t *testing.T) {
 	t.Parallel()
 	cmd, out, errs := startDemo(t, "--once", "--port", "0")
@@ -82,7 +82,7 @@ func TestDemoOnce(t *testing.T) {
 	}
 }
 
-// TestDemoCallsWork: what the demonstration says to try works as printed.
+// TestDemoCallsWork runs the curl commands that the demonstration suggests.
 func TestDemoCallsWork(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -139,8 +139,8 @@ func TestDemoCallsWork(t *testing.T) {
 	}
 }
 
-// TestDemoInForms: for machines the demonstration prints one document.
-func TestDemoInForms(t *testing.T) {
+// TestDemoJSONOutput checks that the demonstration prints a single document with -o json.
+func TestDemoJSONOutput(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	cmd, out, errs := startDemo(t, "--once", "--port", "0", "-o", "json")
@@ -159,11 +159,11 @@ func TestDemoInForms(t *testing.T) {
 	}
 }
 
-// TestExampleSpecs runs every example spec over the example data and compares the
-// rows with the files that package examples computes in its own way.
+// TestExampleSpecs runs every example spec over the example data, and compares its rows with the expected ones, which
+// package examples computes independently.
 func TestExampleSpecs(t *testing.T) {
 	t.Parallel()
-	w := newWorkplace(t)
+	w := newWorkspace(t)
 	w.reset(t)
 	specs, err := examples.Specs()
 	if err != nil {

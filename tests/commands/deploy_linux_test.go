@@ -20,9 +20,9 @@ import (
 
 const deploy = "../../deploy"
 
-// TestDashboardKnowsTheMetrics: every metric of the dashboard is documented, and
+// TestDashboardCoversMetrics: every metric of the dashboard is documented, and
 // every documented one is on it.
-func TestDashboardKnowsTheMetrics(t *testing.T) {
+func TestDashboardCoversMetrics(t *testing.T) {
 	t.Parallel()
 	doc, err := os.ReadFile("../../docs/metrics.md")
 	if err != nil {
@@ -50,7 +50,7 @@ func TestDashboardKnowsTheMetrics(t *testing.T) {
 			t.Errorf("panel %q shows nothing", panel.Title)
 		}
 		for _, target := range panel.Targets {
-			// All nodes with a replica of a partition, a query or a source have their figures.
+			// Every node with a replica reports the metrics of a partition, a query or a source.
 			shared := regexp.MustCompile(`leat_partition_\w+_offset|leat_(query|source)_\w+`).MatchString(target.Expr)
 			if shared && strings.Contains(target.Expr, "sum") && !strings.Contains(target.Expr, "(max by (") {
 				t.Errorf("panel %q counts what several nodes have more than once: %s", panel.Title, target.Expr)
@@ -99,8 +99,8 @@ type composeFile struct {
 	Volumes map[string]any
 }
 
-// TestComposeFile: nothing starts without tokens or is open to everybody, and all
-// that is mounted is there.
+// TestComposeFile checks that the node needs tokens, that ports are published only on loopback, and that all mounted
+// files exist.
 func TestComposeFile(t *testing.T) {
 	t.Parallel()
 	var compose composeFile
@@ -173,9 +173,9 @@ func TestComposeAtTheRoot(t *testing.T) {
 	}
 }
 
-// TestWatchersAgree: Prometheus reaches the node with a token it is given, and
+// TestMonitoringConfiguration: Prometheus reaches the node with a token it is given, and
 // Grafana reaches Prometheus and finds the dashboard.
-func TestWatchersAgree(t *testing.T) {
+func TestMonitoringConfiguration(t *testing.T) {
 	t.Parallel()
 	var compose composeFile
 	readDeployed(t, "docker-compose.yml", &compose)
@@ -209,8 +209,8 @@ func TestWatchersAgree(t *testing.T) {
 	}
 }
 
-// TestContainerFile: the image is the binary alone, as an ordinary user, and what it
-// is told is understood.
+// TestContainerFile checks that the image has only the static binary, runs as an ordinary user, and sets the expected
+// variables.
 func TestContainerFile(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(deploy, "Dockerfile"))
@@ -296,8 +296,8 @@ func TestRunsInAnEmptyRoot(t *testing.T) {
 	}
 }
 
-// emptyRoot makes a process see nothing but root: as the user of the image where
-// the test may do that, else in a user namespace of its own.
+// emptyRoot returns the attributes that confine a process to root. If the test runs as root, the process gets the user
+// of the image. Otherwise it gets its own user namespace.
 func emptyRoot(t *testing.T, root string) *syscall.SysProcAttr {
 	t.Helper()
 	attributes := &syscall.SysProcAttr{Chroot: root, Pdeathsig: syscall.SIGKILL}

@@ -17,7 +17,7 @@ func TestDiffAfterNewField(t *testing.T) {
 	d.want(0, "", "produce", "clicks", `{"ad":"spring","userId":2,"page":"b"}`)
 	d.want(0, "lacks (ad); SQL can read them here", "diff", "DIR")
 
-	// A pending rebuild makes a run repeat the steps of all that the view reads.
+	// While a rebuild is pending, apply repeats the steps for everything that the view reads.
 	d.want(0, "", "query", "pause", "n")
 	d.write("sql/n.sql", "CREATE MATERIALIZED VIEW n AS SELECT max(page) FROM clicks")
 	d.want(0, "applied 1", "apply", "DIR")

@@ -27,13 +27,12 @@ const (
 	faultGroup      = "g"
 )
 
-// TestFaultsKill is the loop of SIGKILLs: a server under load, with a stateless and a
-// windowed query running, is killed at a random moment and started again. Whatever
-// was acknowledged has to be there, once; the rows of the queries have to be those
-// of the log, none lost and none doubled.
+// TestFaultsKill repeatedly kills a node under load with SIGKILL and restarts it, while a stateless and a windowed
+// query run. Every acknowledged record has to be in the log exactly once, and the results of the queries have to match
+// the log.
 func TestFaultsKill(t *testing.T) {
 	t.Parallel()
-	rounds := variable(t, "LEAT_FAULT_ROUNDS", 3)
+	rounds := intFromEnv(t, "LEAT_FAULT_ROUNDS", 3)
 	f := &faults{dir: t.TempDir(), rand: testenv.Rand(t), history: newHistory(), windows: map[string]int64{}}
 	f.start(t)
 	f.prepare(t)
@@ -52,7 +51,7 @@ func TestFaultsKill(t *testing.T) {
 	}
 }
 
-func variable(t *testing.T, name string, otherwise int) int {
+func intFromEnv(t *testing.T, name string, otherwise int) int {
 	text := os.Getenv(name)
 	if text == "" {
 		return otherwise
@@ -64,7 +63,7 @@ func variable(t *testing.T, name string, otherwise int) int {
 	return n
 }
 
-// faults is the state of the loop over its rounds.
+// faults is the state of a fault test across its rounds.
 type faults struct {
 	dir     string
 	rand    *rand.Rand
@@ -72,9 +71,9 @@ type faults struct {
 	server  *nodetest.Node
 	clock   atomic.Int64 // steps of event time
 	serial  atomic.Int64
-	pending []*keyed         // of each keyed producer, what it has to bring to an end
+	pending []*keyed         // for each idempotent producer, the record that it still has to retry
 	windows map[string]int64 // of each key of the namespace, the start of the last window seen
-	stale   string           // how a key went back, if one did
+	stale   string           // describes a key that returned an older row, if any did
 }
 
 // keyed is a record with an idempotency key that is not acknowledged yet.
@@ -93,7 +92,7 @@ func (f *faults) prepare(t *testing.T) {
 	f.pending = make([]*keyed, 2)
 }
 
-// restart starts the server again. Now and then it kills it on its way up.
+// restart restarts the node. At random, it also kills it during startup.
 func (f *faults) restart(t *testing.T) {
 	for f.rand.IntN(3) == 0 {
 		c := launch(t, f.dir)
@@ -143,7 +142,7 @@ func (f *faults) work(t *testing.T, round int) {
 	f.history.mu.Unlock()
 }
 
-// value makes a record that no other is equal to. One in a hundred is no JSON.
+// value returns a unique record. One in a hundred is not JSON.
 func (f *faults) value(r *rand.Rand) string {
 	id := f.serial.Add(1)
 	if r.IntN(100) == 0 {
@@ -161,7 +160,7 @@ func (f *faults) value(r *rand.Rand) string {
 	return string(text)
 }
 
-// single produces one record, once.
+// single produces one record, without retrying.
 func (f *faults) single(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	value, partition := f.value(r), r.IntN(faultPartitions)
 	f.history.send(value, false)
@@ -183,12 +182,12 @@ func (f *faults) produce(ctx context.Context, c *nodetest.Client, value string, 
 	if err := json.Unmarshal(body, &done); err != nil || done.Offset == nil {
 		return errors.Join(err, errors.New("no offset"))
 	}
-	f.history.acknowledged(value, place{partition, *done.Offset})
+	f.history.acknowledged(value, position{partition, *done.Offset})
 	return nil
 }
 
-// repeat produces one record with an idempotency key until it is acknowledged,
-// across as many kills as it takes, and sometimes once more.
+// repeat retries one record with an idempotency key, across kills, until it is acknowledged. Sometimes it then sends
+// the record once more.
 func (f *faults) repeat(ctx context.Context, c *nodetest.Client, r *rand.Rand, i int) error {
 	k := f.pending[i]
 	if k == nil {
@@ -232,12 +231,12 @@ func (f *faults) lines(ctx context.Context, c *nodetest.Client, r *rand.Rand) er
 		return errors.Join(err, errors.New("not the answer to the batch"))
 	}
 	for i, value := range values {
-		f.history.acknowledged(value, place{partition, *done.First + int64(i)})
+		f.history.acknowledged(value, position{partition, *done.First + int64(i)})
 	}
 	return nil
 }
 
-// commit moves the group on, or tries to move it back.
+// commit commits a random offset, which may be below the group's current one.
 func (f *faults) commit(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	partition := r.IntN(faultPartitions)
 	body, err := c.Post(ctx, "/broker/commit", map[string]any{
@@ -252,7 +251,7 @@ func (f *faults) commit(ctx context.Context, c *nodetest.Client, r *rand.Rand) e
 	if err := json.Unmarshal(body, &done); err != nil {
 		return err
 	}
-	f.history.stands(partition, done.Committed)
+	f.history.recordCommit(partition, done.Committed)
 	return nil
 }
 
@@ -270,7 +269,7 @@ func (f *faults) readAll(t *testing.T) [][]string {
 	return log
 }
 
-// checkCommits looks where the group stands: never before what was acknowledged.
+// checkCommits checks that the group's committed offsets are not below those that were acknowledged.
 func (f *faults) checkCommits(t *testing.T) {
 	t.Helper()
 	c := nodetest.Dial(t, f.server.URL)
@@ -286,7 +285,7 @@ func (f *faults) checkCommits(t *testing.T) {
 			t.Fatal(err)
 		}
 		if page.Committed != nil {
-			f.history.stands(p, *page.Committed)
+			f.history.recordCommit(p, *page.Committed)
 		} else if _, was := f.history.group[p]; was {
 			t.Errorf("the commit of partition %d is gone", p)
 		}

@@ -16,16 +16,14 @@ import (
 	"leat/tests/nodetest"
 )
 
-// The sinks of the queries of the fault test: rows of even go to a topic, of per_key
-// to a namespace.
+// In TestFaultsKill, the query even writes to a topic, and per_key to a namespace.
 
 const (
-	sinkTopic = "evens"
-	sinkSpace = "latest"
+	sinkTopic     = "evens"
+	sinkNamespace = "latest"
 )
 
-// watch reads a key of the namespace. It may never show an older row than before, also
-// over a kill.
+// watch reads a key of the namespace. It must never return an older row than before, even after a kill.
 func (f *faults) watch(ctx context.Context, c *nodetest.Client, r *rand.Rand) error {
 	key := "k" + strconv.Itoa(r.IntN(7))
 	row, err := readKey(ctx, c, key)
@@ -38,7 +36,7 @@ func (f *faults) watch(ctx context.Context, c *nodetest.Client, r *rand.Rand) er
 	return f.shows(key, row)
 }
 
-// shows notes what a key was seen to hold.
+// shows records the row that a key was seen to have, and fails if it is older than the previous one.
 func (f *faults) shows(key, row string) error {
 	var g struct {
 		K     string `json:"k"`
@@ -53,7 +51,7 @@ func (f *faults) shows(key, row string) error {
 }
 
 func readKey(ctx context.Context, c *nodetest.Client, key string) (row string, err error) {
-	found, err := c.KV(sinkSpace).Get(ctx, key)
+	found, err := c.KV(sinkNamespace).Get(ctx, key)
 	return string(found.Value), err
 }
 

@@ -21,9 +21,8 @@ import (
 	"leat/tests/nodetest"
 )
 
-// outputQuery is a query whose output has to survive kills. Its rows, late rows and dead
-// letters go to the topics out-NAME, late-NAME and dead-NAME, those of changes to the
-// namespace NAME instead of the first.
+// outputQuery is a query whose output has to survive kills. Its rows, late rows and dead letters go to the topics
+// out-NAME, late-NAME and dead-NAME. If it emits changes, its rows go to the namespace NAME instead.
 type outputQuery struct {
 	name, spec string
 	windowed   bool
@@ -58,7 +57,7 @@ func outputQueries() []outputQuery {
 	}
 }
 
-// topics are those that the query writes to.
+// topics returns the topics that the query writes to.
 func (q *outputQuery) topics() []string {
 	list := []string{"dead-" + q.name}
 	if !q.changes {
@@ -78,7 +77,7 @@ func (q *outputQuery) json() []byte {
 	return fmt.Appendf(nil, `{"name":%q,%s%s,"on_error":{"topic":"dead-%s"}}`, q.name, q.spec, late, q.name)
 }
 
-// partitions is how many partitions the query reads.
+// partitions returns the number of partitions that the query reads.
 func (q *outputQuery) partitions() int {
 	if q.joins {
 		return 2 * faultPartitions
@@ -86,17 +85,14 @@ func (q *outputQuery) partitions() int {
 	return faultPartitions
 }
 
-// TestFaultsOutput kills a server every two seconds, LEAT_FAULT_SECONDS long, while it is
-// fed and queries write to topics: stateless and windowed ones, sessions, joins and
-// lookups in a namespace that stays the same; and a query of running groups and one of
-// sessions write changes, and withdraw some, to namespaces. What is in the topics in the
-// end is, record by record, and what is in the namespaces, key by key, what the same
-// queries write on a server that reads the same log and is left alone.
+// TestFaultsOutput kills a node every two seconds for LEAT_FAULT_SECONDS, while it receives records. Its queries, with
+// windows, sessions, joins and lookups, write to topics, and two write changes to namespaces. In the end, these topics
+// and namespaces have to equal those of a reference node that reads the same records and is never killed.
 func TestFaultsOutput(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	const every = 2 * time.Second
-	seconds := variable(t, "LEAT_FAULT_SECONDS", 4)
+	seconds := intFromEnv(t, "LEAT_FAULT_SECONDS", 4)
 	f := &faults{dir: t.TempDir(), rand: testenv.Rand(t)}
 	f.start(t)
 	startOutput(t, nodetest.Dial(t, f.server.URL))
@@ -107,23 +103,23 @@ func TestFaultsOutput(t *testing.T) {
 	}
 	killed := nodetest.Dial(t, f.server.URL)
 	awaitOutput(t, killed)
-	calm := nodetest.Dial(t, start(t, t.TempDir()).URL)
-	startOutput(t, calm)
+	reference := nodetest.Dial(t, start(t, t.TempDir()).URL)
+	startOutput(t, reference)
 	for _, topic := range []string{"events", "marks"} {
-		copyTopic(t, killed, calm, topic)
+		copyTopic(t, killed, reference, topic)
 	}
-	awaitOutput(t, calm)
+	awaitOutput(t, reference)
 	rows, queries := int64(0), outputQueries()
 	defer func() {
 		t.Logf("summary: R23 what queries write, SIGKILL of a lone node: %d rounds, %d queries, %d rows the same: %t", kills, len(queries), rows, !t.Failed())
 	}()
 	for _, q := range queries {
-		got := q.settle(t, killed, calm)
+		got := q.settle(t, killed, reference)
 		if q.changes {
-			sameSpace(t, killed, calm, q.name)
+			sameNamespace(t, killed, reference, q.name)
 		}
 		for _, topic := range q.topics() {
-			sameTopic(t, killed, calm, topic, q.joins && !strings.HasPrefix(topic, "out-"))
+			sameTopic(t, killed, reference, topic, q.joins && !strings.HasPrefix(topic, "out-"))
 		}
 		if r := got.Rows; r.Out < 50 && !q.changes || r.Dead == 0 || q.windowed && r.Late == 0 {
 			t.Errorf("the load shows too little of %s: %+v", q.name, r)
@@ -133,13 +129,13 @@ func TestFaultsOutput(t *testing.T) {
 	}
 }
 
-// settle waits until a query has put out the same number of rows on both servers: where it
-// has read all, some may have been on their way.
-func (q *outputQuery) settle(t *testing.T, killed, calm *nodetest.Client) (got client.Query) {
+// settle waits until a query has the same counters on both nodes. Rows may still be in flight after it has read all
+// records.
+func (q *outputQuery) settle(t *testing.T, killed, reference *nodetest.Client) (got client.Query) {
 	t.Helper()
 	testenv.Succeeds(t, q.name+" counts the same", func() error {
 		var want client.Query
-		for c, into := range map[*nodetest.Client]*client.Query{killed: &got, calm: &want} {
+		for c, into := range map[*nodetest.Client]*client.Query{killed: &got, reference: &want} {
 			var err error
 			if *into, err = c.Queries().Get(t.Context(), q.name); err != nil {
 				return err
@@ -159,7 +155,7 @@ func (q *outputQuery) settle(t *testing.T, killed, calm *nodetest.Client) (got c
 	return got
 }
 
-// written is how many rows are in the topics.
+// written returns the number of rows that the sinks of a query have written.
 func written(q *client.Query) (n int64) {
 	for _, sink := range q.Sinks {
 		n += sink.Written
@@ -184,8 +180,8 @@ func startOutput(t *testing.T, c *nodetest.Client) {
 	}
 }
 
-// feed produces batches at a bounded rate and kills the server on the way: after a while, and not before each partition
-// has got some, because windows close only when all partitions go on.
+// feed produces batches at a bounded rate, and kills the node after the duration long. It first waits until each
+// partition has some batches, because windows close only when all partitions advance.
 func (f *faults) feed(t *testing.T, long time.Duration) {
 	t.Helper()
 	const least = 3
@@ -201,7 +197,7 @@ func (f *faults) feed(t *testing.T, long time.Duration) {
 			for i := range values {
 				values[i] = f.value(r)
 			}
-			// What fails may be in the log or not: both servers read the same one.
+			// A failed batch may or may not be in the log. The reference node gets a copy of that log.
 			topic, partition := min(1, r.IntN(3)), r.IntN(faultPartitions)
 			if sendLines(ctx, c, [...]string{"marks", "events"}[topic], partition, "", []byte(strings.Join(values, "\n"))) == nil {
 				taken[topic][partition].Add(1)
@@ -237,8 +233,8 @@ func sendLines(ctx context.Context, c *nodetest.Client, topic string, partition 
 	return err
 }
 
-// awaitOutput waits until all queries have worked on the whole log, and what they have
-// put out is in the topics. It gives up when nothing has moved for a while.
+// awaitOutput waits until all queries have processed the whole log and their sinks have written all rows. It fails if
+// there is no progress for a while.
 func awaitOutput(t *testing.T, c *nodetest.Client) {
 	t.Helper()
 	for _, q := range outputQueries() {
@@ -264,8 +260,7 @@ func awaitOutput(t *testing.T, c *nodetest.Client) {
 	}
 }
 
-// copyTopic produces a topic of one server again on another one, in turn from each
-// partition.
+// copyTopic copies a topic from one node to another, alternating between its partitions.
 func copyTopic(t *testing.T, from, to *nodetest.Client, topic string) {
 	t.Helper()
 	var readers []*topicReader
@@ -303,7 +298,7 @@ func newTopicReader(c *nodetest.Client, topic string, partition int) *topicReade
 	return &topicReader{client: c, from: client.Fetch{Topic: topic, Partition: partition, Offset: new(int64(0)), Limit: pageRecords}}
 }
 
-// next is the next record, nil behind the last.
+// next returns the next record, or nil at the end.
 func (r *topicReader) next(t *testing.T) *client.Record {
 	t.Helper()
 	if len(r.page) == 0 {
@@ -321,8 +316,8 @@ func (r *topicReader) next(t *testing.T) *client.Record {
 	return first
 }
 
-// sameTopic compares a topic of two servers: offsets, keys and values; or, mixed, the
-// values in any order: both sides of a join write to one partition.
+// sameTopic compares the offsets, keys and values of a topic on two nodes. With mixed, it compares only the values, in
+// any order, because both sides of a join write to the same partition.
 func sameTopic(t *testing.T, a, b *nodetest.Client, topic string, mixed bool) {
 	t.Helper()
 	for p := range faultPartitions {
@@ -346,11 +341,11 @@ func sameTopic(t *testing.T, a, b *nodetest.Client, topic string, mixed bool) {
 	}
 }
 
-// sameSpace compares a namespace of two servers, as soon as the last changes are in it.
-func sameSpace(t *testing.T, a, b *nodetest.Client, namespace string) {
+// sameNamespace compares a namespace of two servers, as soon as the last changes are in it.
+func sameNamespace(t *testing.T, a, b *nodetest.Client, namespace string) {
 	t.Helper()
 	testenv.Succeeds(t, "namespace "+namespace, func() error {
-		got, want := spaceOf(t, a, namespace), spaceOf(t, b, namespace)
+		got, want := namespaceValues(t, a, namespace), namespaceValues(t, b, namespace)
 		for key := range want {
 			if got[key] != want[key] {
 				return fmt.Errorf("%s is %s, and without kills %s", key, got[key], want[key])
@@ -363,7 +358,7 @@ func sameSpace(t *testing.T, a, b *nodetest.Client, namespace string) {
 	})
 }
 
-func spaceOf(t *testing.T, c *nodetest.Client, namespace string) map[string]string {
+func namespaceValues(t *testing.T, c *nodetest.Client, namespace string) map[string]string {
 	t.Helper()
 	list, err := c.KV(namespace).List(t.Context(), client.KeyRange{})
 	if err != nil {
@@ -380,7 +375,7 @@ func spaceOf(t *testing.T, c *nodetest.Client, namespace string) map[string]stri
 	return values
 }
 
-// values are those of all records, sorted.
+// values returns the values of all records, sorted.
 func (r *topicReader) values(t *testing.T) (list []string) {
 	t.Helper()
 	for record := r.next(t); record != nil; record = r.next(t) {

@@ -17,9 +17,9 @@ import (
 	"leat/tests/nodetest"
 )
 
-// yearTopic is a year of example data on its way into a topic, in a format.
+// yearTopic is a year of example data, with the topic and the format in which it is produced.
 type yearTopic struct {
-	name, source string // source are the members of a spec
+	name, source string // source has the fields of a source in a spec
 	lines        []string
 	partitions   int
 	format       string
@@ -27,8 +27,7 @@ type yearTopic struct {
 	end          string // a row behind all others, which matches nothing
 }
 
-// yearTopics are the flights as Avro and the weather as Protobuf, over different numbers of
-// partitions.
+// yearTopics returns the flights as Avro and the weather as Protobuf, with different numbers of partitions.
 func yearTopics(t *testing.T) []*yearTopic {
 	t.Helper()
 	lines := map[string][]string{}
@@ -70,7 +69,7 @@ func yearTopics(t *testing.T) []*yearTopic {
 	return []*yearTopic{flights, weather}
 }
 
-// send produces the lines from one to another: line i to partition i modulo their number.
+// send produces the lines with the indexes from up to to. Line i goes to partition i modulo the number of partitions.
 func (y *yearTopic) send(t *testing.T, c *nodetest.Client, from, to int) {
 	t.Helper()
 	parts := make([]bytes.Buffer, y.partitions)
@@ -89,10 +88,9 @@ func (y *yearTopic) send(t *testing.T, c *nodetest.Client, from, to int) {
 	}
 }
 
-// TestFaultsWeather joins the flights of a year, as Avro, with the weather, as Protobuf, on
-// a server that is killed with half of the year read, and again as soon as more has come:
-// the rows of every kind of join, in windows of an hour and within half an hour, are
-// SQLite's, in the same order.
+// TestFaultsWeather joins a year of flights, as Avro, with the weather, as Protobuf. The node is killed after half of
+// the year, and again after three quarters. For every kind of join, with tumbling and interval windows, the rows and
+// their order have to equal SQLite's.
 func TestFaultsWeather(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -179,7 +177,7 @@ func sameYear(t *testing.T, c *nodetest.Client, name string, rows []string) {
 	}
 }
 
-// yearTables are the lines in SQLite, numbered from 0.
+// yearTables loads the lines into SQLite, numbered from 0.
 func yearTables(t *testing.T, topics []*yearTopic) *sql.DB {
 	t.Helper()
 	db, err := sql.Open("sqlite3", ":memory:")
@@ -204,7 +202,7 @@ func yearTables(t *testing.T, topics []*yearTopic) *sql.DB {
 	return db
 }
 
-// yearJoin is what SQLite says.
+// yearJoin returns the rows of a join as SQLite computes them.
 func yearJoin(t *testing.T, db *sql.DB, kind, condition string, topics []*yearTopic) (rows []string) {
 	t.Helper()
 	found, err := db.Query(fmt.Sprintf(`SELECT json_object('origin', coalesce(f.origin, w.origin), 'flight', f.flight, 'dep', f.dep, 'time', w.time, 'wind', w.wind_dir)

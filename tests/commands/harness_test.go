@@ -2,12 +2,14 @@ package commands
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"leat/client"
+	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
 
@@ -64,8 +66,8 @@ func errorCode(err error) string {
 	return ""
 }
 
-// tool makes a directory in which a program has the name leat.
-func tool(t testing.TB, program nodetest.Program) string {
+// pathDir returns a new directory for PATH, in which program has the name leat.
+func pathDir(t testing.TB, program nodetest.Program) string {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.Symlink(program.MustPath(t), filepath.Join(dir, "leat")); err != nil {
@@ -74,11 +76,48 @@ func tool(t testing.TB, program nodetest.Program) string {
 	return dir
 }
 
-func write(t *testing.T, name, text string) string {
+func writeFile(t *testing.T, name, text string) string {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), name)
 	if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 		t.Fatal(err)
 	}
 	return path
+}
+
+// commandNode is a node, and a folder for the files of commands.
+type commandNode struct {
+	*testing.T
+	url, dir string
+}
+
+func newCommandNode(t *testing.T, flags ...string) commandNode {
+	return commandNode{t, start(t, t.TempDir(), flags...).URL, t.TempDir()}
+}
+
+func (d commandNode) try(stdin string, args ...string) outcome {
+	return leat(d.T, stdin, map[string]string{"LEAT_SERVER": d.url}, args...)
+}
+
+// do runs a command that has to succeed. command is split at spaces, and more are further arguments.
+func (d commandNode) do(stdin, command string, more ...string) outcome {
+	d.Helper()
+	got := d.try(stdin, append(strings.Fields(command), more...)...)
+	if got.exit != exitOK {
+		d.Fatalf("leat %s %q: %+v", command, more, got)
+	}
+	return got
+}
+
+// await waits until a query has written a number of rows.
+func (d commandNode) await(query string, rows int64) {
+	d.Helper()
+	queries := nodetest.Dial(d, d.url).Queries()
+	testenv.Succeeds(d, "the rows of "+query, func() error {
+		q, err := queries.Get(d.Context(), query)
+		if err == nil && q.Rows.Out != rows {
+			err = fmt.Errorf("it has written %d of %d", q.Rows.Out, rows)
+		}
+		return err
+	})
 }

@@ -2,15 +2,12 @@ package commands
 
 import (
 	"bufio"
-	"errors"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
@@ -18,17 +15,17 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestExamplesOfHelpRun runs every example of every help text as it stands there.
-func TestExamplesOfHelpRun(t *testing.T) {
+// TestHelpExamples runs every example of every help text as it stands there.
+func TestHelpExamples(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	n, connect := startWithKafka(t)
-	w := workplaceOf(t, n)
+	w := workspaceOf(t, n)
 	w.reset(t)
 	openTransaction(t, connect(), "billing-1", "billing") // for "leat transactions abort"
-	released := *w                                        // for leat demo, which would exceed demoTime with the race detector
+	released := *w                                        // for leat demo, which would exceed demoTimeout with the race detector
 	released.env = append(slices.Clone(w.env),
-		"PATH="+tool(t, nodetest.Released)+string(os.PathListSeparator)+os.Getenv("PATH"))
+		"PATH="+pathDir(t, nodetest.Released)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	needCluster := []string{"leat cluster balance", "leat cluster members add", "leat cluster members remove", "leat cluster rejoin"}
 	for _, command := range leafCommands(t) {
 		name := command[strings.LastIndexByte(command, ' ')+1:]
@@ -93,15 +90,15 @@ func leafCommands(t *testing.T) (leaves []string) {
 	return leaves
 }
 
-// endless tells whether a command goes on until it is interrupted.
+// endless reports whether a command runs until it is interrupted.
 func endless(line string) bool {
 	return strings.Contains(line, "--follow") || strings.HasPrefix(line, "leat serve") || line == "leat demo" ||
 		strings.HasPrefix(line, "leat kv watch")
 }
 
-// runExample runs a line to its end, which has to be a good one. One that goes on
-// for ever is interrupted after its first output.
-func (w *workplace) runExample(t *testing.T, line string) {
+// runExample runs a command line, which has to succeed. An endless command is interrupted after its first line of
+// output.
+func (w *workspace) runExample(t *testing.T, line string) {
 	t.Helper()
 	if !endless(line) {
 		if out := w.sh(t, line); strings.Contains(out, "\n[exit ") || strings.HasPrefix(out, "[exit ") {
@@ -135,16 +132,16 @@ func (w *workplace) runExample(t *testing.T, line string) {
 	}
 }
 
-// TestReadmeRuns runs the commands in the README of the examples, in order,
+// TestExamplesReadme runs the commands in the README of the examples, in order,
 // against one server.
-func TestReadmeRuns(t *testing.T) {
+func TestExamplesReadme(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	text, err := os.ReadFile("../../examples/README.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := newWorkplace(t)
+	w := newWorkspace(t)
 	for _, name := range []string{"questions", "nyc2013", "formats", "orders", "nyc2013/airlines.ndjson"} {
 		target, err := filepath.Abs(filepath.Join("../../examples", name))
 		if err == nil {
@@ -172,43 +169,4 @@ func TestReadmeRuns(t *testing.T) {
 	if ran < 8 {
 		t.Errorf("only %d commands were found", ran)
 	}
-}
-
-// TestSecondSignalEndsAtOnce: a second signal ends a server that is still draining. On a busy machine the server may have
-// drained before the signal comes, and the test tries again.
-func TestSecondSignalEndsAtOnce(t *testing.T) {
-	t.Parallel()
-	testenv.Succeeds(t, "the second signal ends the server", func() error { return signalTwice(t) })
-}
-
-func signalTwice(t *testing.T) error {
-	t.Helper()
-	c := start(t, t.TempDir())
-	// A connection with half a request keeps the server draining.
-	hold := openRaw(t, c.URL)
-	hold.send(t, "POST /broker/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n")
-	hold.expect(t, "HTTP/1.1 100")
-	for range 2 {
-		if err := c.Cmd.Process.Signal(syscall.SIGINT); err != nil && !errors.Is(err, os.ErrProcessDone) {
-			t.Fatal(err)
-		}
-		// The second signal has to find the first one handled.
-		testenv.Succeeds(t, "the server stops to accept", func() error {
-			select {
-			case <-c.Exited:
-				return nil
-			default:
-			}
-			return refused(c.URL)
-		})
-	}
-	select {
-	case <-c.Exited:
-	case <-time.After(testenv.Patience):
-		t.Fatal("the server goes on after two signals")
-	}
-	if status, ok := c.Cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() {
-		return fmt.Errorf("the server ended by itself: %v", c.Cmd.ProcessState)
-	}
-	return nil
 }

@@ -15,7 +15,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// adviceScene provokes a piece of advice and follows it. The scenes of a list build on each other.
+// adviceScene is a scenario that provokes a piece of advice and then follows it. The scenes of a list build on each
+// other.
 type adviceScene struct {
 	advice howto.Call
 	names  string // of the advice, separated by spaces
@@ -40,10 +41,10 @@ type adviceReader interface {
 
 func (s adviceScene) text() string { return s.advice.For(strings.Fields(s.names)...) }
 
-// filled replaces the words in capitals that calls and commands share.
-var filled = strings.NewReplacer("NAME", "totals", "KEY", "k", "=FILE", "=SPEC.json", ":N}", ":9}", "partitions N", "partitions 9").Replace
+// fillPlaceholders replaces the words in capitals that calls and commands share.
+var fillPlaceholders = strings.NewReplacer("NAME", "totals", "KEY", "k", "=FILE", "=SPEC.json", ":N}", ":9}", "partitions N", "partitions 9").Replace
 
-type httpReader struct{ *workplace }
+type httpReader struct{ *workspace }
 
 func (r httpReader) send(t *testing.T, call, body string) (answer string, ok bool) {
 	t.Helper()
@@ -84,9 +85,9 @@ func (r httpReader) follow(t *testing.T, s adviceScene, advice string) (string, 
 	}
 	switch {
 	case strings.Contains(s.text(), "(body: "):
-		return r.send(t, filled(advice), s.body)
+		return r.send(t, fillPlaceholders(advice), s.body)
 	case strings.Contains(advice, " /"):
-		return r.send(t, strings.Replace(filled(advice), "…", s.body, 1), "")
+		return r.send(t, strings.Replace(fillPlaceholders(advice), "…", s.body, 1), "")
 	case advice[0] == '"':
 		return r.send(t, strings.Replace(s.call, "{", "{"+advice+",", 1), "")
 	case strings.Contains(s.call, "?"):
@@ -95,7 +96,7 @@ func (r httpReader) follow(t *testing.T, s adviceScene, advice string) (string, 
 	return r.send(t, s.call+"?"+advice+s.value, s.body)
 }
 
-type shellReader struct{ *workplace }
+type shellReader struct{ *workspace }
 
 func (r shellReader) ask(t *testing.T, s adviceScene) (answer, advice string) {
 	t.Helper()
@@ -111,7 +112,7 @@ func (r shellReader) ask(t *testing.T, s adviceScene) (answer, advice string) {
 func (r shellReader) follow(t *testing.T, s adviceScene, advice string) (string, bool) {
 	t.Helper()
 	const body = `"$(cat SPEC.json)"`
-	line := strings.NewReplacer("VALUE", body, "STATEMENT", body, "FILE", "SPEC.json").Replace(filled(strings.Trim(advice, `"`)))
+	line := strings.NewReplacer("VALUE", body, "STATEMENT", body, "FILE", "SPEC.json").Replace(fillPlaceholders(strings.Trim(advice, `"`)))
 	if strings.HasPrefix(advice, "--") {
 		line = s.command + " " + advice + s.value + s.unit
 	}
@@ -120,7 +121,7 @@ func (r shellReader) follow(t *testing.T, s adviceScene, advice string) (string,
 }
 
 // playScenes plays the scenes for each kind of reader, on a node of its own.
-func playScenes(t *testing.T, scenes []adviceScene, prepare func(*testing.T) *workplace) {
+func playScenes(t *testing.T, scenes []adviceScene, prepare func(*testing.T) *workspace) {
 	for _, kind := range []string{"call", "command"} {
 		t.Run(kind, func(t *testing.T) {
 			t.Parallel()
@@ -133,7 +134,7 @@ func playScenes(t *testing.T, scenes []adviceScene, prepare func(*testing.T) *wo
 	}
 }
 
-func (s adviceScene) play(t *testing.T, w *workplace, reader adviceReader) {
+func (s adviceScene) play(t *testing.T, w *workspace, reader adviceReader) {
 	t.Helper()
 	w.file(t, "SPEC.json", []byte(s.body))
 	if out := w.sh(t, s.setup); strings.Contains(out, "[exit ") {
@@ -164,20 +165,20 @@ func (s adviceScene) play(t *testing.T, w *workplace, reader adviceReader) {
 func TestFollowingAdvice(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	playScenes(t, slices.Concat(queryScenes, topicScenes, sqlScenes), func(t *testing.T) *workplace {
+	playScenes(t, slices.Concat(queryScenes, topicScenes, sqlScenes), func(t *testing.T) *workspace {
 		node, connect := startWithKafka(t)
 		openTransaction(t, connect(), "billing-1", "billing")
-		return workplaceOf(t, node)
+		return workspaceOf(t, node)
 	})
 }
 
 func TestFollowingAdviceOnSources(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	playScenes(t, sourceScenes, func(t *testing.T) *workplace {
+	playScenes(t, sourceScenes, func(t *testing.T) *workspace {
 		database := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off")
 		database.Query(t, "create table a (id int primary key); create table b (id int primary key); insert into a values (7)")
-		w := workplaceOf(t, start(t, t.TempDir(), "--postgres=shop="+database.Address))
+		w := workspaceOf(t, start(t, t.TempDir(), "--postgres=shop="+database.Address))
 		w.env = append(w.env, "DATABASE="+database.Address)
 		return w
 	})
@@ -188,7 +189,7 @@ func TestFollowingAdviceInPsql(t *testing.T) {
 	t.Parallel()
 	testenv.Tool(t, "psql")
 	port := strconv.Itoa(testenv.Ports(t, 1))
-	w := workplaceOf(t, start(t, t.TempDir(), "--sql-port", port))
+	w := workspaceOf(t, start(t, t.TempDir(), "--sql-port", port))
 	psql := func(script string) string {
 		w.file(t, "script.sql", []byte(script))
 		return w.sh(t, "psql -XAt -h 127.0.0.1 -p "+port+" -f script.sql")
@@ -196,7 +197,7 @@ func TestFollowingAdviceInPsql(t *testing.T) {
 	w.file(t, "FILE", []byte("0\n"))
 	for _, c := range []struct{ setup, ask, advice, want string }{
 		{`leat sql 'CREATE TABLE t (a int)'`, "COPY t FROM 'FILE'", `\\copy .*`, "COPY 1"},
-		{creating(`{"name":"q","source":{"topic":"t"},"select":{"r":"1 % a"}}`), "TABLE q", `SELECT .*dead_letters.*?'q'`, "by zero"},
+		{createCommand(`{"name":"q","source":{"topic":"t"},"select":{"r":"1 % a"}}`), "TABLE q", `SELECT .*dead_letters.*?'q'`, "by zero"},
 		{"", "SELECT message FROM leat_catalog.status", `SELECT .*dead_letters.*?'q'`, "by zero"},
 		{`leat query pause q && leat produce t '{"a":1}'`, "TABLE q", `SELECT .*status.*?'q'`, "q|paused"},
 	} {

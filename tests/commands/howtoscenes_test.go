@@ -2,9 +2,9 @@ package commands
 
 import "leat/internal/howto"
 
-func creating(spec string) string { return "echo '" + spec + "' | leat query create -f -" }
+func createCommand(spec string) string { return "echo '" + spec + "' | leat query create -f -" }
 
-// totalsSpec returns the spec of a query with groups, with further members.
+// totalsSpec returns the spec of a query with groups, with further fields.
 func totalsSpec(members string) string {
 	return `{"name":"totals","source":{"topic":"in"},"group_by":["k"],"emit":"changes","max_disk_bytes":"1GiB",` + members + `}`
 }
@@ -20,7 +20,7 @@ const (
 )
 
 var queryScenes = []adviceScene{
-	{advice: howto.Produce, names: "in", setup: "leat topic create in && " + creating(totalsSpec(summed+`,"filter":"a > 9"`)),
+	{advice: howto.Produce, names: "in", setup: "leat topic create in && " + createCommand(totalsSpec(summed+`,"filter":"a > 9"`)),
 		call: totalsCall, command: totalsResult, body: `{"k":"x","a":7}`, check: "leat consume in", want: `"a":7`},
 	{advice: howto.ShowSteps, names: "totals", call: totalsCall, command: totalsResult, want: `(?is)filter.*out|out.*filter`},
 	{advice: howto.RebuildQuery, names: "totals", call: totalsCall, command: totalsResult, body: totalsSpec(summed),
@@ -41,7 +41,7 @@ var queryScenes = []adviceScene{
 		want:  `y\d`},
 	{advice: howto.ShowSpec, names: "totals", call: "POST /sql", command: runBody,
 		body: "SHOW CREATE MATERIALIZED VIEW totals", want: `sum\(2 \* a\)`},
-	{advice: howto.PauseQuery, names: "totals", setup: creating(`{"name":"reader","source":{"query":"totals"}}`),
+	{advice: howto.PauseQuery, names: "totals", setup: createCommand(`{"name":"reader","source":{"query":"totals"}}`),
 		check: "leat query show totals", want: "is paused"},
 	{advice: howto.ShowQuery, names: "totals", setup: `leat produce in '{"k":"x","a":1}'`, call: "POST /sql",
 		command: runBody, body: "TABLE totals", want: "paused"},
@@ -49,9 +49,9 @@ var queryScenes = []adviceScene{
 		check: totalsView, want: "x,16"},
 	{advice: howto.RunQuery, body: `{"source":{"topic":"in"},"select":{"b":"a * 111"}}`, want: "777"},
 	{advice: howto.RestartQuery, names: "once", setup: "leat topic create times --partitions 1 && " +
-		creating(`{"name":"once","source":{"topic":"times","until":"end"}}`) + ` && leat produce times '{"t":1800000000000}'`,
+		createCommand(`{"name":"once","source":{"topic":"times","until":"end"}}`) + ` && leat produce times '{"t":1800000000000}'`,
 		call: "GET /queries/once/results", command: "leat query results once", check: "leat query results once -o json", want: "1800"},
-	{advice: howto.ShowOpenWindows, names: "hours", setup: creating(`{"name":"hours",
+	{advice: howto.ShowOpenWindows, names: "hours", setup: createCommand(`{"name":"hours",
 		"source":{"topic":"times","event_time":"t"},"window":{"tumbling":"1h"},"aggregate":{"n":"sum(42)"}}`),
 		call: "GET /queries/hours/results", command: "leat query results hours", want: "42"},
 	{advice: howto.ShowLateRows, names: "hours", setup: `leat produce times '{"t":1700000000000}'`,

@@ -14,8 +14,8 @@ import (
 	"leat/tests/nodetest"
 )
 
-// sameRows reports whether two texts have the same rows in any order. A null is the same as a missing member, and the
-// members that a sink adds do not count.
+// sameRows reports whether two texts have the same rows in any order. A null equals a missing field, and the fields
+// that a sink adds are ignored.
 func sameRows(a, b string) bool {
 	normal := func(text string) (rows []string) {
 		for line := range strings.Lines(text) {
@@ -100,7 +100,7 @@ func TestArchiveIsReadBack(t *testing.T) {
 	}
 }
 
-func TestFoldersThatAreNotAllTheirFiles(t *testing.T) {
+func TestWarningsOnIncompleteFolders(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for _, name := range []string{"spec.json", "plain/a.json", "linked/a.json", "broken/a.json", "delta/a.json",

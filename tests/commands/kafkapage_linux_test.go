@@ -12,7 +12,7 @@ import (
 
 // existingKafka is a node that stands in for a Kafka cluster and its registry. It has the README's order and payment.
 type existingKafka struct {
-	*workplace
+	*workspace
 	broker, registry string // HOST:PORT
 	kill             func()
 }
@@ -25,7 +25,7 @@ func startExistingKafka(t *testing.T, password string) existingKafka {
 		flags = append(flags, "--config", configFile(t, "tokens: "+password))
 	}
 	node := start(t, t.TempDir(), flags...)
-	k := existingKafka{workplaceOf(t, node), "127.0.0.1:" + port, strings.TrimPrefix(node.URL, "http://"), func() { node.Kill() }}
+	k := existingKafka{workspaceOf(t, node), "127.0.0.1:" + port, strings.TrimPrefix(node.URL, "http://"), func() { node.Kill() }}
 	k.env = append(k.env, "LEAT_TOKEN="+password)
 	k.copyReadmeFiles(t)
 	k.runExample(t, `leat schema register payments-value -f payment.proto && leat schema register orders-value -f order.avsc`)
@@ -35,7 +35,7 @@ func startExistingKafka(t *testing.T, password string) existingKafka {
 }
 
 func configFile(t *testing.T, text string) string {
-	w := &workplace{dir: t.TempDir()}
+	w := &workspace{dir: t.TempDir()}
 	w.file(t, "leat.yaml", []byte(text))
 	return w.dir + "/leat.yaml"
 }
@@ -49,7 +49,7 @@ func TestExistingKafkaPage(t *testing.T) {
 	page := strings.NewReplacer("localhost:9092", k.broker, "localhost:8081", k.registry,
 		"$ kcat", fmt.Sprintf("$ timeout %.0f kcat", testenv.Patience.Seconds())).Replace(readPage(t, "existing-kafka.md"))
 	flags := strings.Fields(strings.TrimPrefix(blocksOf(page)[0].text, "leat serve"))
-	if _, commands := workplaceOf(t, start(t, t.TempDir(), flags...)).follow(t, page, nil); commands < 8 {
+	if _, commands := workspaceOf(t, start(t, t.TempDir(), flags...)).follow(t, page, nil); commands < 8 {
 		t.Errorf("the page has only %d commands", commands)
 	}
 }
@@ -69,7 +69,7 @@ kafka_registry:
   - prod=http://leat:%[1]s@%[3]s
   - half=http://leat:%[1]s2@%[3]s`, password, k.broker, k.registry))
 	node := start(t, data, "--config", config, "--log-level", "debug")
-	w := workplaceOf(t, node)
+	w := workspaceOf(t, node)
 	prints := func(command, pattern string) {
 		t.Helper()
 		testenv.Succeeds(t, command, func() error {

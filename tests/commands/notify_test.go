@@ -9,8 +9,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestServiceManagerIsNotified: a unit of Type=notify gets more time while the node starts, and counts as started once
-// that serves.
+// TestServiceManagerIsNotified checks that a node asks systemd for more time while it starts, and sends READY=1 once it
+// serves.
 func TestServiceManagerIsNotified(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "notify")
 	manager, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket, Net: "unixgram"})

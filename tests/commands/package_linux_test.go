@@ -12,8 +12,7 @@ import (
 	"leat/tests/nodetest"
 )
 
-// packages packs this program as deploy/dist.sh does with the released one, and returns the sums
-// of what came out.
+// packages packs the program as deploy/dist.sh does, and returns the checksums of the packages.
 func packages(t *testing.T, mask, out string) string {
 	t.Helper()
 	build := t.TempDir()
@@ -37,8 +36,8 @@ func packages(t *testing.T, mask, out string) string {
 	return string(sums)
 }
 
-// TestPackages: what is packed at another time, in another place and under another mask has the
-// same bytes, and the Debian package has what its unit and its scripts need.
+// TestPackages checks that packages are reproducible across times, directories and umasks, and that the Debian package
+// has the files that its unit and scripts need.
 func TestPackages(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -67,8 +66,8 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// TestImageHasAuthorities: the image, which begins empty, has the certificates of public CAs where crypto/x509 finds them.
-func TestImageHasAuthorities(t *testing.T) {
+// TestImageHasCACertificates: the image, which begins empty, has the certificates of public CAs where crypto/x509 finds them.
+func TestImageHasCACertificates(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(deploy, "Dockerfile"))
 	if err != nil {

@@ -22,7 +22,7 @@ var (
 )
 
 // showsAll runs the commands of a transcript, and returns their number.
-func (w *workplace) showsAll(t *testing.T, transcript string) (commands int) {
+func (w *workspace) showsAll(t *testing.T, transcript string) (commands int) {
 	t.Helper()
 	for _, e := range shownCalls(transcript) {
 		w.shows(t, e.command, e.output)
@@ -51,8 +51,9 @@ func shownCalls(transcript string) (list []shownCall) {
 	return list
 }
 
-// shows runs a command as the manual has it. One that only reads may have to wait for what the page shows.
-func (w *workplace) shows(t *testing.T, command, want string) {
+// shows runs a command of the manual, and compares its output with want. A read-only command is repeated until they
+// match.
+func (w *workspace) shows(t *testing.T, command, want string) {
 	t.Helper()
 	// As in a terminal, curl prints no progress meter. A stream that does not end fails the test.
 	curl := fmt.Sprintf("curl() { command curl -sS --max-time %.0f \"$@\"; }\n", testenv.Patience.Seconds())

@@ -2,7 +2,8 @@ package commands
 
 import "testing"
 
-// TestProduceToTablesOfLines: a file as a spreadsheet saves it gives the rows of a clean one.
+// TestProduceToTablesOfLines checks that a CSV file with a byte order mark, CRLF and blank lines, as a spreadsheet
+// saves it, gives the same rows as a clean one.
 func TestProduceToTablesOfLines(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)

@@ -8,13 +8,13 @@ import (
 	"leat/internal/testenv"
 )
 
-// TestQueriesOnNamedNodes: the commands put a query on each node of a cluster, and it keeps its result. A SELECT through
-// another node wakes the job, which would otherwise not commit a record that its filter drops before the SELECT gives
-// up and adds a notice.
+// TestQueriesOnNamedNodes moves a query to each node of a cluster with --node, and checks that it keeps its result. It
+// also checks that a SELECT through another node wakes the job. Otherwise the job would not commit a filtered record
+// before the SELECT times out and adds a notice.
 func TestQueriesOnNamedNodes(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	m.runExample(t, `leat sql 'CREATE TABLE t (a int); INSERT INTO t VALUES (7), (8)'`)
 	m.file(t, "q.json", []byte(`{"name":"q","source":{"topic":"t"},"filter":"a > 5","select":{"a":"a"}}`))
 	for _, c := range [][2]string{

@@ -11,8 +11,8 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestQueryPages sends the data of docs/queries/data.md to a node, and then runs what the other pages there have: their
-// commands, and every spec over the files of that data, with the first rows that stand below it.
+// TestQueryPages loads the data of docs/queries/data.md into a node, and runs the commands of the other pages. It also
+// runs each spec over the files of that data, and compares the first rows with those on the page.
 func TestQueryPages(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -25,7 +25,7 @@ func TestQueryPages(t *testing.T) {
 	pages = append(pages, filepath.Join(manualPages, "sql", "README.md"), filepath.Join(manualPages, "sql", "statements.md"),
 		filepath.Join(manualPages, "sql", "definitions.md"), filepath.Join(manualPages, "sql", "records.md"),
 		filepath.Join(manualPages, "deploying.md"))
-	w := newWorkplace(t)
+	w := newWorkspace(t)
 	w.asClone(t)
 	blocks := map[string]int{}
 	for _, page := range pages {
@@ -58,11 +58,11 @@ func TestQueryPages(t *testing.T) {
 	}
 }
 
-// writesTopic matches a sink. What it gets is the input of a later spec of the page.
+// writesTopic matches the topic sink of a spec. The rows for that topic are the input of a later spec on the page.
 var writesTopic = regexp.MustCompile(`"sink": { "topic": "(\w+)"`)
 
 // firstRows runs a spec over the files of the topics that it reads.
-func (w *workplace) firstRows(t *testing.T, spec, want string) {
+func (w *workspace) firstRows(t *testing.T, spec, want string) {
 	t.Helper()
 	w.file(t, "spec.json", []byte(spec))
 	command := "leat query run spec.json"

@@ -11,12 +11,12 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestStepsThroughEveryNode: every node tells the same of the steps of a query, which go on counting when another node
-// runs the query.
+// TestStepsThroughEveryNode checks that all nodes report the same counters for the steps of a query, and that these
+// continue when the query moves to another node.
 func TestStepsThroughEveryNode(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	first := nodetest.Dial(t, m.url["a"])
 	first.MustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
 	first.MustPost(t, "/queries", map[string]any{"name": "q", "source": map[string]any{"topic": "orders"}, "filter": "n > 1"})

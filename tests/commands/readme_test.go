@@ -21,8 +21,8 @@ func readmeSection(t *testing.T, heading string) string {
 	return section
 }
 
-// copyReadmeFiles gives the directory the files of the folder in which the README's commands run.
-func (w *workplace) copyReadmeFiles(t *testing.T) {
+// copyReadmeFiles copies the files of examples/first, where the README's commands run, into the workspace.
+func (w *workspace) copyReadmeFiles(t *testing.T) {
 	t.Helper()
 	testenv.Tool(t, "curl")
 	if err := os.CopyFS(w.dir, os.DirFS("../../examples/first")); err != nil {
@@ -31,7 +31,7 @@ func (w *workplace) copyReadmeFiles(t *testing.T) {
 }
 
 // followReadme runs the commands of README.md that need no Postgres, and compares their output.
-func (w *workplace) followReadme(t *testing.T, kafkaPort string) {
+func (w *workspace) followReadme(t *testing.T, kafkaPort string) {
 	t.Helper()
 	w.copyReadmeFiles(t)
 	withCurl, _, _ := strings.Cut(readPage(t, "../README.md"), "\n### Kafka\n")
@@ -44,9 +44,9 @@ func (w *workplace) followReadme(t *testing.T, kafkaPort string) {
 	})
 }
 
-// TestSixCalls runs the first calls of the README on fresh nodes with default settings. In a cluster, each call goes to
+// TestReadmeQuickStart runs the first calls of the README on fresh nodes with default settings. In a cluster, each call goes to
 // another node than the one before, and over all subtests to every node. Curl follows no redirects.
-func TestSixCalls(t *testing.T) {
+func TestReadmeQuickStart(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	calls := shownCalls(blocksOf(readmeSection(t, sixCallsHeading))[0].text)
@@ -54,7 +54,7 @@ func TestSixCalls(t *testing.T) {
 	if len(calls) != 6 || !strings.Contains(calls[5].output, row) {
 		t.Fatalf("the README has the calls %q", calls)
 	}
-	run := func(t *testing.T, w *workplace, urls ...string) {
+	run := func(t *testing.T, w *workspace, urls ...string) {
 		w.copyReadmeFiles(t)
 		for i, call := range calls {
 			w.url = urls[i%len(urls)]
@@ -70,13 +70,13 @@ func TestSixCalls(t *testing.T) {
 		}
 	}
 	t.Run("one node", func(t *testing.T) {
-		w := newWorkplace(t)
+		w := newWorkspace(t)
 		run(t, w, w.url)
 	})
 	for _, order := range [][]string{{"a", "b", "c"}, {"b", "c", "a"}, {"c", "a", "b"}} {
 		t.Run("three nodes from "+order[0], func(t *testing.T) {
-			m := startMembers(t)
-			run(t, m.workplace, m.url[order[0]], m.url[order[1]], m.url[order[2]])
+			m := startCluster(t)
+			run(t, m.workspace, m.url[order[0]], m.url[order[1]], m.url[order[2]])
 		})
 	}
 }

@@ -18,7 +18,7 @@ func TestRecipes(t *testing.T) {
 		t.Fatalf("the recipes are %v, %v", pages, err)
 	}
 	testenv.Tool(t, "curl")
-	w := newWorkplace(t)
+	w := newWorkspace(t)
 	for _, path := range pages {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			page := readPage(t, filepath.Join("recipes", filepath.Base(path)))
@@ -30,13 +30,13 @@ func TestRecipes(t *testing.T) {
 			}
 		})
 	}
-	w.needsNoHand(t)
+	w.awaitHealthyQueries(t)
 }
 
 var (
-	csvOutput  = regexp.MustCompile(`^\w+(,\w+)+\n`)
-	runRows    = regexp.MustCompile(`"rows":\[\{(.*?)\}\]`)
-	memberName = regexp.MustCompile(`"(\w+)":`)
+	csvOutput = regexp.MustCompile(`^\w+(,\w+)+\n`)
+	runRows   = regexp.MustCompile(`"rows":\[\{(.*?)\}\]`)
+	fieldName = regexp.MustCompile(`"(\w+)":`)
 )
 
 // firstTable returns the first rows that the commands of a section print, as CSV.
@@ -47,8 +47,8 @@ func firstTable(section string) string {
 		}
 		if m := runRows.FindStringSubmatch(e.output); m != nil {
 			rows := strings.Split(m[1], "},{")
-			header := strings.ReplaceAll(strings.Join(memberName.FindAllString(rows[0], -1), ","), ":", "")
-			return strings.ReplaceAll(header+"\n"+memberName.ReplaceAllString(strings.Join(rows, "\n"), ""), `"`, "")
+			header := strings.ReplaceAll(strings.Join(fieldName.FindAllString(rows[0], -1), ","), ":", "")
+			return strings.ReplaceAll(header+"\n"+fieldName.ReplaceAllString(strings.Join(rows, "\n"), ""), `"`, "")
 		}
 	}
 	return ""

@@ -16,8 +16,8 @@ import (
 	"leat/tests/nodetest"
 )
 
-// send makes a call of a node and returns the status and the body of the answer. A body of
-// chunks has no length that was announced.
+// send sends a request, and returns the status and the body of the response. With chunks, the request has no
+// Content-Length. With expect, it has the header "Expect: 100-continue".
 func send(t *testing.T, client *http.Client, method, address, body string, chunks, expect bool) (int, string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), testenv.Patience)
@@ -46,7 +46,7 @@ func send(t *testing.T, client *http.Client, method, address, body string, chunk
 }
 
 // wantKeys checks which keys of a namespace a node lists.
-func (m *memberCluster) wantKeys(t *testing.T, id, namespace string, want ...string) {
+func (m *processCluster) wantKeys(t *testing.T, id, namespace string, want ...string) {
 	t.Helper()
 	m.wantLatest(t, id, func() error {
 		body, err := nodetest.Dial(t, m.url[id]).Get(t.Context(), "/kv/"+namespace, url.Values{"limit": {"1000"}})
@@ -70,12 +70,12 @@ func (m *memberCluster) wantKeys(t *testing.T, id, namespace string, want ...str
 	})
 }
 
-// TestKeysThroughEveryNode: a key is the same one whichever node is asked to write, read or
-// delete it, also where that node sends the client to another.
+// TestKeysThroughEveryNode checks that every node decodes the key in a path in the same way, also if it redirects the
+// client.
 func TestKeysThroughEveryNode(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	written := map[string]string{ // as it stands in the path: the key
 		"p//q": "p//q", "p%2F%2Fq": "p//q", "/p": "/p", "p/": "p/", "p%2f": "p/", "y%2Fmeta": "y/meta", "y%2Fmeta%2Fmeta": "y/meta/meta",
 		"a+b": "a+b", "a%2Bb": "a+b", "a%20b": "a b", "%C3%BC/%E2%82%AC": "ü/€", "a%3Fb%23c": "a?b#c", "100%25": "100%", "a%252Fb": "a%2Fb",
@@ -114,12 +114,12 @@ func TestKeysThroughEveryNode(t *testing.T) {
 	}
 }
 
-// TestStreamedWrites: a client whose body has no length cannot send it again. Every node
-// does such a write; one of a known length is sent to the leader.
+// TestStreamedWrites checks that every node accepts a chunked write without a redirect, because the client could not
+// send the body again. A write of known length is redirected to the leader.
 func TestStreamedWrites(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	plain := &http.Client{
 		Transport:     &http.Transport{ExpectContinueTimeout: 10 * time.Second},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
@@ -168,7 +168,7 @@ func TestStreamedWrites(t *testing.T) {
 }
 
 // leaders returns what a node knows about the leader of each shard: its name, empty while there is none, and its term.
-func (m *memberCluster) leaders(t *testing.T, id string) string {
+func (m *processCluster) leaders(t *testing.T, id string) string {
 	t.Helper()
 	body, err := nodetest.Dial(t, m.url[id]).Get(t.Context(), "/cluster", nil)
 	var cluster struct {
@@ -188,7 +188,7 @@ func (m *memberCluster) leaders(t *testing.T, id string) string {
 
 // wantLatest calls check, which makes a read that needs no quorum. While the node knows no leader, such a read may
 // return older state, so check is repeated then. Otherwise the first error fails the test.
-func (m *memberCluster) wantLatest(t *testing.T, id string, check func() error) {
+func (m *processCluster) wantLatest(t *testing.T, id string, check func() error) {
 	t.Helper()
 	testenv.Succeeds(t, "node "+id+" returns what was acknowledged", func() error {
 		before := m.leaders(t, id)
@@ -204,12 +204,12 @@ func (m *memberCluster) wantLatest(t *testing.T, id string, check func() error) 
 	})
 }
 
-// TestCommittedIsNotReadAgain: a group whose calls go to all nodes in turn gets every record
-// once, and each answer agrees with the last commit and with itself.
+// TestCommittedIsNotReadAgain checks that a group whose requests rotate over all nodes gets every record once, and that
+// each response reflects the last commit.
 func TestCommittedIsNotReadAgain(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	ids := []string{"a", "b", "c"}
 	nodes := []*nodetest.Client{nodetest.Dial(t, m.url["a"]), nodetest.Dial(t, m.url["b"]), nodetest.Dial(t, m.url["c"])}
 	nodes[0].MustPost(t, "/broker/topics", map[string]any{"name": "orders", "partitions": 1})
@@ -266,7 +266,7 @@ func TestCommittedIsNotReadAgain(t *testing.T) {
 func TestForwardedWrites(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	write := func(id, header string) int {
 		request, err := http.NewRequestWithContext(t.Context(), "POST", m.url[id]+"/kv/app/key", strings.NewReader(id))

@@ -15,15 +15,14 @@ import (
 
 func writeText(t *testing.T, path, text string) {
 	t.Helper()
-	// In one step, as a careful operator does it.
+	// Atomically, so that the node never reads half of the file.
 	next := path + ".next"
 	if err := errors.Join(os.WriteFile(next, []byte(text), 0o600), os.Rename(next, path)); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestReloadOnHangup: SIGHUP has the node read the tokens again; what was followed
-// with a revoked one ends.
+// TestReloadOnHangup checks that SIGHUP reloads the tokens, and ends the streams that use a revoked one.
 func TestReloadOnHangup(t *testing.T) {
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "leat.yaml")
@@ -71,11 +70,11 @@ func TestReloadOnHangup(t *testing.T) {
 	}
 }
 
-// TestHangupWithoutFile: the terminal is gone, the node ends in good order.
+// TestHangupWithoutFile checks that SIGHUP shuts down a node that has no file to reload.
 func TestHangupWithoutFile(t *testing.T) {
 	t.Parallel()
-	// What starts the tests may ignore SIGHUP, as nohup does, and what they start would
-	// inherit that; a signal that is waited for here has its usual effect there.
+	// The parent of the tests may ignore SIGHUP, as nohup does, and the node would inherit that. While this process
+	// handles the signal, its children get the default action.
 	hangups := make(chan os.Signal, 1)
 	signal.Notify(hangups, syscall.SIGHUP)
 	defer signal.Stop(hangups)

@@ -11,8 +11,8 @@ import (
 	"testing"
 )
 
-// TestFollowOverRestart: commands that follow something go on when their server has restarted.
-func TestFollowOverRestart(t *testing.T) {
+// TestFollowSurvivesRestart: commands that follow something go on when their server has restarted.
+func TestFollowSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		args  []string
@@ -64,8 +64,8 @@ func TestFollowOverRestart(t *testing.T) {
 	}
 }
 
-// TestWaitingOverRestart: a command that waits for its first record goes on when the server restarts meanwhile.
-func TestWaitingOverRestart(t *testing.T) {
+// TestWaitSurvivesRestart: a command that waits for its first record goes on when the server restarts meanwhile.
+func TestWaitSurvivesRestart(t *testing.T) {
 	t.Parallel()
 	for _, line := range []string{
 		"consume t --partition 0 --follow --limit 1", "consume t --group g --share --follow --limit 1",

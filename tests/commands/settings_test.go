@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// TestFlagBeatsEnvironment: flag, else environment, else default.
+// TestFlagBeatsEnvironment checks that --server takes precedence over LEAT_SERVER.
 func TestFlagBeatsEnvironment(t *testing.T) {
 	t.Parallel()
 	server := start(t, t.TempDir())
@@ -28,8 +28,7 @@ func TestFlagBeatsEnvironment(t *testing.T) {
 	}
 }
 
-// TestDevAndTokens: --dev wants its token and makes topics on the first produce;
-// configured tokens do as they say.
+// TestDevAndTokens checks that --dev requires the token "dev", and that the first produce creates a topic.
 func TestDevAndTokens(t *testing.T) {
 	t.Parallel()
 	dev := start(t, t.TempDir(), "--dev")

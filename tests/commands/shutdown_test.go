@@ -12,6 +12,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -25,13 +26,13 @@ import (
 	"leat/tests/nodetest"
 )
 
-// raw is a connection on which a test speaks HTTP by hand.
-type raw struct {
+// rawConn is a connection on which a test speaks HTTP by hand.
+type rawConn struct {
 	net.Conn
 	r *bufio.Reader
 }
 
-func openRaw(t testing.TB, server string) *raw {
+func openRaw(t testing.TB, server string) *rawConn {
 	t.Helper()
 	u, err := url.Parse(server)
 	if err != nil {
@@ -45,10 +46,10 @@ func openRaw(t testing.TB, server string) *raw {
 	if err := c.SetDeadline(time.Now().Add(testenv.Patience)); err != nil {
 		t.Fatal(err)
 	}
-	return &raw{Conn: c, r: bufio.NewReader(c)}
+	return &rawConn{Conn: c, r: bufio.NewReader(c)}
 }
 
-func (c *raw) send(t testing.TB, text string) {
+func (c *rawConn) send(t testing.TB, text string) {
 	t.Helper()
 	if _, err := c.Write([]byte(text)); err != nil {
 		t.Fatal(err)
@@ -56,7 +57,7 @@ func (c *raw) send(t testing.TB, text string) {
 }
 
 // expect reads a line that begins with prefix, and the empty line after it.
-func (c *raw) expect(t testing.TB, prefix string) {
+func (c *rawConn) expect(t testing.TB, prefix string) {
 	t.Helper()
 	line, err := c.r.ReadString('\n')
 	if err != nil || !strings.HasPrefix(line, prefix) {
@@ -67,8 +68,8 @@ func (c *raw) expect(t testing.TB, prefix string) {
 	}
 }
 
-// refused is nil once nobody listens at the address of a server.
-func refused(server string) error {
+// checkNotListening returns nil once nothing listens at the address of a server.
+func checkNotListening(server string) error {
 	u, err := url.Parse(server)
 	if err != nil {
 		return err
@@ -80,8 +81,8 @@ func refused(server string) error {
 	return errors.Join(errors.New("it still listens"), c.Close())
 }
 
-// TestShutdownAnswersWhatIsInFlight: SIGTERM under load. What has begun is
-// answered, what was acknowledged is there afterwards, and the end comes in time.
+// TestShutdownAnswersWhatIsInFlight sends SIGTERM to a node under load. It has to answer the requests in flight, exit
+// in time, and keep all acknowledged records.
 func TestShutdownAnswersWhatIsInFlight(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -112,7 +113,7 @@ func TestShutdownAnswersWhatIsInFlight(t *testing.T) {
 		exit, took := server.Terminate(t)
 		ended <- end{exit, took}
 	}()
-	testenv.Succeeds(t, "the server stops to accept", func() error { return refused(server.URL) })
+	testenv.Succeeds(t, "the server stops to accept", func() error { return checkNotListening(server.URL) })
 	half.send(t, "the rest")
 	response, err := http.ReadResponse(half.r, nil)
 	if err != nil {
@@ -135,9 +136,9 @@ func TestShutdownAnswersWhatIsInFlight(t *testing.T) {
 	checkAcknowledged(t, start(t, dir), acknowledged)
 }
 
-// TestShutdownDoesNotWaitForEver: clients that neither send nor read to the end do
-// not keep the server, and it ends well all the same.
-func TestShutdownDoesNotWaitForEver(t *testing.T) {
+// TestShutdownTimesOut checks that clients which stall in sending or reading do not keep a node from exiting with code
+// 0.
+func TestShutdownTimesOut(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	server := start(t, t.TempDir())
@@ -158,7 +159,7 @@ func TestShutdownDoesNotWaitForEver(t *testing.T) {
 	if line, err := deaf.r.ReadString('\n'); err != nil || !strings.HasPrefix(line, "HTTP/1.1 200") {
 		t.Fatalf("%q, %v", line, err)
 	}
-	// Without a bound of its own the end would wait until the connections time out.
+	// Without its own deadline, the shutdown would wait until the connections time out.
 	const connectionTimeout = 30 * time.Second
 	if exit, took := server.Terminate(t); exit != exitOK || took >= connectionTimeout {
 		t.Errorf("exit %d after %s, the log:\n%s", exit, took, server.Logs)
@@ -186,7 +187,7 @@ func followUntilEnd(t *testing.T, c *nodetest.Client) <-chan error {
 	return ended
 }
 
-// load is a number of producers at work.
+// load is a set of running producers.
 type load struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
@@ -254,7 +255,7 @@ func checkAcknowledged(t *testing.T, server *nodetest.Node, acknowledged map[int
 	}
 }
 
-// readPartition reads a partition whole. It refuses offsets that are not dense.
+// readPartition returns all values of a partition. It fails if the offsets have gaps.
 func readPartition(ctx context.Context, c *nodetest.Client, topic string, partition int) ([]string, error) {
 	var records []string
 	for next := (client.Fetch{Topic: topic, Partition: partition, Offset: new(int64(0)), Limit: pageRecords}); ; {
@@ -273,12 +274,12 @@ func readPartition(ctx context.Context, c *nodetest.Client, topic string, partit
 	}
 }
 
-// TestHandOverBeforeTheEnd: a node of a cluster that ends has others lead, and acknowledge
-// writes, while it still answers what it has begun.
-func TestHandOverBeforeTheEnd(t *testing.T) {
+// TestShutdownTransfersLeadership checks that other nodes lead and acknowledge writes while a stopping node still
+// answers its open requests.
+func TestShutdownTransfersLeadership(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	c := nodetest.Dial(t, m.url["a"])
 	c.MustPost(t, "/broker/topics", map[string]any{"name": "events", "partitions": 1})
 	var topic struct {
@@ -301,7 +302,7 @@ func TestHandOverBeforeTheEnd(t *testing.T) {
 	half.send(t, "POST /broker/topics/events/produce HTTP/1.1\r\nHost: localhost\r\nContent-Length: 8\r\nExpect: 100-continue\r\n\r\n")
 	half.expect(t, "HTTP/1.1 100")
 	m.nodes[leader].Signal(t, syscall.SIGTERM)
-	testenv.Succeeds(t, "the node stops to accept", func() error { return refused(m.url[leader]) })
+	testenv.Succeeds(t, "the node stops to accept", func() error { return checkNotListening(m.url[leader]) })
 	for id := range m.nodes {
 		if id != leader {
 			testenv.Succeeds(t, "another node takes a write", func() error {
@@ -322,4 +323,43 @@ func TestHandOverBeforeTheEnd(t *testing.T) {
 	if exit := m.nodes[leader].Await(t, "SIGTERM"); exit != exitOK {
 		t.Errorf("exit %d, the log:\n%s", exit, m.nodes[leader].Logs)
 	}
+}
+
+// TestSecondSignalEndsAtOnce: a second signal ends a server that is still draining. On a busy machine the server may have
+// drained before the signal comes, and the test tries again.
+func TestSecondSignalEndsAtOnce(t *testing.T) {
+	t.Parallel()
+	testenv.Succeeds(t, "the second signal ends the server", func() error { return signalTwice(t) })
+}
+
+func signalTwice(t *testing.T) error {
+	t.Helper()
+	c := start(t, t.TempDir())
+	// A connection with half a request keeps the server draining.
+	hold := openRaw(t, c.URL)
+	hold.send(t, "POST /broker/topics HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\nExpect: 100-continue\r\n\r\n")
+	hold.expect(t, "HTTP/1.1 100")
+	for range 2 {
+		if err := c.Cmd.Process.Signal(syscall.SIGINT); err != nil && !errors.Is(err, os.ErrProcessDone) {
+			t.Fatal(err)
+		}
+		// The second signal has to find the first one handled.
+		testenv.Succeeds(t, "the server stops to accept", func() error {
+			select {
+			case <-c.Exited:
+				return nil
+			default:
+			}
+			return checkNotListening(c.URL)
+		})
+	}
+	select {
+	case <-c.Exited:
+	case <-time.After(testenv.Patience):
+		t.Fatal("the server goes on after two signals")
+	}
+	if status, ok := c.Cmd.ProcessState.Sys().(syscall.WaitStatus); !ok || !status.Signaled() {
+		return fmt.Errorf("the server ended by itself: %v", c.Cmd.ProcessState)
+	}
+	return nil
 }

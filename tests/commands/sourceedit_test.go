@@ -12,7 +12,7 @@ func TestConcurrentSourceEdits(t *testing.T) {
 	t.Parallel()
 	k := startExistingKafka(t, "")
 	k.runExample(t, `for t in a b c d e f; do leat topic create $t --partitions 1; done`)
-	w := workplaceOf(t, start(t, t.TempDir(), "--kafka", "prod=kafka://"+k.broker))
+	w := workspaceOf(t, start(t, t.TempDir(), "--kafka", "prod=kafka://"+k.broker))
 	w.runExample(t, `leat source create prod orders`)
 	edits := w.sh(t, `for t in a b c d e f; do leat source edit prod --add $t & done; wait`)
 	topics := w.sh(t, `leat topic list`)

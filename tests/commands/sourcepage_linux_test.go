@@ -27,7 +27,7 @@ func TestSourcePage(t *testing.T) {
 	database, dir := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off"), t.TempDir()
 	address := strings.Replace(database.Address, "leat@", "leat:"+password+"@", 1)
 	node := start(t, dir, "--postgres=shop="+address, "--postgres=wrong="+strings.Replace(address, "/postgres?", "/nothing?", 1))
-	w := workplaceOf(t, node)
+	w := workspaceOf(t, node)
 	var printed strings.Builder
 	prints := func(command, pattern string) {
 		t.Helper()
@@ -100,7 +100,7 @@ func notStored(t *testing.T, dir, password string) {
 }
 
 // runSection runs the SQL and the commands in a section of a page, and compares what the commands print.
-func (w *workplace) runSection(t *testing.T, page, heading string, database *testenv.Postgres) {
+func (w *workspace) runSection(t *testing.T, page, heading string, database *testenv.Postgres) {
 	t.Helper()
 	_, section, found := strings.Cut(page, "\n## "+heading+"\n")
 	if !found {

@@ -41,10 +41,10 @@ func readPage(t *testing.T, path string) string {
 	return string(text)
 }
 
-// asClone gives the directory the program and the examples, as a clone of the repository has them after "make".
-func (w *workplace) asClone(t *testing.T) {
+// asClone links the program and the examples into the workspace, so that it looks like a clone after "make".
+func (w *workspace) asClone(t *testing.T) {
 	t.Helper()
-	for name, target := range map[string]string{"leat": filepath.Join(tool(t, nodetest.Tested), "leat"), "examples": "../../examples"} {
+	for name, target := range map[string]string{"leat": filepath.Join(pathDir(t, nodetest.Tested), "leat"), "examples": "../../examples"} {
 		target, err := filepath.Abs(target)
 		if err == nil {
 			err = os.Symlink(target, filepath.Join(w.dir, name))
@@ -55,9 +55,9 @@ func (w *workplace) asClone(t *testing.T) {
 	}
 }
 
-// learner follows the tutorial, which has its reader restart the node with other flags.
-type learner struct {
-	*workplace
+// tutorialRun follows the tutorial, in which the reader restarts the node with other flags.
+type tutorialRun struct {
+	*workspace
 	test *testing.T // the node runs until this test ends
 	data string
 	node *nodetest.Node
@@ -65,22 +65,22 @@ type learner struct {
 }
 
 // restart replaces the node by one that is started with a command of the page.
-func (l *learner) restart(command string) {
+func (l *tutorialRun) restart(command string) {
 	l.node.Kill()
 	l.node = start(l.test, l.data, strings.Fields(strings.TrimPrefix(command, "./leat serve"))...)
 	l.url = l.node.URL
 	l.env = append(l.env, "LEAT_SERVER="+l.url)
 }
 
-// TestFirstHour follows README.md and then docs/tutorial.md on one node, and compares what the commands print.
-func TestFirstHour(t *testing.T) {
+// TestReadmeAndTutorial follows README.md and then docs/tutorial.md on one node, and compares what the commands print.
+func TestReadmeAndTutorial(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
 	data := t.TempDir()
 	port := strconv.Itoa(testenv.Ports(t, 1))
 	kafkaPort := strconv.Itoa(testenv.Ports(t, 1))
 	node := start(t, data, "--sql-port", port, "--kafka-port", kafkaPort)
-	l := &learner{workplaceOf(t, node), t, data, node, port}
+	l := &tutorialRun{workspaceOf(t, node), t, data, node, port}
 	l.followReadme(t, kafkaPort)
 	alone, rest, _ := strings.Cut(readPage(t, "tutorial.md"), "\n## Follow a table of Postgres\n")
 	withPostgres, withPsql, found := strings.Cut(rest, "\n## Ask with psql\n")
@@ -90,12 +90,12 @@ func TestFirstHour(t *testing.T) {
 	if files, commands := l.follow(t, alone, nil); files < 3 || commands < 10 {
 		t.Errorf("only %d files and %d commands", files, commands)
 	}
-	l.needsNoHand(t)
+	l.awaitHealthyQueries(t)
 	t.Run("Postgres", func(t *testing.T) { l.followPostgres(t, withPostgres) })
 	t.Run("psql", func(t *testing.T) { l.followPsql(t, withPsql) })
 }
 
-func (l *learner) followPostgres(t *testing.T, page string) {
+func (l *tutorialRun) followPostgres(t *testing.T, page string) {
 	database := testenv.StartPostgres(t, "wal_level=logical", "max_slot_wal_keep_size=1GB", "fsync=off")
 	// The windows are shorter than on the page, so that the test does not wait ten seconds for the first one.
 	page, cleanUp, _ := strings.Cut(strings.Replace(page, `"10s"`, `"1s"`, 1), "\n### Delete the source\n")
@@ -115,7 +115,7 @@ func (l *learner) followPostgres(t *testing.T, page string) {
 		}
 		return nil
 	})
-	l.needsNoHand(t)
+	l.awaitHealthyQueries(t)
 	l.follow(t, cleanUp, nil)
 
 	database.Query(t, "create table customers (id int primary key)")
@@ -124,17 +124,17 @@ func (l *learner) followPostgres(t *testing.T, page string) {
 	l.runExample(t, "leat source delete shop")
 }
 
-func (l *learner) followPsql(t *testing.T, page string) {
+func (l *tutorialRun) followPsql(t *testing.T, page string) {
 	testenv.Tool(t, "psql")
 	l.follow(t, strings.ReplaceAll(page, "5433", l.port), func(b block) {
 		l.shows(t, strings.Replace(b.text, `\watch 1`, ";", 1), "INSERT 0 2")
 	})
 	l.shows(t, "leat sql 'SELECT DISTINCT station FROM available WHERE bikes > 0 ORDER BY 1' -o csv", "station\npark\nquay")
-	l.needsNoHand(t)
+	l.awaitHealthyQueries(t)
 }
 
-// needsNoHand waits until the console would list no query under "Needs a hand".
-func (w *workplace) needsNoHand(t *testing.T) {
+// awaitHealthyQueries waits until the console would list no query under "Needs a hand".
+func (w *workspace) awaitHealthyQueries(t *testing.T) {
 	t.Helper()
 	c := nodetest.Dial(t, w.url)
 	testenv.Succeeds(t, "no query needs a hand", func() error {
@@ -168,9 +168,9 @@ func troubleOf(q client.Query) string {
 	return ""
 }
 
-// follow saves the files that a page has its reader save, and runs its commands. other gets the blocks of SQL and of
-// shell commands without output; it may be nil. It returns the number of files and commands.
-func (w *workplace) follow(t *testing.T, page string, other func(block)) (files, commands int) {
+// follow saves the files that a page tells its reader to save, and runs the page's commands. It calls other, if not
+// nil, for the remaining blocks, such as SQL. It returns the number of files and commands.
+func (w *workspace) follow(t *testing.T, page string, other func(block)) (files, commands int) {
 	t.Helper()
 	for _, b := range blocksOf(page) {
 		switch b.language {

@@ -29,7 +29,8 @@ func NewClient(servers, token string, secure *tls.Config, onStale func(*client.S
 	return c, nil
 }
 
-// reportOutage implements client.Options.OnStale.
+// reportOutage implements client.Options.OnStale. It warns when responses become stale, and says when they are fresh
+// again.
 func (s *Session) reportOutage(stale *client.Stale) {
 	s.outdated.Store(stale != nil && stale.Reason != "no_leader")
 	if stale == nil {
@@ -39,7 +40,7 @@ func (s *Session) reportOutage(stale *client.Stale) {
 	s.Warn(stale.String())
 }
 
-// Client returns the client that the flags describe.
+// Client returns a client for --server, --token and --ca. The caller closes it.
 func (s *Session) Client() (*client.Client, error) {
 	secure, err := TLSConfig(s.CA)
 	if err != nil {
@@ -48,7 +49,8 @@ func (s *Session) Client() (*client.Client, error) {
 	return NewClient(s.Server, s.Token, secure, s.reportOutage)
 }
 
-// WithClient converts run to the RunE function of a command: it calls run with the client that the flags describe.
+// WithClient adapts run to the RunE function of a command. It opens the session's client before run, and closes it
+// afterwards.
 func (s *Session) WithClient(run func(cmd *cobra.Command, c *client.Client, args []string) error) func(
 	*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
@@ -80,7 +82,7 @@ func TLSConfig(file string) (*tls.Config, error) {
 	return config, nil
 }
 
-// suggestion names the flag that can resolve an error of the client, if there is one.
+// suggestion returns the suggestion of a client error, reworded to name the flag that can resolve it.
 func suggestion(e *client.Error) string {
 	var unknown x509.UnknownAuthorityError
 	switch {
@@ -92,11 +94,12 @@ func suggestion(e *client.Error) string {
 	return e.Suggestion
 }
 
-// Outage is the time since which a command that follows something has had no answer.
+// Outage tracks how long a server has been unavailable, for commands that keep running while it restarts. The zero
+// value is ready to use.
 type Outage struct{ began time.Time }
 
-// Retry reports whether an error may come from a server that restarts, and pauses before the next call. Any other
-// PrintResponse ends the outage.
+// Retry reports whether the caller should repeat a request that has returned err. It does so, after a short pause, for
+// the first ten seconds in which the server is unreachable or unavailable. Any other result resets that time.
 func (o *Outage) Retry(ctx context.Context, err error) bool {
 	const longest, pause = 10 * time.Second, 200 * time.Millisecond
 	var refused *client.Error
@@ -122,6 +125,7 @@ func (s *Session) ClientFlags(commands ...*cobra.Command) {
 	}
 }
 
+// TokenFlags adds --token and --ca.
 func (s *Session) TokenFlags(c *cobra.Command) {
 	c.Flags().StringVar(&s.Token, "token", "", "bearer token")
 	c.Flags().StringVar(&s.CA, "ca", "", "PEM file with a CA to trust besides those of the system")

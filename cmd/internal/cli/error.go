@@ -25,7 +25,7 @@ const (
 	ExitUnavailable = 5
 )
 
-// Error is an error with the exit code of the command and the body that is printed with -o json or yaml.
+// Error is an error with an exit code, and with the body that -o json or -o yaml prints.
 type Error struct {
 	Exit int
 	Code string
@@ -35,18 +35,18 @@ type Error struct {
 
 func (f *Error) Error() string { return f.Text }
 
-// SilentExit is the result of a command that has printed its answer, and has nothing to add but an exit code.
+// SilentExit is returned by a command that has already printed its result, to set the exit code without a message.
 type SilentExit int
 
 func (e SilentExit) Error() string { return fmt.Sprint("exit code ", int(e)) }
 
-// Usagef returns an error about the command line.
+// Usagef returns an error about the command line, with the exit code ExitUsage.
 func Usagef(format string, args ...any) error {
 	return &Error{Exit: ExitUsage, Code: "usage", Text: fmt.Sprintf(format, args...)}
 }
 
-// exitOfStatus returns the exit code for an HTTP status. Status 0 means that no server answered.
-func exitOfStatus(status int) int {
+// exitCodeForStatus returns the exit code for an HTTP status. Status 0 means that no server answered.
+func exitCodeForStatus(status int) int {
 	switch status {
 	case http.StatusNotFound:
 		return ExitNotFound
@@ -60,7 +60,7 @@ func exitOfStatus(status int) int {
 	}
 }
 
-// Classify converts an error to a failure with the matching exit code.
+// Classify converts any error to an Error with the matching exit code.
 func Classify(err error) *Error {
 	if f, ok := errors.AsType[*Error](err); ok {
 		if err == error(f) {
@@ -70,7 +70,7 @@ func Classify(err error) *Error {
 	}
 	out := &Error{Exit: ExitFailure, Code: "failure", Text: howto.Commands(err.Error())}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
-		out.Exit, out.Code, out.Body = exitOfStatus(refused.Status), refused.Code, refused.JSON
+		out.Exit, out.Code, out.Body = exitCodeForStatus(refused.Status), refused.Code, refused.JSON
 		if refused.JSON == nil {
 			out.Text = strings.Replace(out.Text, refused.Suggestion, suggestion(refused), 1)
 		}
@@ -104,7 +104,7 @@ func (s *Session) report(err error) int {
 		f.Text = s.origins.reword(f.Text)
 	}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
-		f.Text += s.origins.blame(refused, f.Text)
+		f.Text += s.origins.connectionOrigin(refused, f.Text)
 	}
 	if CheckFormat(s.Format) != nil || s.Format == output.FormatTable {
 		fmt.Fprintf(s.Err, "leat: %s\n", f.Text)

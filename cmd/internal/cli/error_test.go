@@ -23,10 +23,10 @@ func TestExitCodes(t *testing.T) {
 		307: 5, 400: 1, 401: 1, 403: 1, 404: 3, 405: 1, 408: 5, 409: 4, 410: 1, 412: 4, 413: 1, 415: 1, 422: 1,
 		429: 1, 500: 1, 502: 5, 503: 5, 504: 5, 507: 1,
 	} {
-		if got := Classify(refusal(status, []byte(`{"error":"code","message":"m"}`))).Exit; got != want {
+		if got := Classify(responseError(status, []byte(`{"error":"code","message":"m"}`))).Exit; got != want {
 			t.Errorf("status %d ends with %d, not %d", status, got, want)
 		}
-		if got := Classify(fmt.Errorf("around: %w", refusal(status, []byte("<html>")))); got.Exit != want || got.Code != "unexpected_answer" {
+		if got := Classify(fmt.Errorf("around: %w", responseError(status, []byte("<html>")))); got.Exit != want || got.Code != "unexpected_answer" {
 			t.Errorf("status %d without a body ends with %d, %s", status, got.Exit, got.Code)
 		}
 	}
@@ -43,7 +43,7 @@ func TestExitCodes(t *testing.T) {
 	}
 }
 
-func TestFormatOf(t *testing.T) {
+func TestRequestedFormat(t *testing.T) {
 	t.Parallel()
 	for line, want := range map[string]string{
 		"topic list":                     output.FormatTable,
@@ -57,13 +57,13 @@ func TestFormatOf(t *testing.T) {
 		"topic list -o":                  output.FormatTable,
 		"topic list -o json --output=no": output.FormatJSON,
 	} {
-		if got := formatOf(strings.Fields(line)); got != want {
+		if got := requestedFormat(strings.Fields(line)); got != want {
 			t.Errorf("%s: %s, not %s", line, got, want)
 		}
 	}
 }
 
-// TestRoutesAreEscaped: a name is one part of a path, whatever is in it.
+// TestRoutesAreEscaped checks that a name stays one segment of a path, whatever characters it has.
 func TestRoutesAreEscaped(t *testing.T) {
 	t.Parallel()
 	for name, want := range map[string]string{"a": "/x/a", "a/b": "/x/a%2Fb", "../e": "/x/..%2Fe", "?q#": "/x/%3Fq%23", "%2e": "/x/%252e"} {
@@ -71,13 +71,13 @@ func TestRoutesAreEscaped(t *testing.T) {
 			t.Errorf("%q: %s", name, got)
 		}
 	}
-	if err := refusal(http.StatusTeapot, nil); !strings.Contains(err.Error(), "418") {
+	if err := responseError(http.StatusTeapot, nil); !strings.Contains(err.Error(), "418") {
 		t.Error(err)
 	}
 }
 
-// refusal is what the client makes of an answer.
-func refusal(status int, body []byte) error {
+// responseError returns the error that the client returns for a response.
+func responseError(status int, body []byte) error {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = w.Write(body)

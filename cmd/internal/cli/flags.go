@@ -25,7 +25,7 @@ func SizeVar[T int | int64](flags *pflag.FlagSet, bytes *T, name string, value T
 func (f sizeFlag[T]) String() string { return strconv.FormatInt(int64(*f.bytes), 10) }
 
 func (f sizeFlag[T]) Set(text string) error {
-	n, err := strconv.ParseInt(text, 0, 64) // as other flags with integers, for example 1_000_000
+	n, err := strconv.ParseInt(text, 0, 64) // base 0 accepts 1_000_000, as other integer flags do
 	if err != nil {
 		n, err = usertext.ParseSize(text)
 	}
@@ -41,8 +41,9 @@ func (sizeFlag[T]) Type() string { return "size" }
 // 100us.
 type durationFlag struct{ d *time.Duration }
 
-func DurationVar(flags *pflag.FlagSet, d *time.Duration, name string, absent time.Duration, usage string) {
-	*d = absent
+// DurationVar is like FlagSet.DurationVar, but also accepts the durations of query specs, such as 7d.
+func DurationVar(flags *pflag.FlagSet, d *time.Duration, name string, value time.Duration, usage string) {
+	*d = value
 	flags.Var(durationFlag{d}, name, usage)
 }
 
@@ -79,6 +80,7 @@ func ZoneFlag(flags *pflag.FlagSet, dir *string) {
 	Configurable(flags, "zoneinfo", "LEAT_ZONEINFO")
 }
 
+// AllowLossFlag adds --allow-loss.
 func AllowLossFlag(flags *pflag.FlagSet, value *bool) {
 	flags.BoolVar(value, "allow-loss", false, "make a change even if records or rows are lost by it")
 }

@@ -13,30 +13,31 @@ import (
 // ends the process at once.
 
 const (
-	// finishTime is how long a command may take for that.
-	finishTime = 10 * time.Second
-	// lastRead is how long a Read that is under way at the interrupt may take to return what it has got.
-	lastRead = 20 * time.Millisecond
+	// gracePeriod is how long a command may take to finish its work after an interrupt.
+	gracePeriod = 10 * time.Second
+	// pendingReadTimeout is how long an interrupt waits for a Read that is already in progress.
+	pendingReadTimeout = 20 * time.Millisecond
 )
 
-// GraceContext returns the context for work that has to be finished after an interrupt. It ends finishTime after ctx.
+// GraceContext returns the context for work that has to be finished after an interrupt. It ends gracePeriod after ctx.
 func GraceContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() { time.AfterFunc(finishTime, cancel) })
+	stop := context.AfterFunc(ctx, func() { time.AfterFunc(gracePeriod, cancel) })
 	return later, func() {
 		stop()
 		cancel()
 	}
 }
 
-// interruptible is a reader whose Read returns when ctx ends, even if nothing arrives, as on a terminal.
-type interruptible struct {
+// interruptibleReader is a reader whose Read returns when ctx ends, even if the underlying reader blocks, as a terminal
+// does.
+type interruptibleReader struct {
 	ctx    context.Context
 	from   io.Reader
 	buffer []byte // after ctx has ended, a Read of from may still use it
 }
 
-func (r *interruptible) Read(p []byte) (n int, err error) {
+func (r *interruptibleReader) Read(p []byte) (n int, err error) {
 	if r.ctx.Err() != nil {
 		return 0, r.ctx.Err()
 	}
@@ -56,7 +57,7 @@ func (r *interruptible) Read(p []byte) (n int, err error) {
 	case <-r.ctx.Done():
 		select {
 		case read = <-done:
-		case <-time.After(lastRead):
+		case <-time.After(pendingReadTimeout):
 			return 0, r.ctx.Err()
 		}
 	}
@@ -66,7 +67,7 @@ func (r *interruptible) Read(p []byte) (n int, err error) {
 	return copy(p, r.buffer[:read.n]), read.err
 }
 
-// OpenStream opens a file that may make its reader wait, such as a named pipe. Both opening and reading end with ctx.
+// OpenStream opens a file that may block, such as a named pipe. Both opening and reading stop when ctx ends.
 func OpenStream(ctx context.Context, name string) (io.ReadCloser, error) {
 	var file *os.File
 	opened := make(chan error, 1)
@@ -86,5 +87,5 @@ func OpenStream(ctx context.Context, name string) (io.ReadCloser, error) {
 	return struct {
 		io.Reader
 		io.Closer
-	}{&interruptible{ctx: ctx, from: file}, file}, nil
+	}{&interruptibleReader{ctx: ctx, from: file}, file}, nil
 }

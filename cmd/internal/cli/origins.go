@@ -13,10 +13,10 @@ import (
 	"leat/client"
 )
 
-// origins has every setting that does not come from the command line, by the name of its flag.
+// origins records where each setting that is not on the command line comes from, by the name of its flag.
 //
 // Messages are written in terms of flags, like "--port has to be from 0 to 65535". They pass through reword before they
-// are printed, so that they name what the user really wrote.
+// are printed, so that they name the variable or key that the user really wrote.
 type origins map[string]origin
 
 type origin struct {
@@ -24,11 +24,12 @@ type origin struct {
 	value pflag.Value // nil if the command does not have the flag
 }
 
-// flagOrQuoted matches the name of a flag, or text in quotes. Such text is a value or a command to copy, and is kept.
+// flagOrQuoted matches the name of a flag, or quoted text. Quoted text is a value or a command to copy, so reword
+// leaves it unchanged.
 var flagOrQuoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\B--[a-z][a-z-]*`)
 
-// reword replaces the flags in a message by the places where they were set. If the message names a file or a host
-// instead, reword adds the place that has this name.
+// reword replaces each flag in a message by the variable or configuration key that has set it. If the message has the
+// value of a setting instead, such as a file name or a host, reword appends where that value was set.
 func (o origins) reword(message string) string {
 	message = flagOrQuoted.ReplaceAllStringFunc(message, func(match string) string {
 		if set, known := o[strings.TrimPrefix(match, "--")]; known {
@@ -51,9 +52,9 @@ func (o origins) reword(message string) string {
 	return message
 }
 
-// blame returns an addition to the text of a failed call: where its address or token was set. It returns "" for a
-// flag, which the user can see, and if the text names the place already.
-func (o origins) blame(refused *client.Error, text string) string {
+// connectionOrigin returns a suffix for the message of a failed request, which says where the server's address or the
+// token was set. It returns "" if a flag has set it, or if text already names the place.
+func (o origins) connectionOrigin(refused *client.Error, text string) string {
 	what, place := "address", o["server"].place
 	if refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden {
 		what, place = "token", o["token"].place
@@ -66,8 +67,8 @@ func (o origins) blame(refused *client.Error, text string) string {
 	return fmt.Sprintf("; the %s is set by %s", what, place)
 }
 
-// setBy records the place of a setting.
-func (s *Session) setBy(flag, place string, value pflag.Value) {
+// recordOrigin records the variable or configuration key that has set a flag.
+func (s *Session) recordOrigin(flag, place string, value pflag.Value) {
 	if s.origins == nil {
 		s.origins = origins{}
 	}
@@ -81,4 +82,4 @@ func (s *Session) Reword(message string) string { return s.origins.reword(messag
 func (s *Session) Origin(flag string) string { return s.origins[flag].place }
 
 // SetOrigin makes error messages name place instead of a flag that the command does not have.
-func (s *Session) SetOrigin(flag, place string) { s.setBy(flag, place, nil) }
+func (s *Session) SetOrigin(flag, place string) { s.recordOrigin(flag, place, nil) }

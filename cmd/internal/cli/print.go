@@ -12,6 +12,7 @@ import (
 	"leat/internal/howto"
 )
 
+// CheckFormat returns a usage error unless format is table, json or yaml.
 func CheckFormat(format string) error {
 	switch format {
 	case output.FormatTable, output.FormatJSON, output.FormatYAML:
@@ -20,9 +21,9 @@ func CheckFormat(format string) error {
 	return Usagef("--output has to be table, json or yaml, not %q", format)
 }
 
-// formatOf returns the output format that the command line requests, even if the rest of it cannot be parsed, so that
-// the error is printed in that format. Without a valid flag, it returns the first valid format of others.
-func formatOf(args []string, others ...string) string {
+// requestedFormat returns the output format that args request, even if the rest of them cannot be parsed, so that the
+// parse error is printed in that format. Without a valid flag, it returns the first valid format in others.
+func requestedFormat(args []string, others ...string) string {
 	format := output.FormatTable
 	for _, other := range slices.Backward(others) {
 		if other = strings.ToLower(other); CheckFormat(other) == nil {
@@ -47,8 +48,8 @@ func formatOf(args []string, others ...string) string {
 	return format
 }
 
-// PrintResponse prints a response of the server, either as the document itself or as draw does.
-// err is that of the request.
+// PrintResponse prints the response to a request. With -o json or -o yaml it prints body, and otherwise it calls draw.
+// If the request has failed with err, it only returns err.
 func (s *Session) PrintResponse(body []byte, err error, draw func(io.Writer) error) error {
 	if err != nil {
 		return err
@@ -59,7 +60,7 @@ func (s *Session) PrintResponse(body []byte, err error, draw func(io.Writer) err
 	return draw(s.Text())
 }
 
-// Print prints a value like answer, after encoding it as JSON.
+// Print is like PrintResponse for a value that is encoded as JSON first.
 func (s *Session) Print(value any, draw func(io.Writer) error) error {
 	body, err := json.Marshal(value)
 	if err != nil {
@@ -68,17 +69,17 @@ func (s *Session) Print(value any, draw func(io.Writer) error) error {
 	return s.PrintResponse(body, nil, draw)
 }
 
-// Text returns the writer for human-readable output.
+// Text returns the standard output, wrapped so that control characters are escaped.
 func (s *Session) Text() io.Writer { return output.TextWriter{W: s.Out} }
 
-// Warn prints warnings to the standard error, with their advice as commands.
+// Warn prints warnings to the standard error. HTTP calls in their advice are translated to commands.
 func (s *Session) Warn(warnings ...string) {
 	for _, warning := range warnings {
 		fmt.Fprintf(s.Err, "warning: %s\n", howto.Commands(warning))
 	}
 }
 
-// NewLogger returns a logger that writes text to a terminal, and JSON otherwise.
+// NewLogger returns a logger that writes text if toTerminal is true, and JSON otherwise.
 func NewLogger(w io.Writer, toTerminal bool, level slog.Level) *slog.Logger {
 	options := &slog.HandlerOptions{Level: level}
 	if toTerminal {

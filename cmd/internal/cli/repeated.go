@@ -11,8 +11,8 @@ import (
 
 // A flag that is given twice with different values never loses one of them silently:
 //
-//   - The values of a list add up. Lists are the flags of a slice type, and those that are marked with addsUp.
-//   - A flag that is marked with once names what the command works on, so a second value is an error.
+//   - The values of a list add up. Lists are the flags of a slice type, and those that are marked with Cumulative.
+//   - A flag that is marked with SingleValued names what the command works on, so a second value is an error.
 //   - For any other flag the last value counts, because aliases and wrappers rely on that. A warning says so.
 const (
 	separatorAnnotation = "leat-separator" // the flag takes a list with this separator
@@ -30,15 +30,15 @@ func annotate(f *pflag.Flag, key string, values ...string) {
 
 func annotation(f *pflag.Flag, key string) string { return strings.Join(f.Annotations[key], "") }
 
-// CommaList marks flags whose value is a list with commas. A second value replaces the list: the servers or nodes of
-// two clusters must not be mixed.
+// CommaList marks flags whose value is a comma-separated list. Repeating such a flag replaces the list, because the
+// servers or nodes of two clusters must not be mixed.
 func CommaList(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		annotate(flags.Lookup(name), separatorAnnotation, ",")
 	}
 }
 
-// Cumulative marks flags whose value is a list with a separator, to which a second value is appended.
+// Cumulative marks flags whose value is a list with the given separator. Repeating such a flag appends to the list.
 func Cumulative(flags *pflag.FlagSet, separator string, names ...string) {
 	for _, name := range names {
 		annotate(flags.Lookup(name), separatorAnnotation, separator)
@@ -46,7 +46,7 @@ func Cumulative(flags *pflag.FlagSet, separator string, names ...string) {
 	}
 }
 
-// SingleValued marks flags that cannot have two values.
+// SingleValued marks flags that must not be repeated with different values.
 func SingleValued(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		annotate(flags.Lookup(name), repeatAnnotation, repeatFails)
@@ -56,26 +56,27 @@ func SingleValued(flags *pflag.FlagSet, names ...string) {
 // ResolveRepeatedFlags applies the rules above to the flags of a command, which cobra has parsed.
 func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
 	given := map[string][]string{} // the different values, in the order of their last occurrence
-	again := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
-	again.AddFlagSet(c.Flags())
-	again.SetOutput(s.Err)
-	again.ParseErrorsAllowlist.UnknownFlags = true                       // those of a shell that asks for completions
-	_ = again.ParseAll(s.args, func(f *pflag.Flag, value string) error { // cobra has reported all errors
+	parser := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
+	parser.AddFlagSet(c.Flags())
+	parser.SetOutput(s.Err)
+	// A shell that asks for completions may pass unknown flags.
+	parser.ParseErrorsAllowlist.UnknownFlags = true
+	_ = parser.ParseAll(s.args, func(f *pflag.Flag, value string) error { // cobra has reported all errors
 		given[f.Name] = append(slices.DeleteFunc(given[f.Name], func(v string) bool { return v == value }), value)
 		return nil
 	})
 	c.Flags().VisitAll(func(f *pflag.Flag) {
 		if _, slice := f.Value.(pflag.SliceValue); !slice && len(given[f.Name]) > 1 && err == nil {
-			err = s.settle(f, given[f.Name])
+			err = s.resolveRepeated(f, given[f.Name])
 		}
 	})
 	return err
 }
 
-// settle handles a flag that has several values, of which the last one is set.
-func (s *Session) settle(f *pflag.Flag, values []string) error {
+// resolveRepeated applies the rule of a flag that was given with several values. pflag has set it to the last one.
+func (s *Session) resolveRepeated(f *pflag.Flag, values []string) error {
 	last, rule := values[len(values)-1], annotation(f, repeatAnnotation)
-	whole := slices.Contains(values, "") || slices.Contains(values, "*") // nothing and everything are no elements
+	whole := slices.Contains(values, "") || slices.Contains(values, "*") // these mean none and all, and cannot be combined
 	switch {
 	case rule == repeatFails:
 		return Usagef("--%s is given more than once, as %q and %q, and takes only one value: run the command once for each",
@@ -94,7 +95,7 @@ func (s *Session) settle(f *pflag.Flag, values []string) error {
 	return nil
 }
 
-// NormalizeList returns a list with commas in place of its line ends, and without a comma at either end.
+// NormalizeList replaces the line breaks in a list by commas, and removes leading and trailing commas.
 func NormalizeList(list string) string {
 	var lines []string
 	for line := range strings.Lines(strings.ReplaceAll(list, "\r", "\n")) {

@@ -47,8 +47,8 @@ type Session struct {
 // NewSession returns the session for a command line. An interrupt cancels ctx.
 func NewSession(ctx context.Context, sh Shell, args []string) *Session {
 	return &Session{ctx: ctx, stdin: sh.In, args: args, Shell: Shell{
-		In: &interruptible{ctx: ctx, from: sh.In}, Out: sh.Out, Err: output.TextWriter{W: sh.Err},
-		Getenv: settingsOf(sh.Getenv),
+		In: &interruptibleReader{ctx: ctx, from: sh.In}, Out: sh.Out, Err: output.TextWriter{W: sh.Err},
+		Getenv: normalizeEnv(sh.Getenv),
 	}}
 }
 
@@ -80,7 +80,7 @@ func (s *Session) Finish(err error) int {
 		err = &Error{Exit: ExitFailure, Code: "interrupted",
 			Text: strings.ReplaceAll(err.Error(), context.Canceled.Error(), "interrupted")}
 	}
-	s.Format = formatOf(s.args, s.Getenv("LEAT_OUTPUT"), s.Format)
+	s.Format = requestedFormat(s.args, s.Getenv("LEAT_OUTPUT"), s.Format)
 	return s.report(err)
 }
 
@@ -96,8 +96,8 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 // ExpandPath expands ~ in the name of a file to the home directory. Shells do not expand it after a = or in quotes.
 func (s *Session) ExpandPath(name string) string { return usertext.Path(name, s.Getenv("HOME")) }
 
-// StoreOptions returns the options for the store at an address. The first time that this is on S3, it warns about the
-// settings that are not used.
+// StoreOptions returns the options for the object store at an address. For the first S3 address, it also warns about
+// AWS variables that Leat ignores.
 func (s *Session) StoreOptions(address string) objectstore.Options {
 	if objectstore.IsURL(address) && !s.warnedOfS3 {
 		s.warnedOfS3 = true

@@ -17,8 +17,8 @@ import (
 // An option has up to three names: a flag, environment variables, and a key of the configuration file. The order of
 // precedence is: flag, environment, file, default.
 
-// envAnnotation is the annotation of flags that can also be set by environment variables, and in the configuration file
-// under the flag's name with underscores. Its value are the names of the variables.
+// envAnnotation marks a flag that environment variables and the configuration file can also set. Its values are the
+// names of the variables.
 const envAnnotation = "leat-env"
 
 // configFlag is the flag with the name of the configuration file. It is the only option that the file cannot set.
@@ -92,7 +92,7 @@ func (s *Session) Configure(c *cobra.Command) error {
 		}
 		defer func() {
 			if failed == nil {
-				failed = tidyFlag(s, f)
+				failed = normalizeFlag(s, f)
 			}
 		}()
 		if f.Changed {
@@ -105,7 +105,7 @@ func (s *Session) Configure(c *cobra.Command) error {
 					f.Value.Type())
 				return
 			}
-			s.setBy(f.Name, s.Config.Place(set), f.Value)
+			s.recordOrigin(f.Name, s.Config.Place(set), f.Value)
 		}
 		failed = setFromEnvironment(s, f)
 	})
@@ -116,9 +116,9 @@ func (s *Session) Configure(c *cobra.Command) error {
 var fileFlags = []string{"tls-cert", "tls-key", "raft-tls-ca", "raft-tls-cert", "raft-tls-key", "ca", "zoneinfo",
 	"restore", "backup-to"}
 
-// tidyFlag removes quotes and white space that a shell or an env file has left around the value of a flag, and expands
-// ~ to the home directory.
-func tidyFlag(s *Session, f *pflag.Flag) error {
+// normalizeFlag removes quotes and white space that a shell or an env file has left around the value of a flag, and
+// expands ~ to the home directory.
+func normalizeFlag(s *Session, f *pflag.Flag) error {
 	before := f.Value.String()
 	value := usertext.Setting(before)
 	switch {
@@ -127,7 +127,7 @@ func tidyFlag(s *Session, f *pflag.Flag) error {
 	case slices.Contains(fileFlags, f.Name):
 		value = s.ExpandPath(value)
 	case f.Name == "data-dir":
-		value = dataDirOf(s, before, s.ExpandPath(value))
+		value = resolveDataDir(s, before, s.ExpandPath(value))
 	case annotation(f, separatorAnnotation) == ",":
 		value = NormalizeList(value)
 	case strings.ContainsAny(value, "\r\n"):
@@ -139,9 +139,10 @@ func tidyFlag(s *Session, f *pflag.Flag) error {
 	return f.Value.Set(value)
 }
 
-// dataDirOf returns the data directory meant, unless a directory with the literal name exists and has data. Older
-// versions did not expand ~ or remove quotes, so such a directory may have ~ or quotes in its name.
-func dataDirOf(s *Session, name, meant string) string {
+// resolveDataDir chooses between name, as the user wrote it, and meant, in which ~ is expanded and quotes are removed.
+// It returns meant unless name is a directory with data, which older releases created because they took the name
+// literally.
+func resolveDataDir(s *Session, name, meant string) string {
 	if name == meant {
 		return name
 	}
@@ -175,7 +176,7 @@ func setFromEnvironment(s *Session, f *pflag.Flag) error {
 	if err := setText(f, value); err != nil {
 		return Usagef("environment variable %s: %q is no value of type %s", from, value, f.Value.Type())
 	}
-	s.setBy(f.Name, from, f.Value)
+	s.recordOrigin(f.Name, from, f.Value)
 	return nil
 }
 
@@ -193,9 +194,9 @@ func setText(f *pflag.Flag, value string) error {
 	return f.Value.Set(value)
 }
 
-// settingsOf wraps getenv. It removes the quotes and line ends that env files and shells leave around the values of
+// normalizeEnv wraps getenv. It removes the quotes and line ends that env files and shells leave around the values of
 // Leat's variables.
-func settingsOf(getenv func(string) string) func(string) string {
+func normalizeEnv(getenv func(string) string) func(string) string {
 	return func(name string) string {
 		value := getenv(name)
 		if strings.HasPrefix(name, "LEAT_") || strings.HasPrefix(name, "RF_") {

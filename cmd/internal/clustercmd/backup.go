@@ -42,8 +42,8 @@ backup, which may be incremental too. To restore a backup, start a new node with
 	return cmd
 }
 
-// backedUp is the output of leat backup.
-type backedUp struct {
+// backupResult is the output of leat backup.
+type backupResult struct {
 	OK        bool   `json:"ok"`
 	File      string `json:"file"`
 	Bytes     int64  `json:"bytes"`
@@ -78,12 +78,13 @@ func backUp(ctx context.Context, s *cli.Session, c *client.Client, name, since s
 	if err != nil {
 		return err
 	}
-	done := backedUp{OK: true, File: name, Bytes: size, ElapsedMs: time.Since(began).Milliseconds()}
+	done := backupResult{OK: true, File: name, Bytes: size, ElapsedMs: time.Since(began).Milliseconds()}
 	return s.Print(done, output.Line("%s bytes to %s in %s", usertext.Thousands(size), name,
 		time.Duration(done.ElapsedMs)*time.Millisecond))
 }
 
-// replaceFile writes a private file, which may be on S3, and replaces an older one once write has succeeded.
+// replaceFile writes a file that only its owner can read, or an object on S3. An existing one is replaced only after
+// write has succeeded.
 func replaceFile(
 	ctx context.Context, s *cli.Session, address string, write func(io.Writer) (int64, error),
 ) (size int64, err error) {

@@ -99,12 +99,12 @@ func newClusterStatus(s *cli.Session) *cobra.Command {
 			if view.Cluster, err = cli.Get(cmd.Context(), c, "/cluster"); err != nil {
 				return err
 			}
-			return s.Print(view, func(w io.Writer) error { return drawCluster(w, &view) })
+			return s.Print(view, func(w io.Writer) error { return printCluster(w, &view) })
 		}),
 	}
 }
 
-func drawCluster(w io.Writer, view *clusterView) error {
+func printCluster(w io.Writer, view *clusterView) error {
 	var metadata api.MetadataState
 	var cluster api.ClusterState
 	if err := cli.DecodeResponse(view.Metadata, &metadata); err != nil {
@@ -134,7 +134,7 @@ func drawCluster(w io.Writer, view *clusterView) error {
 	if err := shards.Write(w); err != nil {
 		return err
 	}
-	if err := drawShares(w, &cluster); err != nil {
+	if err := printDistribution(w, &cluster); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "\nraft log: %s bytes\n", usertext.Thousands(cluster.RaftLogBytes))
@@ -142,7 +142,7 @@ func drawCluster(w io.Writer, view *clusterView) error {
 		_, err = fmt.Fprintln(w, "cluster version:", v)
 	}
 	for i := range cluster.Shards {
-		for _, note := range notesOn(&cluster.Shards[i]) {
+		for _, note := range shardNotes(&cluster.Shards[i]) {
 			_, err = fmt.Fprintln(w, note)
 		}
 	}
@@ -163,8 +163,9 @@ func drawCluster(w io.Writer, view *clusterView) error {
 	return err
 }
 
-// drawShares shows what each node keeps and leads, if there are so many that not all keep everything.
-func drawShares(w io.Writer, cluster *api.ClusterState) error {
+// printDistribution prints how many shards each node stores and leads. It prints nothing for up to three nodes, which
+// all store every shard.
+func printDistribution(w io.Writer, cluster *api.ClusterState) error {
 	if len(cluster.Nodes) <= 3 {
 		return nil
 	}
@@ -186,8 +187,8 @@ func drawShares(w io.Writer, cluster *api.ClusterState) error {
 	return shares.Write(w)
 }
 
-// notesOn describes the moves and the damage of a shard.
-func notesOn(h *api.ShardState) (notes []string) {
+// shardNotes describes the moves and the damage of a shard.
+func shardNotes(h *api.ShardState) (notes []string) {
 	if m := h.Arriving; m != nil {
 		note := fmt.Sprintf(
 			"moving to shard %d: %s of %s bytes copied; still to arrive: partitions %d, queries %d, slots of namespaces %d",

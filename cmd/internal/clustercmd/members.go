@@ -72,7 +72,7 @@ member once it has caught up. It is safe to repeat the command. Needs the scope 
 				body["url"] = address
 			}
 			answer, err := cli.Post(cmd.Context(), c, "/cluster/members", body)
-			return answerMember(s, answer, err)
+			return printMember(s, answer, err)
 		}),
 	}
 	cmd.Flags().StringVar(&raft, "raft-address", "", "host:port where the other nodes reach it")
@@ -93,13 +93,14 @@ used again. It is safe to repeat the command. Needs the scope admin.`,
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			answer, err := c.Call(cmd.Context(), client.Request{Method: http.MethodDelete,
 				Path: client.Path("cluster", "members", args[0])})
-			return answerMember(s, answer, err)
+			return printMember(s, answer, err)
 		}),
 	}
 }
 
-// answerMember prints the state of a member after a change. err is that of the request.
-func answerMember(s *cli.Session, body []byte, err error) error {
+// printMember prints the state of a cluster member from the response to a change. If the request has failed with err,
+// it only returns err.
+func printMember(s *cli.Session, body []byte, err error) error {
 	return s.PrintResponse(body, err, func(w io.Writer) error {
 		var m api.MemberSettings
 		if err := cli.DecodeResponse(body, &m); err != nil {
@@ -133,7 +134,7 @@ The other running nodes must form a majority. Needs the scope admin.`,
 				}
 			}
 			answer, err := rejoin(cmd.Context(), c, dir, node)
-			return s.PrintResponse(answer, err, func(w io.Writer) error { return drawRejoined(w, answer) })
+			return s.PrintResponse(answer, err, func(w io.Writer) error { return printRejoinResult(w, answer) })
 		}),
 	}
 	cmd.Flags().StringVar(&dir, "data-dir", "", "the node's data directory (default: ~/.local/state/leat)")
@@ -144,8 +145,8 @@ The other running nodes must form a majority. Needs the scope admin.`,
 	return cmd
 }
 
-// rejoined is the output of leat cluster rejoin.
-type rejoined struct {
+// rejoinResult is the output of leat cluster rejoin.
+type rejoinResult struct {
 	OK      bool   `json:"ok"`
 	Node    string `json:"node_id"`
 	Replica uint64 `json:"replica_id"`
@@ -153,13 +154,13 @@ type rejoined struct {
 	Aside   string `json:"moved_to,omitempty"` // folder with the old content of the directory, "" if there was none
 }
 
-// rejoin replaces the member of a node by a new replica, and prepares the data directory for it.
+// rejoin replaces the node's membership by one with a new replica ID, and prepares the data directory for it.
 func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMessage, error) {
 	members, err := FetchInvitation(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	seat, err := members.Member(node)
+	member, err := members.Member(node)
 	if err != nil {
 		return nil, err
 	}
@@ -168,30 +169,30 @@ func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMe
 		if err := membership.CheckRejoin(log.OS(), dir, node, members); err != nil {
 			return nil, err
 		}
-		if seat.Reachable {
+		if member.Reachable {
 			return nil, &cli.Error{Exit: cli.ExitConflict, Code: "node_runs",
 				Text: fmt.Sprintf("node %q answers the others, so it runs and has its directory; end it first, or try again in a moment where it has just ended", node)}
 		}
-		request := map[string]any{"id": node, "replaces": seat.ReplicaID}
+		request := map[string]any{"id": node, "replaces": member.ReplicaID}
 		if _, err := cli.Post(ctx, c, "/cluster/members", request); err != nil {
 			return nil, err
 		}
 		if members, err = FetchInvitation(ctx, c); err != nil {
 			return nil, err
 		}
-		if seat, err = members.Member(node); err != nil {
+		if member, err = members.Member(node); err != nil {
 			return nil, err
 		}
 	}
-	out := rejoined{OK: true, Node: node, Replica: seat.ReplicaID, Dir: dir}
+	out := rejoinResult{OK: true, Node: node, Replica: member.ReplicaID, Dir: dir}
 	if out.Aside, err = membership.Rejoin(log.OS(), dir, node, members); err != nil {
 		return nil, err
 	}
 	return json.Marshal(out)
 }
 
-func drawRejoined(w io.Writer, answer []byte) error {
-	var r rejoined
+func printRejoinResult(w io.Writer, answer []byte) error {
+	var r rejoinResult
 	if err := cli.DecodeResponse(answer, &r); err != nil {
 		return err
 	}
@@ -202,7 +203,7 @@ func drawRejoined(w io.Writer, answer []byte) error {
 	return nil
 }
 
-// FetchInvitation requests the members of the cluster.
+// FetchInvitation requests the ID and the members of a cluster, which a joining node needs.
 func FetchInvitation(ctx context.Context, c *client.Client) (*membership.Invitation, error) {
 	body, err := cli.Get(ctx, c, "/cluster/members")
 	if err != nil {

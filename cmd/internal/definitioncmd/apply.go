@@ -71,7 +71,7 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
 			return err
 		}
-		if r.Format == output.FormatTable { // otherwise the result has them, and a refusal is only JSON
+		if r.Format == output.FormatTable { // with JSON or YAML, they are part of the result
 			r.Warn(r.leftOut...)
 		}
 		return r.withProblems(run(cmd.Context()))
@@ -99,15 +99,15 @@ func (r *applyRun) diff(ctx context.Context) error {
 		OK bool `json:"ok"`
 		client.AppliedDefinitions
 	}{true, planned}
-	err = r.Print(result, func(w io.Writer) error { return drawChanges(w, planned.Changes) })
+	err = r.Print(result, func(w io.Writer) error { return printChanges(w, planned.Changes) })
 	if err == nil && len(planned.Changes) > 0 {
 		return cli.SilentExit(cli.ExitConflict)
 	}
 	return err
 }
 
-// send applies the files with a short wait, so that the progress of rebuilds can be shown. A refusal may then be due to
-// a source that is behind, so it is tried again with a long one.
+// send applies the files with a short wait, so that the progress of rebuilds can be shown. The node may then refuse
+// them only because a source is behind, so a refusal is retried with a long wait.
 func (r *applyRun) send(ctx context.Context) (client.AppliedDefinitions, error) {
 	options := r.options
 	options.Wait = time.Second
@@ -126,11 +126,11 @@ func (r *applyRun) apply(ctx context.Context) error {
 	}
 	r.Warn(first.Warnings...)
 	if r.Format == output.FormatTable {
-		err = drawChanges(r.Text(), first.Changes)
+		err = printChanges(r.Text(), first.Changes)
 	}
 	last := first
 	for err == nil && len(last.Rebuilding) > 0 {
-		if err = r.awaitSwitch(ctx, last.Rebuilding); err == nil {
+		if err = r.awaitRebuilds(ctx, last.Rebuilding); err == nil {
 			last, err = r.send(ctx)
 		}
 	}
@@ -155,23 +155,23 @@ func (r *applyRun) apply(ctx context.Context) error {
 	})
 }
 
-// awaitSwitch reports the progress of rebuilds until one of them has finished or failed. The node decides whether a
-// query still has to follow another one, so this returns after some time in any case.
-func (r *applyRun) awaitSwitch(ctx context.Context, names []string) error {
-	const pause, looks = 500 * time.Millisecond, 60
+// awaitRebuilds prints the progress of rebuilds until one of them has finished or failed. It also returns after 30
+// seconds, because only the node knows whether a query is still waiting for another one.
+func (r *applyRun) awaitRebuilds(ctx context.Context, names []string) error {
+	const pause, polls = 500 * time.Millisecond, 60
 	seen, reportEvery := map[string]bool{}, 10
-	for look := range looks {
+	for poll := range polls {
 		for _, name := range names {
 			q, err := r.client.Queries().Get(ctx, name)
 			next := q.Rebuild
 			switch {
-			case err != nil || q.State == "paused" || next == nil && (seen[name] || len(seen) == 0 && look > 0):
+			case err != nil || q.State == "paused" || next == nil && (seen[name] || len(seen) == 0 && poll > 0):
 				return ctx.Err()
 			case next == nil: // it waits for a query that it reads
 				continue
-			case next.State == "failed" && name == names[0]: // a later one may only lack the new version of its input
+			case next.State == "failed" && name == names[0]: // later ones may just lack their rebuilt input
 				return fmt.Errorf("the rebuild of %s has failed: %v; it keeps running with its earlier definition", name, next.Error)
-			case look%reportEvery == 0:
+			case poll%reportEvery == 0:
 				fmt.Fprintf(r.Err, "rebuilding %s: %s\n", name, rebuildProgress(next))
 			}
 			seen[name] = true
@@ -193,7 +193,7 @@ func rebuildProgress(next *client.Query) string {
 	return text
 }
 
-func drawChanges(w io.Writer, changes []client.DefinitionChange) error {
+func printChanges(w io.Writer, changes []client.DefinitionChange) error {
 	if len(changes) == 0 {
 		return output.Line("no changes")(w)
 	}
@@ -215,7 +215,8 @@ func drawChanges(w io.Writer, changes []client.DefinitionChange) error {
 	return err
 }
 
-// withProblems gives a refusal of definitions a line for each problem, which begins with its place.
+// withProblems expands the error for refused definitions to one line per problem, each beginning with its file and line
+// number.
 func (r *applyRun) withProblems(err error) error {
 	refused, ok := errors.AsType[*client.Error](err)
 	var body struct {

@@ -67,12 +67,12 @@ func checkEmpty(folder string) error {
 	return nil
 }
 
-// writeFolder writes new files. It fails if the file system takes two of the names for the same one.
+// writeFolder writes new files. It fails if two names differ only in case and the file system is case-insensitive.
 func writeFolder(folder string, files []client.DefinitionFile) error {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
 	}
-	root, err := os.OpenRoot(folder) // no path from the node leads outside
+	root, err := os.OpenRoot(folder) // so that a path from the node cannot escape the folder
 	if err != nil {
 		return err
 	}
@@ -92,11 +92,11 @@ func writeFolder(folder string, files []client.DefinitionFile) error {
 	return nil
 }
 
-// definitionPatterns describes the paths that mayDefine accepts.
+// definitionPatterns describes the paths that isDefinitionFile accepts.
 const definitionPatterns = "*.sql, *.json, *.jsonc, subjects/*.avsc or subjects/*.proto"
 
-// mayDefine reports whether the file at a slash-separated path in a folder can have definitions.
-func mayDefine(path string) bool {
+// isDefinitionFile reports whether a file can hold definitions. path is relative to the folder, with slashes.
+func isDefinitionFile(path string) bool {
 	switch strings.ToLower(filepath.Ext(path)) {
 	case ".sql", ".json", ".jsonc":
 		return true
@@ -121,12 +121,12 @@ func readFolder(folder string) (files []client.DefinitionFile, warnings []string
 			return err
 		case isHidden(entry) && entry.IsDir():
 			return fs.SkipDir
-		case isHidden(entry) && mayDefine(path):
+		case isHidden(entry) && isDefinitionFile(path):
 			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it is hidden", path))
 			return nil
 		case isHidden(entry) || entry.IsDir():
 			return nil
-		case !mayDefine(path):
+		case !isDefinitionFile(path):
 			if info, err := os.Stat(full); err == nil && info.IsDir() { // --prune would drop all that is defined there
 				return fmt.Errorf("%s is a link to a folder, which is not followed; copy its files instead", full)
 			}

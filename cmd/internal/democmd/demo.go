@@ -19,8 +19,8 @@ import (
 	"leat/cmd/server"
 )
 
-// demoTime is the maximum time for loading the data and for the queries to catch up.
-const demoTime = 25 * time.Second
+// demoTimeout is the maximum time for loading the data and for the queries to catch up.
+const demoTimeout = 25 * time.Second
 
 // Command returns the command leat demo.
 func Command(s *cli.Session) *cobra.Command {
@@ -55,10 +55,10 @@ You can explore the node and its console until you press Ctrl-C, which also dele
 				return err
 			}
 			wanted := !once && c.Port != 0
-			if port := demoPort(kafkaPort, cmd.Flags().Changed("kafka-port"), wanted); port != 0 {
+			if port := optionalPort(kafkaPort, cmd.Flags().Changed("kafka-port"), wanted); port != 0 {
 				c.Kafka = server.Kafka{Port: port, Address: net.JoinHostPort("127.0.0.1", strconv.Itoa(port))}
 			}
-			c.SQLPort = demoPort(c.SQLPort, cmd.Flags().Changed("sql-port"), wanted)
+			c.SQLPort = optionalPort(c.SQLPort, cmd.Flags().Changed("sql-port"), wanted)
 			return runDemo(cmd.Context(), s, c, listener, once)
 		},
 	}
@@ -71,8 +71,9 @@ You can explore the node and its console until you press Ctrl-C, which also dele
 	return cmd
 }
 
-// demoPort returns the port of a further protocol. Unless the user has chosen it, it is 0 if it is unwanted or in use.
-func demoPort(port int, chosen, wanted bool) int {
+// optionalPort returns the port for Kafka's or Postgres's protocol. A port that the user has chosen is returned as it
+// is. The default port is replaced by 0, which means off, if it is not wanted or is in use.
+func optionalPort(port int, chosen, wanted bool) int {
 	if chosen {
 		return port
 	}
@@ -112,7 +113,7 @@ func runDemo(ctx context.Context, s *cli.Session, c server.Settings, listener ne
 	case <-ctx.Done():
 		return <-ended
 	}
-	err = tellDemo(ctx, s, e.URL, c.DataDir, once)
+	err = runScenario(ctx, s, e.URL, c.DataDir, once)
 	if err == nil && c.Kafka.Port != 0 && s.Format == output.FormatTable {
 		fmt.Fprintf(s.Out, "\nKafka's clients reach the same topics at %s:\n\n  kcat -C -b %[1]s -t flights -c 1\n", c.Kafka.Address)
 	}

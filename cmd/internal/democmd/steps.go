@@ -11,7 +11,7 @@ import (
 	"leat/examples"
 )
 
-// The query of the demonstration that has stages, and the one over a table with its topic.
+// The names of the demonstration's query with two stages, of its query over a table, and of that table's topic.
 const (
 	busiest  = "busiest_days"
 	byStatus = "board_by_status"

@@ -22,8 +22,8 @@ import (
 	logs "leat/queries/results/output"
 )
 
-// tellDemo runs the demonstration against a node and prints it in the requested output format.
-func tellDemo(ctx context.Context, s *cli.Session, url, dir string, once bool) error {
+// runScenario runs the demonstration against a node and prints it in the requested output format.
+func runScenario(ctx context.Context, s *cli.Session, url, dir string, once bool) error {
 	c, err := cli.NewClient(url, "", nil, nil)
 	if err != nil {
 		return err
@@ -33,11 +33,11 @@ func tellDemo(ctx context.Context, s *cli.Session, url, dir string, once bool) e
 	if s.Format != output.FormatTable {
 		d.out.w = io.Discard
 	}
-	bounded, cancel := context.WithTimeout(ctx, demoTime)
+	bounded, cancel := context.WithTimeout(ctx, demoTimeout)
 	defer cancel()
 	if err := d.run(bounded); err != nil {
 		if errors.Is(bounded.Err(), context.DeadlineExceeded) {
-			return fmt.Errorf("the demonstration took over %s: %w", demoTime, err)
+			return fmt.Errorf("the demonstration took over %s: %w", demoTimeout, err)
 		}
 		return err
 	}
@@ -114,7 +114,7 @@ func (d *demonstration) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return d.invite()
+	return d.printNextSteps()
 }
 
 // begin creates the topics and starts the queries.
@@ -243,8 +243,8 @@ func (d *demonstration) load(ctx context.Context) (int64, error) {
 	return page.Next, err
 }
 
-// await waits until there returns true for the status of a query.
-func (d *demonstration) await(ctx context.Context, name string, there func(*client.Query) bool) error {
+// await waits until done returns true for the status of a query.
+func (d *demonstration) await(ctx context.Context, name string, done func(*client.Query) bool) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -252,7 +252,7 @@ func (d *demonstration) await(ctx context.Context, name string, there func(*clie
 		switch {
 		case err != nil:
 			return err
-		case there(&q):
+		case done(&q):
 			return nil
 		case q.State == "failed":
 			return fmt.Errorf("query %s has failed: %v", name, q.Error)
@@ -327,7 +327,7 @@ func (d *demonstration) late(ctx context.Context) error {
 	return nil
 }
 
-// gusts prints some rows of the stateless query.
+// gusts prints the first rows of the query low_visibility.
 func (d *demonstration) gusts(ctx context.Context) error {
 	page, err := d.Queries().Rows(ctx, visibility, client.Results, 0, 3)
 	if err != nil {
@@ -352,8 +352,8 @@ func (d *demonstration) gusts(ctx context.Context) error {
 	return nil
 }
 
-// invite prints what to try next.
-func (d *demonstration) invite() error {
+// printNextSteps prints what to try next.
+func (d *demonstration) printNextSteps() error {
 	if len(d.days) == 0 {
 		return errors.New("the queries gave no rows")
 	}

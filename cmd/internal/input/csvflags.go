@@ -16,6 +16,7 @@ type CSVFlags struct {
 	skipLines  []int
 }
 
+// Register adds the flags to a command.
 func (f *CSVFlags) Register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringArrayVar(&f.text, "text", nil, "CSV or TSV column to read as text, like zip; can be repeated")
@@ -27,6 +28,7 @@ func (f *CSVFlags) Register(c *cobra.Command) {
 		"number of a line to ignore in CSV or TSV, such as one with totals; can be repeated")
 }
 
+// Hints checks the flags, and returns them as hints for the reader of a file.
 func (f *CSVFlags) Hints() (h recordfile.Hints, err error) {
 	sign, ok := recordfile.ParseDecimal(f.decimal)
 	if !ok {

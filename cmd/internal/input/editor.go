@@ -22,12 +22,12 @@ import (
 
 const specFlagAdvice = "give the spec with -f FILE or -f -"
 
-// GetCurrent reads an object that is going to be changed and sent back. It skips the nodes that are cut off or behind,
-// because sending their version to another node would undo newer changes.
+// GetCurrent calls get for an object that is going to be edited and sent back. It skips nodes that are cut off or
+// behind, because sending their version to another node would undo newer changes.
 func GetCurrent[T any](
 	ctx context.Context, s *cli.Session, c *client.Client, get func(context.Context, string) (T, error), name string,
 ) (object T, err error) {
-	for range c.Servers() { // the client moves to the next one after a stale answer
+	for range c.Servers() { // the client tries the next server after a stale response
 		object, err = get(ctx, name)
 		if !s.Outdated() {
 			return object, err
@@ -37,10 +37,12 @@ func GetCurrent[T any](
 		Text: "the node may have an outdated spec, so nothing was changed; use another node, or " + specFlagAdvice})
 }
 
-// EditSpec lets the user change the text of a spec in an editor, and passes the result to send.
+// EditSpec opens text in the user's editor, and passes the result to send. name becomes part of the temporary file's
+// name.
 //
-// In a script, a screen editor would take a piped spec for keystrokes, and could wait for ever if there is no input. So
-// a spec on the standard input is sent without the editor. Other editors, such as "sed -i", run as in a terminal.
+// In a script, a full-screen editor would interpret a piped spec as keystrokes, and could wait for ever if there is no
+// input. So a spec on the standard input is sent without starting such an editor. Other editors, such as "sed -i", run
+// as they do in a terminal.
 func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, send func([]byte, error) error) error {
 	editor := cmp.Or(s.Getenv("VISUAL"), s.Getenv("EDITOR"), "vi")
 	run := func(file string) error {
@@ -57,17 +59,17 @@ func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, sen
 				specFlagAdvice))
 		}
 		in := bufio.NewReader(s.In)
-		first, err := firstBytes(ctx, in)
+		first, err := peekInput(ctx, in)
 		switch {
 		case err != nil:
 			return err
 		case isSpec(first):
-			return send(specFrom("the standard input", in))
+			return send(readSpecFrom("the standard input", in))
 		case len(first) > 0 || !output.IsTerminal(s.Err): // otherwise vi reads from that terminal, as it does under xargs
-			run = func(file string) error { return typeInto(s, editorCommand(ctx, editor, file), editor, in) }
+			run = func(file string) error { return runWithKeystrokes(s, editorCommand(ctx, editor, file), editor, in) }
 		}
 	}
-	file, err := temporarySpec(name, text)
+	file, err := writeTempSpec(name, text)
 	if err != nil {
 		return fmt.Errorf("edit the spec: %w", err)
 	}
@@ -81,7 +83,7 @@ func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, sen
 	return os.Remove(file)
 }
 
-// IndentSpec indents a stored spec, and undoes the escapes for HTML that it has in the place of <, > and &.
+// IndentSpec indents a stored spec, and replaces the JSON escapes of <, > and & by those characters.
 func IndentSpec(spec []byte) ([]byte, error) {
 	var text bytes.Buffer
 	if err := json.Indent(&text, spec, "", "  "); err != nil {
@@ -92,14 +94,15 @@ func IndentSpec(spec []byte) ([]byte, error) {
 	return []byte(unescape.Replace(text.String())), nil
 }
 
-// isScreenEditor reports whether a command is an editor that reads keystrokes. With arguments, it may run a script.
+// isScreenEditor reports whether a command starts a full-screen editor, which reads keystrokes. A command with
+// arguments does not count, because it may run a script.
 func isScreenEditor(command string) bool {
 	known := []string{"vi", "vim", "nvim", "nano", "pico", "editor", "sensible-editor"}
 	return !strings.ContainsAny(command, " \t") && slices.Contains(known, filepath.Base(command))
 }
 
-// firstBytes waits for input, and returns what has arrived without consuming it. It is empty if there is no input.
-func firstBytes(ctx context.Context, in *bufio.Reader) ([]byte, error) {
+// peekInput waits for input, and returns what has arrived without consuming it. It is empty if there is no input.
+func peekInput(ctx context.Context, in *bufio.Reader) ([]byte, error) {
 	arrived := make(chan []byte, 1)
 	go func() { // ends with the first input, or with the process
 		_, _ = in.Peek(1) // an error means that there is no input
@@ -124,9 +127,9 @@ func editorCommand(ctx context.Context, editor, file string) *exec.Cmd {
 	return exec.CommandContext(ctx, "sh", "-c", editor+` "$1"`, "sh", file)
 }
 
-// typeInto runs a screen editor with keystrokes from a pipe. At the end of a pipe vi gives up, whereas it keeps waiting
-// on /dev/null. Its screen is only shown in a terminal.
-func typeInto(s *cli.Session, c *exec.Cmd, editor string, keys io.Reader) error {
+// runWithKeystrokes runs a full-screen editor with keys as its input. It uses a pipe because vi exits at the end of a
+// pipe, whereas it keeps waiting on /dev/null. The editor's output is shown only on a terminal.
+func runWithKeystrokes(s *cli.Session, c *exec.Cmd, editor string, keys io.Reader) error {
 	if output.IsTerminal(s.Err) {
 		c.Stdout, c.Stderr = os.Stdout, os.Stderr
 	}
@@ -144,8 +147,8 @@ func typeInto(s *cli.Session, c *exec.Cmd, editor string, keys io.Reader) error 
 	return nil
 }
 
-// temporarySpec writes a spec to a new file, and returns its name. The caller removes the file.
-func temporarySpec(name string, text []byte) (string, error) {
+// writeTempSpec writes a spec to a new file, and returns its name. The caller removes the file.
+func writeTempSpec(name string, text []byte) (string, error) {
 	f, err := os.CreateTemp("", name+"-*.json")
 	if err != nil {
 		return "", err

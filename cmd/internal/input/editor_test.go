@@ -2,7 +2,7 @@ package input
 
 import "testing"
 
-func TestReadableSpec(t *testing.T) {
+func TestIndentSpec(t *testing.T) {
 	t.Parallel()
 	for stored, want := range map[string]string{
 		`"a \u003e 1 \u0026\u0026 b \u003c= 2"`: `"a > 1 && b <= 2"`,

@@ -34,7 +34,7 @@ func Open(s *cli.Session, name string) (in io.ReadCloser, size int64, err error)
 	}
 	f, err := os.Open(s.ExpandPath(name))
 	if err != nil {
-		return nil, 0, notOpened(err)
+		return nil, 0, openError(err)
 	}
 	if info, err := f.Stat(); err == nil && info.Mode().IsRegular() {
 		size = info.Size()
@@ -42,14 +42,14 @@ func Open(s *cli.Session, name string) (in io.ReadCloser, size int64, err error)
 	return f, size, nil
 }
 
-func notOpened(err error) error {
+func openError(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
 		return &cli.Error{Exit: cli.ExitNotFound, Code: "no_such_file", Text: err.Error()}
 	}
 	return err
 }
 
-// openObject is openInput for a file on an object store.
+// openObject is Open for a file in an object store.
 func openObject(s *cli.Session, address string) (in io.ReadCloser, size int64, err error) {
 	store, name, err := objectstore.Beside(address, s.StoreOptions(address))
 	if err != nil {
@@ -57,7 +57,7 @@ func openObject(s *cli.Session, address string) (in io.ReadCloser, size int64, e
 	}
 	f, err := store.Open(s.Context(), name)
 	if err != nil {
-		return nil, 0, notOpened(err)
+		return nil, 0, openError(err)
 	}
 	return f, f.Size(), nil
 }
@@ -74,18 +74,18 @@ func FullPath(s *cli.Session, name string) string {
 	return filepath.ToSlash(full)
 }
 
-// Find returns the files with records in a folder, or those that match a pattern. It returns nil if the name is
-// that of a single file, or of nothing, which openInput then reports.
+// Find returns the data files in a folder, or those that match a pattern. It returns nil if name is a single file or
+// does not exist; the caller then passes it to Open.
 func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 	address, ctx := s.ExpandPath(name), s.Context()
-	several, pattern := namesSeveral(ctx, s, address)
+	several, pattern := isFolderOrPattern(ctx, s, address)
 	if !several {
 		return nil, nil
 	}
 	store, all, err := objectstore.Find(ctx, address, pattern, s.StoreOptions(address))
 	if err != nil {
 		if !pattern && objectstore.IsURL(address) && !strings.HasSuffix(address, "/") && errors.Is(err, os.ErrPermission) {
-			return nil, nil // most likely a missing file was meant
+			return nil, nil // the user most likely meant a file, which is missing
 		}
 		return nil, err
 	}
@@ -123,7 +123,8 @@ func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 	return files, nil
 }
 
-// warnOfTableFormats warns if files belong to a table with a log, which alone tells the present files from former ones.
+// warnOfTableFormats warns if a folder holds a Delta Lake or Hudi table. Only the table's log says which of its files
+// are current, and Leat does not read that log.
 func warnOfTableFormats(s *cli.Session, name string, all []objectstore.Entry) {
 	for _, format := range []struct{ log, name string }{{"/_delta_log/", "Delta Lake"}, {"/.hoodie/", "Hudi"}} {
 		if slices.ContainsFunc(all, func(e objectstore.Entry) bool { return strings.Contains("/"+e.Name, format.log) }) {
@@ -133,9 +134,9 @@ func warnOfTableFormats(s *cli.Session, name string, all []objectstore.Entry) {
 	}
 }
 
-// namesSeveral reports whether an address may be a folder or a pattern, and which of them. A file or folder that exists
-// is never a pattern. On S3, all that is not a file may be a folder.
-func namesSeveral(ctx context.Context, s *cli.Session, address string) (several, pattern bool) {
+// isFolderOrPattern reports whether an address may name several files, and whether it is a pattern rather than a
+// folder. An existing file or folder is never a pattern. On S3, any address that is not a file may be a folder.
+func isFolderOrPattern(ctx context.Context, s *cli.Session, address string) (several, pattern bool) {
 	pattern = objectstore.IsPattern(address)
 	if !objectstore.IsURL(address) {
 		if info, err := os.Stat(address); err == nil {
@@ -152,7 +153,7 @@ func namesSeveral(ctx context.Context, s *cli.Session, address string) (several,
 	if err == nil {
 		_ = f.Close() // nothing was read
 	}
-	// Rights that are limited to a prefix make S3 refuse to say that a file is missing.
+	// If the credentials are limited to a prefix, S3 reports a missing file as a permission error.
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission), pattern
 }
 
@@ -183,5 +184,6 @@ func DecodeText(name string, text []byte) ([]byte, error) {
 	return decoded, nil
 }
 
-// MaxBytes is more than a server accepts, so that the server refuses values that are too long.
+// MaxBytes limits an input that is read into memory whole. It is above the limits of a server, so that the server's own
+// error reports a value that is too long.
 const MaxBytes = 64 << 20

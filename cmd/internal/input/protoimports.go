@@ -15,6 +15,7 @@ import (
 	"leat/codecs/protocodec"
 )
 
+// ProtoPathFlag adds --proto-path. Its folders are separated as in PATH.
 func ProtoPathFlag(c *cobra.Command, folders *string) {
 	c.Flags().StringVar(folders, "proto-path", "",
 		"additional folder in which to look for imported .proto files; can be repeated")
@@ -28,7 +29,8 @@ type importFolder struct {
 	root *os.Root
 }
 
-// ProtoImports reads the direct and indirect imports of a .proto file, from the folder of the file and from others.
+// ProtoImports reads the direct and indirect imports of a .proto file with the given text. It searches the folder of
+// the file first, and then the folders in others.
 func ProtoImports(file, text string, others []string) ([]codecs.NamedSchema, error) {
 	var folders []importFolder
 	for _, name := range append([]string{filepath.Dir(file)}, others...) {

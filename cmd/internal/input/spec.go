@@ -11,7 +11,7 @@ import (
 	"leat/queries/spec"
 )
 
-// ReadSpec reads the file of -f.
+// ReadSpec reads a spec from a file, or from the standard input for "-".
 func ReadSpec(s *cli.Session, name string) ([]byte, error) {
 	if name == "" {
 		return nil, cli.Usagef("-f SPEC.json is missing; - reads the standard input")
@@ -21,11 +21,11 @@ func ReadSpec(s *cli.Session, name string) ([]byte, error) {
 		return nil, cmp.Or(RefuseSQL(name), err)
 	}
 	defer in.Close()
-	return specFrom(name, in)
+	return readSpecFrom(name, in)
 }
 
-// specFrom reads a spec to the end of a stream with this name.
-func specFrom(name string, in io.Reader) ([]byte, error) {
+// readSpecFrom reads a spec from in. name is used in error messages.
+func readSpecFrom(name string, in io.Reader) ([]byte, error) {
 	spec, err := io.ReadAll(io.LimitReader(in, 4<<20)) // the server refuses specs that are too long
 	if err != nil {
 		return nil, fmt.Errorf("read the spec: %w", err)
@@ -33,7 +33,7 @@ func specFrom(name string, in io.Reader) ([]byte, error) {
 	return DecodeText(name, spec)
 }
 
-// RefuseSQL returns an error if one of some arguments that a command cannot use is an SQL statement.
+// RefuseSQL returns a usage error that explains how to run SQL, if one of args is an SQL statement.
 func RefuseSQL(args ...string) error {
 	if slices.ContainsFunc(args, spec.IsSQL) {
 		return cli.Usagef("%s", howto.Commands(spec.SQLAdvice))

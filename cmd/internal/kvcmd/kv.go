@@ -253,10 +253,10 @@ func printChanges(ctx context.Context, s *cli.Session, w *client.Watcher, limit 
 			return err
 		}
 	}
-	var silent cli.Outage
+	var outage cli.Outage
 	for printed := int64(0); limit == 0 || printed < limit; {
 		change, err := w.Next()
-		if silent.Retry(ctx, err) {
+		if outage.Retry(ctx, err) {
 			continue
 		}
 		if err != nil {

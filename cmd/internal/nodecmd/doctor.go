@@ -39,7 +39,7 @@ code is 0 if the node is ready, and 5 otherwise.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			named := server != ""
 			s.Server = server
-			asked, err := examinedServer(s, &c, named)
+			asked, err := doctorClient(s, &c, named)
 			if err != nil {
 				return err
 			}
@@ -71,8 +71,8 @@ code is 0 if the node is ready, and 5 otherwise.`,
 	return cmd
 }
 
-// examinedServer returns a client for the server that the user named, or else for the node that the settings describe.
-func examinedServer(s *cli.Session, c *server.Settings, named bool) (*client.Client, error) {
+// doctorClient returns a client for the server that the user named, or else for the node that the settings describe.
+func doctorClient(s *cli.Session, c *server.Settings, named bool) (*client.Client, error) {
 	if named {
 		return s.Client()
 	}

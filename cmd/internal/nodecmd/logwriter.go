@@ -11,21 +11,21 @@ import (
 )
 
 const (
-	// logPatience is how long a write waits for the log. It is well below an election timeout.
-	logPatience = 250 * time.Millisecond
+	// logTimeout is how long a write waits for the log. It is well below an election timeout.
+	logTimeout = 250 * time.Millisecond
 	// logBacklogBytes limits the lines that wait for a blocked log.
 	logBacklogBytes = 1 << 20
 )
 
-// logWriter keeps a node working while its log is blocked, as by a hanging disk or a pipe that nobody reads. Normally a
-// line has been written when Write returns, so a crash loses none. While an earlier write has not returned, lines are
-// queued, and dropped beyond logBacklogBytes. It is safe for concurrent use.
+// logWriter keeps a node working while its log output is blocked, for example by a hanging disk or a pipe that nobody
+// reads. Normally a line has been written when Write returns, so a crash loses none. While an earlier write is blocked,
+// lines are queued up to logBacklogBytes, and dropped beyond that. It is safe for concurrent use.
 type logWriter struct {
 	to io.Writer
 
 	mu      sync.Mutex // never held during a write
 	queued  []byte
-	dropped int           // lines that followed those in queued
+	dropped int           // number of lines that were dropped after those in queued
 	drained chan struct{} // closed when drain returns; nil while it does not run
 }
 
@@ -38,7 +38,7 @@ func (w *logWriter) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-// enqueue reports whether the caller has to start drain.
+// enqueue queues or drops a line, and reports whether the caller has to start drain.
 func (w *logWriter) enqueue(line []byte) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +69,7 @@ func (w *logWriter) drain() {
 	}
 }
 
-// take empties the queue. If it was empty already, drain counts as ended.
+// take removes and returns the queued lines. If there are none, it marks drain as finished.
 func (w *logWriter) take() (lines []byte, dropped int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +82,7 @@ func (w *logWriter) take() (lines []byte, dropped int) {
 	return lines, dropped
 }
 
-// Flush waits up to logPatience until all lines have been written.
+// Flush waits up to logTimeout until all lines have been written.
 func (w *logWriter) Flush() {
 	w.mu.Lock()
 	drained := w.drained
@@ -92,6 +92,6 @@ func (w *logWriter) Flush() {
 	}
 	select {
 	case <-drained:
-	case <-time.After(logPatience):
+	case <-time.After(logTimeout):
 	}
 }

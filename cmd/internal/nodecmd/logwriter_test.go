@@ -29,7 +29,7 @@ func TestLogWriter(t *testing.T) {
 		for range kept + 7 {
 			_, _ = w.Write([]byte(line))
 		}
-		if took := time.Since(began); took != logPatience {
+		if took := time.Since(began); took != logTimeout {
 			t.Errorf("the writes to a blocked log took %s", took)
 		}
 		close(log.open)

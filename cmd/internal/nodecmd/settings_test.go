@@ -13,7 +13,7 @@ import (
 	"leat/cmd/server"
 )
 
-// configured sets the flags of a command as run does.
+// configured returns the settings of a node for an environment and a command line, and the text on standard error.
 func configured(t *testing.T, env map[string]string, args ...string) (*server.Settings, string, error) {
 	t.Helper()
 	var told bytes.Buffer
@@ -30,9 +30,9 @@ func configured(t *testing.T, env map[string]string, args ...string) (*server.Se
 	return &c, told.String(), err
 }
 
-// TestTidySettings: quotes and line ends around a value are no part of it, and ~ is the home
-// directory, wherever the value comes from.
-func TestTidySettings(t *testing.T) {
+// TestSettingsAreNormalized checks that quotes and line breaks around a value are removed and ~ is expanded, whether
+// the value comes from a flag, a variable or the file.
+func TestSettingsAreNormalized(t *testing.T) {
 	t.Parallel()
 	home := t.TempDir()
 	file := filepath.Join(home, "leat.yaml")

@@ -29,7 +29,7 @@ func NewProgress(w io.Writer, total int64, unit string) *Progress {
 	return &Progress{w: w, total: total, unit: unit, started: time.Now()}
 }
 
-// Update redraws the bar, at most ten times a second.
+// Update redraws the bar, at most ten times a second. done is in bytes, and count in the bar's unit.
 func (p *Progress) Update(done, count int64) {
 	if p == nil || time.Since(p.drawn) < 100*time.Millisecond {
 		return

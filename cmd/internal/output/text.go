@@ -27,7 +27,7 @@ func Line(format string, args ...any) func(io.Writer) error {
 	}
 }
 
-// NoteLimit says that only as much was printed as the default of --limit allows.
+// NoteLimit tells the user that the output was cut off at the default of --limit.
 func NoteLimit(w io.Writer, noun string, limit int) {
 	fmt.Fprintf(w, "leat: printed the first %s; --limit 0 prints all\n", Plural(limit, noun))
 }
@@ -37,7 +37,7 @@ func Time(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format(time.RFC3339)
 }
 
-// WasOrWere returns the verb for a subject with the count n.
+// WasOrWere returns "was" if n is 1, and "were" otherwise.
 func WasOrWere(n int64) string {
 	if n == 1 {
 		return "was"
@@ -53,7 +53,7 @@ func Optional[T any](v *T) any {
 	return *v
 }
 
-// IsTerminal reports whether a stream of the shell is a terminal.
+// IsTerminal reports whether a stream is a terminal. It looks through a TextWriter.
 func IsTerminal(stream any) bool {
 	if text, ok := stream.(TextWriter); ok {
 		stream = text.W

@@ -13,7 +13,7 @@ import (
 	"leat/cmd/internal/output"
 )
 
-// TestTablesCannotMoveTheCursor: records are shown, never obeyed.
+// TestTablesCannotMoveTheCursor: control characters in records are escaped.
 func TestTablesCannotMoveTheCursor(t *testing.T) {
 	t.Parallel()
 	var out bytes.Buffer
@@ -42,9 +42,9 @@ func TestTablesCannotMoveTheCursor(t *testing.T) {
 	}
 }
 
-// TestPeopleReadText: what others wrote reaches no stream for people as control characters,
-// whichever way it takes.
-func TestPeopleReadText(t *testing.T) {
+// TestOutputEscapesControlCharacters checks that control characters from a server are escaped in errors, in tables,
+// in JSON and in YAML.
+func TestOutputEscapesControlCharacters(t *testing.T) {
 	t.Parallel()
 	const evil = "\x1b]0;title\a\u009b2J\rok\u202e"
 	var out, errs bytes.Buffer
@@ -55,7 +55,7 @@ func TestPeopleReadText(t *testing.T) {
 	}
 	s.Finish(&client.Error{Status: 404, Code: "unknown", Message: evil, JSON: []byte(`{"error":"unknown","message":` + string(quoted) + `}`)})
 	draw := func(w io.Writer) error {
-		return drawQuery(w, &client.Query{Name: evil, State: "failed", Error: evil, Warnings: []string{evil}})
+		return printQuery(w, &client.Query{Name: evil, State: "failed", Error: evil, Warnings: []string{evil}})
 	}
 	if err := s.PrintResponse(nil, nil, draw); err != nil {
 		t.Fatal(err)

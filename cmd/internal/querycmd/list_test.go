@@ -22,7 +22,7 @@ func TestQueryListHasNotes(t *testing.T) {
 		{client.Query{Name: "q", Rebuild: &waiting}, "rebuild waiting (partition)", "warning: q: why\n"},
 	} {
 		var table, warnings strings.Builder
-		err := drawQueries(&table, &warnings, []client.Query{{Name: "other", State: "running"}, c.query})
+		err := printQueries(&table, &warnings, []client.Query{{Name: "other", State: "running"}, c.query})
 		if err != nil || strings.Contains(table.String(), "NOTE") != (c.note != "") ||
 			!strings.HasSuffix(table.String(), c.note+"\n") || warnings.String() != c.warnings {
 			t.Errorf("%v\n%s%s", err, &table, &warnings)

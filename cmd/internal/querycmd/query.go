@@ -33,7 +33,8 @@ func Command(s *cli.Session) *cobra.Command {
 	return cli.Group("query", "Start, watch and delete queries, and run them once", commands...)
 }
 
-// specCommand completes a command that sends a query spec. outcome returns its output if the server accepts the query.
+// specCommand gives c the flag -f and a RunE that passes the spec to send. outcome returns the line to print if the
+// server accepts the spec.
 func specCommand(s *cli.Session, c *cobra.Command,
 	send func(queries client.Queries, ctx context.Context, spec []byte) (client.Accepted, error),
 	outcome func(ctx context.Context, c *client.Client, name string) string) *cobra.Command {
@@ -68,7 +69,7 @@ func newQueryCreate(s *cli.Session) *cobra.Command {
 	return c
 }
 
-// nodeFlag adds the flag that names the node of a query. otherwise says where the query goes without it.
+// nodeFlag adds --node. otherwise describes the default, for the help text.
 func nodeFlag(c *cobra.Command, node *string, otherwise string) {
 	c.Flags().StringVar(node, "node", "", "node that runs the query (default: "+otherwise+")")
 	cli.SingleValued(c.Flags(), "node")
@@ -85,9 +86,9 @@ func createdOutcome(ctx context.Context, c *client.Client, name string) string {
 	return "query " + name + " is running"
 }
 
-// stateOf returns the state of a query; "" if its status cannot be read.
+// stateOf returns the state of a query, or "" if its status cannot be read.
 func stateOf(ctx context.Context, c *client.Client, name string) string {
-	status, _ := c.Queries().Get(ctx, name) // the command itself has succeeded
+	status, _ := c.Queries().Get(ctx, name) // a failure here must not fail the command, whose change is made
 	return status.State
 }
 
@@ -107,15 +108,15 @@ func newQueryList(s *cli.Session) *cobra.Command {
 		Example: "  leat query list\n  leat query list -o yaml",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			list, err := c.Queries().List(cmd.Context())
-			return s.PrintResponse(list.JSON(), err, func(w io.Writer) error { return drawQueries(w, s.Err, list.Queries) })
+			return s.PrintResponse(list.JSON(), err, func(w io.Writer) error { return printQueries(w, s.Err, list.Queries) })
 		}),
 	}
 }
 
-// drawQueries writes the table of the queries to w, and the reasons for its notes to warnings.
-func drawQueries(w, warnings io.Writer, list []client.Query) error {
+// printQueries writes the table of the queries to w, and the reasons for its notes to warnings.
+func printQueries(w, warnings io.Writer, list []client.Query) error {
 	g := &output.Table{Header: []string{"QUERY", "STATE", "LAG", "IN", "USED", "FILTERED", "LATE", "DEAD", "OUT"}}
-	noted := slices.ContainsFunc(list, func(q client.Query) bool { return noteOf(&q) != "" })
+	noted := slices.ContainsFunc(list, func(q client.Query) bool { return statusNote(&q) != "" })
 	if noted {
 		g.Header = append(g.Header, "NOTE")
 	}
@@ -125,10 +126,10 @@ func drawQueries(w, warnings io.Writer, list []client.Query) error {
 		row := []any{q.Name, q.State, q.Lag(), q.Rows.In, q.Rows.Used, q.Rows.Filtered, q.Rows.Late,
 			q.Rows.Dead + q.Rows.FailedPanes, q.Rows.Out}
 		if noted {
-			row = append(row, noteOf(q))
+			row = append(row, statusNote(q))
 		}
 		g.Add(row...)
-		if noteOf(q) == "" {
+		if statusNote(q) == "" {
 			continue
 		}
 		for v := q; v != nil; v = v.Rebuild {
@@ -147,8 +148,9 @@ func drawQueries(w, warnings io.Writer, list []client.Query) error {
 	return err
 }
 
-// noteOf says in a few words why a query writes no rows, or not all; "" if there is no such reason.
-func noteOf(q *client.Query) string {
+// statusNote returns the column NOTE of "leat query list": a few words on why a query writes no rows or not all of
+// them. It is "" for a healthy query.
+func statusNote(q *client.Query) string {
 	var notes []string
 	if q.State == "failed" {
 		notes = append(notes, "has failed")
@@ -172,8 +174,8 @@ func noteOf(q *client.Query) string {
 	if slices.ContainsFunc(q.Sinks, func(s client.Sink) bool { return s.Skipped > 0 }) {
 		notes = append(notes, "sink skipped rows")
 	}
-	if q.Rebuild != nil && noteOf(q.Rebuild) != "" {
-		notes = append(notes, "rebuild "+noteOf(q.Rebuild))
+	if q.Rebuild != nil && statusNote(q.Rebuild) != "" {
+		notes = append(notes, "rebuild "+statusNote(q.Rebuild))
 	}
 	return strings.Join(slices.Compact(notes), ", ")
 }
@@ -185,7 +187,7 @@ func newQueryShow(s *cli.Session) *cobra.Command {
 		Example: "  leat query show delays_by_day",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			q, err := c.Queries().Get(cmd.Context(), args[0])
-			return s.PrintResponse(q.JSON(), err, func(w io.Writer) error { return drawQuery(w, &q) })
+			return s.PrintResponse(q.JSON(), err, func(w io.Writer) error { return printQuery(w, &q) })
 		}),
 	}
 }
@@ -200,8 +202,8 @@ func stateText(q *client.Query) string {
 	return text
 }
 
-// drawRebuild describes the rebuild of a query that has one.
-func drawRebuild(w io.Writer, q *client.Query) {
+// printRebuild describes the rebuild of a query that has one.
+func printRebuild(w io.Writer, q *client.Query) {
 	next := q.Rebuild
 	fmt.Fprintf(w, "a new spec is %s: %s rows read, %s records left\n", next.State, usertext.Thousands(next.Rows.In),
 		usertext.Thousands(next.Lag()))
@@ -216,7 +218,7 @@ func drawRebuild(w io.Writer, q *client.Query) {
 	}
 }
 
-func drawQuery(w io.Writer, q *client.Query) error {
+func printQuery(w io.Writer, q *client.Query) error {
 	fmt.Fprintf(w, "%s is %s\n", q.Name, q.State)
 	if q.Error != nil {
 		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(fmt.Sprint(q.Error)))
@@ -231,12 +233,12 @@ func drawQuery(w io.Writer, q *client.Query) error {
 		fmt.Fprintf(w, "catching up: all %s records read; it is writing the rows\n", usertext.Thousands(c.Records))
 	}
 	if q.Rebuild != nil {
-		drawRebuild(w, q)
+		printRebuild(w, q)
 	}
 	for _, warning := range q.Warnings {
 		fmt.Fprintf(w, "warning: %s\n", howto.Commands(warning))
 	}
-	fmt.Fprintf(w, "rows: %s\nstate: %s\n", counted(q.Rows), stateText(q))
+	fmt.Fprintf(w, "rows: %s\nstate: %s\n", formatRowCounts(q.Rows), stateText(q))
 	for _, j := range q.Joins {
 		fmt.Fprintln(w, unmatchedText(j))
 	}
@@ -293,7 +295,7 @@ func unmatchedText(j client.Join) string {
 	return text
 }
 
-// sourceNames returns, for each partition that a query reads, its topic or the query whose results it has.
+// sourceNames returns the name of the topic or query behind each partition that q reads.
 func sourceNames(q *client.Query) []string {
 	var status struct{ Partitions []struct{ Query string } }
 	_ = json.Unmarshal(q.JSON(), &status) // q has been decoded from it
@@ -309,8 +311,8 @@ func sourceNames(q *client.Query) []string {
 	return names
 }
 
-// counted describes the row counts of a query in words.
-func counted(r client.RowCounts) string {
+// formatRowCounts describes the row counts of a query in words.
+func formatRowCounts(r client.RowCounts) string {
 	text := fmt.Sprintf("%s in = %s used + %s filtered + %s late + %s dead-lettered; %s out", usertext.Thousands(r.In),
 		usertext.Thousands(r.Used), usertext.Thousands(r.Filtered), usertext.Thousands(r.Late), usertext.Thousands(r.Dead),
 		usertext.Thousands(r.Out))
@@ -464,8 +466,9 @@ func sendSpec(ctx context.Context, s *cli.Session, q client.Queries, name string
 	})
 }
 
-// editQuerySpec is editSpec for the text that the author of a query has written, or else for its stored spec. The
-// server would keep added indentation as the query's text, so an unchanged spec is sent as it is stored.
+// editQuerySpec opens the spec of a query in an editor: written, which is the author's own text, or else the stored
+// spec with indentation. If the latter is not changed, it is sent as stored, because the server would keep the
+// indentation as the query's text.
 func editQuerySpec(
 	ctx context.Context, s *cli.Session, name, written string, stored []byte, send func([]byte, error) error,
 ) error {

@@ -104,13 +104,14 @@ func noteSkipped(s *cli.Session, rows int64) {
 	}
 }
 
-// noteNoRows prints why a query has no next row, and what helps.
+// noteNoRows prints why a query has no new rows, with advice.
 func noteNoRows(s *cli.Session, why client.Wait) {
 	fmt.Fprintf(s.Err, "leat: no new rows: %s\n  %s\n", output.Printable(howto.Commands(why.Message)),
 		output.Printable(howto.Commands(why.Advice)))
 }
 
-// noteOnTable says what a printed table of results does not show. It says nothing if the status cannot be read.
+// noteOnTable warns if the printed results are changes, or include rows from before a rebuild. It prints nothing if the
+// status cannot be read.
 func (r rowRange) noteOnTable(ctx context.Context, s *cli.Session, queries client.Queries, query string) {
 	status, err := queries.Get(ctx, query)
 	if err != nil {
@@ -123,7 +124,7 @@ func (r rowRange) noteOnTable(ctx context.Context, s *cli.Session, queries clien
 	}
 }
 
-// noteRebuild says that results begin with rows from before a rebuild.
+// noteRebuild warns if the range begins with rows from before the last rebuild.
 func (r rowRange) noteRebuild(s *cli.Session, status *client.Query) {
 	if r.offset < status.ResultsFrom {
 		fmt.Fprintf(s.Err, "leat: the rows before offset %d are from before the last rebuild; "+
@@ -143,7 +144,7 @@ func (r rowRange) printOpen(ctx context.Context, s *cli.Session, queries client.
 		if open.Truncated {
 			defer fmt.Fprintf(s.Err, "leat: these are the first %s of the open windows\n", output.Plural(len(open.Rows), "row"))
 		}
-		g, _ := drawRows(open.Rows)
+		g, _ := resultTable(open.Rows)
 		return g.Write(w)
 	})
 }
@@ -175,7 +176,7 @@ current rows, use "leat query view".`,
 				return r.printOpen(cmd.Context(), s, c.Queries(), args[0])
 			}
 			if !follow && to == "" {
-				return r.print(cmd.Context(), s, c.Queries(), args[0], client.Results, drawRows)
+				return r.print(cmd.Context(), s, c.Queries(), args[0], client.Results, resultTable)
 			}
 			if !r.given {
 				r.limit = 0
@@ -200,14 +201,14 @@ current rows, use "leat query view".`,
 	return c
 }
 
-func drawRows(rows []json.RawMessage) (*output.Table, error) {
+func resultTable(rows []json.RawMessage) (*output.Table, error) {
 	g := output.RowTable(rows)
-	timeColumns(g)
+	formatWindowBounds(g)
 	return g, nil
 }
 
-// timeColumns formats the columns window_start and window_end as times.
-func timeColumns(g *output.Table) {
+// formatWindowBounds formats the columns window_start and window_end as times.
+func formatWindowBounds(g *output.Table) {
 	for i, name := range g.Header {
 		if name != "window_start" && name != "window_end" {
 			continue
@@ -223,14 +224,14 @@ func timeColumns(g *output.Table) {
 
 func newQueryLate(s *cli.Session) *cobra.Command {
 	return newRowCommand(s, "late NAME", client.Late, "Print the rows that came too late for their window",
-		"  leat query late delays_by_schedule --limit 5", drawLate)
+		"  leat query late delays_by_schedule --limit 5", lateTable)
 }
 
-// dropped is a late row or a dead letter of a query.
-type dropped = logs.Reject
+// reject is a late row or a dead letter of a query.
+type reject = logs.Reject
 
-func readDropped(rows []json.RawMessage) ([]dropped, error) {
-	records := make([]dropped, len(rows))
+func decodeRejects(rows []json.RawMessage) ([]reject, error) {
+	records := make([]reject, len(rows))
 	for i, row := range rows {
 		if err := cli.DecodeResponse(row, &records[i]); err != nil {
 			return nil, err
@@ -239,12 +240,12 @@ func readDropped(rows []json.RawMessage) ([]dropped, error) {
 	return records, nil
 }
 
-// drawDropped returns a table with the origin of each row, the given columns and the value. It has a column for the
+// rejectTable returns a table with the origin of each row, the given columns and the value. It has a column for the
 // stage only if a row has one.
-func drawDropped(rows []json.RawMessage, header []string, cells func(*dropped) []any) (*output.Table, error) {
-	records, err := readDropped(rows)
+func rejectTable(rows []json.RawMessage, header []string, cells func(*reject) []any) (*output.Table, error) {
+	records, err := decodeRejects(rows)
 	origin := []string{"TOPIC", "PARTITION", "OFFSET"}
-	if slices.ContainsFunc(records, func(l dropped) bool { return l.Stage != "" }) {
+	if slices.ContainsFunc(records, func(l reject) bool { return l.Stage != "" }) {
 		origin = append(origin, "STAGE")
 	}
 	g := &output.Table{Header: slices.Concat(origin, header, []string{"VALUE"})}
@@ -253,30 +254,30 @@ func drawDropped(rows []json.RawMessage, header []string, cells func(*dropped) [
 		if l.Stage != "" {
 			from[3] = l.Stage
 		}
-		g.Add(slices.Concat(from[:len(origin)], cells(&l), []any{clip(l.Value)})...)
+		g.Add(slices.Concat(from[:len(origin)], cells(&l), []any{truncate(l.Value)})...)
 	}
 	return g, err
 }
 
-func drawLate(rows []json.RawMessage) (*output.Table, error) {
-	return drawDropped(rows, []string{"EVENT TIME", "WATERMARK", "WINDOW START", "WINDOW END"}, func(l *dropped) []any {
+func lateTable(rows []json.RawMessage) (*output.Table, error) {
+	return rejectTable(rows, []string{"EVENT TIME", "WATERMARK", "WINDOW START", "WINDOW END"}, func(l *reject) []any {
 		return []any{output.Time(l.EventTime), output.Time(l.Watermark), output.Time(l.WindowStart), output.Time(l.WindowEnd)}
 	})
 }
 
 func newQueryDead(s *cli.Session) *cobra.Command {
 	return newRowCommand(s, "dead-letters NAME", client.DeadLetters,
-		"Print the rows that a query could not process, with the reasons", "  leat query dead-letters delays_by_day", drawDead)
+		"Print the rows that a query could not process, with the reasons", "  leat query dead-letters delays_by_day", deadLetterTable)
 }
 
-func drawDead(rows []json.RawMessage) (*output.Table, error) {
-	return drawDropped(rows, []string{"OPERATOR", "REASON"}, func(l *dropped) []any {
+func deadLetterTable(rows []json.RawMessage) (*output.Table, error) {
+	return rejectTable(rows, []string{"OPERATOR", "REASON"}, func(l *reject) []any {
 		return []any{l.Operator, l.Reason}
 	})
 }
 
-// clip shortens a record so that it fits into a table.
-func clip(value []byte) string {
+// truncate shortens a record so that it fits into a table.
+func truncate(value []byte) string {
 	const most = 60
 	if runes := []rune(string(value[:min(len(value), 4*most)])); len(runes) > most {
 		return string(runes[:most]) + "…"
@@ -300,12 +301,12 @@ func (r rowRange) follow(ctx context.Context, s *cli.Session, queries client.Que
 		}
 	})
 	rows.OnWarning(func(text string) { s.Warn(text) })
-	var silent cli.Outage
+	var outage cli.Outage
 	printer := &rowPrinter{w: s.Out}
 	for {
 		row, err := rows.Next()
 		noteSkipped(s, row.Skipped)
-		if silent.Retry(ctx, err) {
+		if outage.Retry(ctx, err) {
 			continue
 		}
 		switch {
@@ -324,7 +325,8 @@ func (r rowRange) follow(ctx context.Context, s *cli.Session, queries client.Que
 	}
 }
 
-// rowPrinter prints rows without knowing the later ones. Its columns become wider when a value does not fit.
+// rowPrinter prints a stream of rows as a table. It does not know the later rows, so a column is widened when a value
+// does not fit.
 type rowPrinter struct {
 	w         io.Writer
 	header    []string
@@ -333,7 +335,7 @@ type rowPrinter struct {
 	heldBytes int
 }
 
-// The rows that are held to be aligned with each other are printed when they reach one of these limits.
+// The buffered rows of a rowPrinter are printed when they reach one of these limits.
 const (
 	maxHeldLines = 1000
 	maxHeldBytes = 64 << 10
@@ -342,10 +344,10 @@ const (
 // print prints a row at once.
 func (p *rowPrinter) print(row json.RawMessage) error { return errors.Join(p.add(row), p.flush()) }
 
-// add holds a row until the next flush, so that its columns are also wide enough for the rows that follow it.
+// add buffers a row until the next flush, so that the buffered rows are aligned with each other.
 func (p *rowPrinter) add(row json.RawMessage) error {
 	g := output.RowTable([]json.RawMessage{slices.Clone(row)})
-	timeColumns(g)
+	formatWindowBounds(g)
 	newHeader := !slices.Equal(g.Header, p.header)
 	if newHeader || len(p.held) >= maxHeldLines || p.heldBytes+len(row) > maxHeldBytes {
 		if err := p.flush(); err != nil {
@@ -370,7 +372,7 @@ func (p *rowPrinter) hold(cells []string) {
 	p.held = append(p.held, line)
 }
 
-// flush prints the lines that are held.
+// flush prints the buffered lines.
 func (p *rowPrinter) flush() error {
 	lines := p.held
 	p.held, p.heldBytes = nil, 0

@@ -10,7 +10,7 @@ import (
 
 func TestDroppedRowsNameTheirStage(t *testing.T) {
 	t.Parallel()
-	for _, draw := range []func([]json.RawMessage) (*output.Table, error){drawLate, drawDead} {
+	for _, draw := range []func([]json.RawMessage) (*output.Table, error){lateTable, deadLetterTable} {
 		for row, want := range map[string]bool{`{"topic":"a","stage":"days"}`: true, `{"topic":"a"}`: false} {
 			table, err := draw([]json.RawMessage{[]byte(`{}`), []byte(row)})
 			if err != nil {

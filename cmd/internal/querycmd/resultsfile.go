@@ -18,7 +18,8 @@ import (
 // pageRows is the number of rows that are asked for at once.
 const pageRows = 1000
 
-// writeTo writes the results that a query has to a file. If they are changes, it marks them.
+// writeTo writes the results of a query to the file name. If they are changes of a table, each row gets its key, offset
+// and operation.
 func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Queries, query, name string) error {
 	status, err := queries.Get(ctx, query)
 	if err != nil {
@@ -57,7 +58,7 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 		output.Line("%s to %s", output.Plural(written, "row"), name))
 }
 
-// each calls put for the results in the range, and moves its offset behind them. It ends at the first page that is not
+// each calls put for each result in the range, and advances r.offset past it. It stops at the first page that is not
 // full, so that it does not follow a busy query for ever.
 func (r *rowRange) each(s *cli.Session, read func(offset int64, limit int) (client.Rows, error),
 	put func(row []byte) error) error {

@@ -159,7 +159,7 @@ func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err
 	began := time.Now()
 	counts, err := r.execute(ctx, s, config)
 	if problems := filerun.Problems(err); problems != nil {
-		return specRefusal(fault.As(err), problems)
+		return specError(fault.As(err), problems)
 	}
 	if f := fault.As(err); f != nil && f.Code == filerun.CodeInvalidInput {
 		return cli.Usagef("%s", f.Message)
@@ -168,7 +168,7 @@ func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err
 		return err
 	}
 	if err == nil {
-		err = unusable(counts, out.dead.first)
+		err = checkUsable(counts, out.dead.first)
 	}
 	var ended error
 	if out.file != nil && (err == nil || out.file.KeepPartial(err)) {
@@ -177,7 +177,7 @@ func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err
 		}
 		out.warnings = append(out.warnings, out.file.Warnings()...)
 	}
-	return errors.Join(out.rows.flush(), ended, out.sumUp(s, counts, time.Since(began)), err)
+	return errors.Join(out.rows.flush(), ended, out.printSummary(s, counts, time.Since(began)), err)
 }
 
 func errTableToFile() error { return cli.Usagef("--to writes a file, -o table the terminal: take one") }
@@ -197,16 +197,16 @@ func (r fileRun) execute(ctx context.Context, s *cli.Session, config filerun.Con
 	return counts, err
 }
 
-// unusable returns an error if a run has read no records, or has no results because all records, or rows of groups or
-// joins, became dead letters.
-func unusable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
+// checkUsable returns an error if a run has read no records, or if it has no results because everything became a dead
+// letter. dead has the first dead letters.
+func checkUsable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
 	switch {
 	case counts.In == 0:
 		return &cli.Error{Exit: cli.ExitFailure, Code: "no_records", Text: "the input has no records"}
 	case counts.AllDead() == 0 || len(dead) == 0:
 		return nil
 	}
-	var first dropped
+	var first reject
 	if err := cli.DecodeResponse(dead[0], &first); err != nil {
 		return err
 	}
@@ -266,8 +266,7 @@ func (r fileRun) config(s *cli.Session) (filerun.Config, error) {
 	return c, err
 }
 
-// wrapSQL returns the spec for a text that is an SQL statement, and any other text as it is. The lines keep their
-// numbers.
+// wrapSQL wraps an SQL statement in a spec, keeping its line numbers. It returns any other text unchanged.
 func wrapSQL(text []byte) []byte {
 	if !spec.IsSQL(string(text)) {
 		return text
@@ -287,7 +286,8 @@ func opener(s *cli.Session, name string) func() (io.ReadCloser, error) {
 	}
 }
 
-// checkPipes returns an error if a file that can be read only once is named twice. path returns the path of a file.
+// checkPipes returns an error if the standard input or a named pipe is in files twice, because it can be read only
+// once. path expands the name of a file.
 func checkPipes(files []string, path func(string) string) error {
 	for i, file := range files {
 		what := "the standard input"
@@ -323,8 +323,8 @@ func readTime(flag, text string) (int64, error) {
 	return ms, nil
 }
 
-// specRefusal converts the problems of a spec to the same error that a server would return.
-func specRefusal(f *fault.Error, problems []spec.Problem) error {
+// specError converts the problems of a spec to the same error that a server would return.
+func specError(f *fault.Error, problems []spec.Problem) error {
 	status := http.StatusBadRequest
 	if f.Kind == fault.NotFound {
 		status = http.StatusNotFound
@@ -389,23 +389,23 @@ func (w *rowWriter) flush() error {
 type runOutput struct {
 	rows       *rowWriter
 	file       *rowfile.File // used instead of rows if not nil
-	late, dead droppedRows
+	late, dead rejectLog
 	warnings   spec.Warnings
 	onNode     bool // only the first dead letters are available
 }
 
 func (o *runOutput) close() error { return errors.Join(o.late.file.close(), o.dead.file.close()) }
 
-// droppedRows keeps the first late rows or dead letters, and writes all of them to a file if one is given.
-type droppedRows struct {
+// rejectLog keeps the first late rows or dead letters, and writes all of them to a file if one is given.
+type rejectLog struct {
 	first []json.RawMessage
-	file  *droppedFile
+	file  *rejectFile
 }
 
-const keptDropped = 5
+const maxRejectsShown = 5
 
-func (k *droppedRows) add(row []byte) error {
-	if len(k.first) < keptDropped {
+func (k *rejectLog) add(row []byte) error {
+	if len(k.first) < maxRejectsShown {
 		k.first = append(k.first, append(json.RawMessage(nil), row...))
 	}
 	if k.file == nil {
@@ -415,13 +415,13 @@ func (k *droppedRows) add(row []byte) error {
 	return errors.Join(err, k.file.w.WriteByte('\n'))
 }
 
-type droppedFile struct {
+type rejectFile struct {
 	file *os.File
 	w    *bufio.Writer
 }
 
 // createFile creates the file of --late or --dead-letters. It returns nil if name is "".
-func createFile(name string) (*droppedFile, error) {
+func createFile(name string) (*rejectFile, error) {
 	if name == "" {
 		return nil, nil
 	}
@@ -429,18 +429,18 @@ func createFile(name string) (*droppedFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &droppedFile{f, bufio.NewWriter(f)}, nil
+	return &rejectFile{f, bufio.NewWriter(f)}, nil
 }
 
-func (f *droppedFile) close() error {
+func (f *rejectFile) close() error {
 	if f == nil {
 		return nil
 	}
 	return errors.Join(f.w.Flush(), f.file.Close())
 }
 
-// sumUp prints the summary after the rows: counters, warnings, and the first late rows and dead letters.
-func (o *runOutput) sumUp(s *cli.Session, counts checkpoint.RowCounts, took time.Duration) error {
+// printSummary prints the summary after the rows: counters, warnings, and the first late rows and dead letters.
+func (o *runOutput) printSummary(s *cli.Session, counts checkpoint.RowCounts, took time.Duration) error {
 	if s.Format != output.FormatTable {
 		body, err := json.Marshal(struct {
 			Rows      checkpoint.RowCounts `json:"rows"`
@@ -454,14 +454,14 @@ func (o *runOutput) sumUp(s *cli.Session, counts checkpoint.RowCounts, took time
 	}
 	s.Warn(o.warnings...)
 	for _, part := range []struct {
-		kept  *droppedRows
+		kept  *rejectLog
 		title string
 		all   int64
 		flag  string
 		draw  func([]json.RawMessage) (*output.Table, error)
 	}{
-		{&o.late, "late rows", counts.Late, "--late", drawLate},
-		{&o.dead, "dead letters", counts.DeadLettered + counts.FailedPanes, "--dead-letters", drawDead},
+		{&o.late, "late rows", counts.Late, "--late", lateTable},
+		{&o.dead, "dead letters", counts.DeadLettered + counts.FailedPanes, "--dead-letters", deadLetterTable},
 	} {
 		if len(part.kept.first) == 0 {
 			continue
@@ -483,7 +483,7 @@ func (o *runOutput) sumUp(s *cli.Session, counts checkpoint.RowCounts, took time
 			return err
 		}
 	}
-	_, err := fmt.Fprintf(s.Err, "%s in %s\n", counted(client.RowCounts{
+	_, err := fmt.Fprintf(s.Err, "%s in %s\n", formatRowCounts(client.RowCounts{
 		In: counts.In, Used: counts.Used, Filtered: counts.Filtered, Late: counts.Late, Dead: counts.DeadLettered,
 		Out: counts.Out, FailedPanes: counts.FailedPanes,
 	}), took.Round(time.Millisecond))

@@ -71,15 +71,15 @@ func (r nodeRun) run(cmd *cobra.Command, s *cli.Session) error {
 		return err
 	}
 	counts := engineCounts(result.Counts)
-	if counts.In > 0 { // an empty topic is no mistake, unlike an empty file
-		err = unusable(counts, result.DeadLetters)
+	if counts.In > 0 { // an empty topic is not an error, unlike an empty file
+		err = checkUsable(counts, result.DeadLetters)
 	}
 	if err == nil {
 		err = r.write(cmd.Context(), s, result.Rows)
 	}
 	out := runOutput{warnings: result.Warnings, onNode: true}
-	out.dead.first = result.DeadLetters[:min(len(result.DeadLetters), keptDropped)]
-	return errors.Join(out.sumUp(s, counts, time.Since(began)), err)
+	out.dead.first = result.DeadLetters[:min(len(result.DeadLetters), maxRejectsShown)]
+	return errors.Join(out.printSummary(s, counts, time.Since(began)), err)
 }
 
 func (r nodeRun) write(ctx context.Context, s *cli.Session, results []json.RawMessage) error {

@@ -8,7 +8,7 @@ import (
 	"leat/client"
 )
 
-// What show says about sinks.
+// TestShowSinks checks the lines of "leat query show" about sinks and a failed rebuild.
 func TestShowSinks(t *testing.T) {
 	t.Parallel()
 	var q client.Query
@@ -17,7 +17,7 @@ func TestShowSinks(t *testing.T) {
 		t.Fatal(err)
 	}
 	var b strings.Builder
-	if err := drawQuery(&b, &q); err != nil {
+	if err := printQuery(&b, &q); err != nil {
 		t.Fatal(err)
 	}
 	if want := "q is running\na new spec is failed: 5,000 rows read, 1,007 records left\n  because of: no\nwarning: one\nwarning: two\nrows: "; !strings.HasPrefix(b.String(), want) {

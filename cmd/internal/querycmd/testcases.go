@@ -85,7 +85,7 @@ review the changes before you commit them.`,
 	return c
 }
 
-// sharedInputs returns the files of --input and --kv, by the names that they have among the inputs of a case.
+// sharedInputs returns the files of --input and --kv, keyed as in the file inputs.json.
 func sharedInputs(s *cli.Session, inputs, namespaces []string) (map[string]string, error) {
 	files := map[string]string{}
 	for i, text := range slices.Concat(inputs, namespaces) {

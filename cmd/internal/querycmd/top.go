@@ -36,9 +36,9 @@ The display refreshes until you press Ctrl-C.`,
 			if every < 100*time.Millisecond {
 				return cli.Usagef("--every has to be at least 100ms")
 			}
-			t := &top{Session: s, look: func(ctx context.Context) (view, error) { return lookAtQueries(ctx, c.Queries()) }}
+			t := &top{Session: s, poll: func(ctx context.Context) (sample, error) { return pollQueries(ctx, c.Queries()) }}
 			if len(args) == 1 {
-				t.look = func(ctx context.Context) (view, error) { return lookAtSteps(ctx, c.Queries(), args[0]) }
+				t.poll = func(ctx context.Context) (sample, error) { return pollSteps(ctx, c.Queries(), args[0]) }
 			}
 			if once || s.Format != output.FormatTable || !output.IsTerminal(s.Out) {
 				return t.once(cmd.Context())
@@ -51,21 +51,21 @@ The display refreshes until you press Ctrl-C.`,
 	return c
 }
 
-// view is the data that the command shows. Each poll creates a new view.
-type view interface {
-	// since computes the rates since an earlier view.
-	since(earlier view, seconds float64)
+// sample is the result of one poll of "leat query top".
+type sample interface {
+	// computeRates computes the rates since an earlier view.
+	computeRates(earlier sample, seconds float64)
 	// table returns the rows, and lines of text below them.
 	table() (*output.Table, []string)
 }
 
 type top struct {
 	*cli.Session
-	look func(context.Context) (view, error)
+	poll func(context.Context) (sample, error)
 }
 
 func (t *top) once(ctx context.Context) error {
-	first, err := t.look(ctx)
+	first, err := t.poll(ctx)
 	if err != nil {
 		return err
 	}
@@ -73,13 +73,13 @@ func (t *top) once(ctx context.Context) error {
 	if err := tick.Sleep(ctx, time.Second); err != nil {
 		return err
 	}
-	now, err := t.look(ctx)
+	now, err := t.poll(ctx)
 	if err != nil {
 		return err
 	}
-	now.since(first, time.Since(began).Seconds())
+	now.computeRates(first, time.Since(began).Seconds())
 	return t.Print(now, func(w io.Writer) error {
-		_, err := io.WriteString(w, viewText(now))
+		_, err := io.WriteString(w, sampleText(now))
 		return err
 	})
 }
@@ -87,32 +87,32 @@ func (t *top) once(ctx context.Context) error {
 // live polls the server and updates the screen until ctx ends. If a poll fails, live shows the error and tries again.
 func (t *top) live(ctx context.Context, every time.Duration) error {
 	t.Endless = true
-	earlier, err := t.look(ctx)
+	earlier, err := t.poll(ctx)
 	if err != nil {
 		return err
 	}
 	screen := output.Screen{W: t.Out, Size: terminalSize}
 	defer screen.Close()
-	began, shown, trouble := time.Now(), viewText(earlier), ""
+	began, shown, failure := time.Now(), sampleText(earlier), ""
 	for pause := time.Second; ; pause = every { // show the first rates after one second
-		if err := screen.Draw(trouble + shown + "\nCtrl+C ends\n"); err != nil {
+		if err := screen.Draw(failure + shown + "\nCtrl+C ends\n"); err != nil {
 			return fmt.Errorf("write to the terminal: %w", err)
 		}
 		if tick.Sleep(ctx, pause) != nil {
 			return nil
 		}
-		now, err := t.look(ctx)
+		now, err := t.poll(ctx)
 		if ctx.Err() != nil {
 			return nil
 		}
-		trouble = ""
+		failure = ""
 		if err != nil {
-			trouble = fmt.Sprintf("%s: %v\n\n", time.Now().Format(time.TimeOnly), err)
+			failure = fmt.Sprintf("%s: %v\n\n", time.Now().Format(time.TimeOnly), err)
 			continue
 		}
 		at := time.Now()
-		now.since(earlier, at.Sub(began).Seconds())
-		earlier, began, shown = now, at, viewText(now)
+		now.computeRates(earlier, at.Sub(began).Seconds())
+		earlier, began, shown = now, at, sampleText(now)
 	}
 }
 
@@ -124,10 +124,10 @@ func terminalSize() (width, height int) {
 	return width, height
 }
 
-func viewText(v view) string {
+func sampleText(v sample) string {
 	var b strings.Builder
 	table, below := v.table()
-	_ = table.Write(&b) // a Builder takes everything
+	_ = table.Write(&b) // a Builder never fails
 	if len(below) > 0 {
 		b.WriteByte('\n')
 	}
@@ -157,14 +157,14 @@ type queryRates struct {
 	misses int64
 }
 
-type allQueries struct {
+type queriesSample struct {
 	OK      bool         `json:"ok"`
 	Queries []queryRates `json:"queries"`
 }
 
-func lookAtQueries(ctx context.Context, queries client.Queries) (view, error) {
+func pollQueries(ctx context.Context, queries client.Queries) (sample, error) {
 	list, err := queries.List(ctx)
-	all := &allQueries{OK: true, Queries: []queryRates{}}
+	all := &queriesSample{OK: true, Queries: []queryRates{}}
 	for i := range list.Queries {
 		q := &list.Queries[i]
 		all.Queries = append(all.Queries, queryRates{
@@ -182,9 +182,9 @@ func perSecond(now, earlier int64, seconds float64) float64 {
 	return float64(int64(10*float64(max(0, now-earlier))/seconds+0.5)) / 10
 }
 
-func (a *allQueries) since(earlier view, seconds float64) {
+func (a *queriesSample) computeRates(earlier sample, seconds float64) {
 	before := map[string]queryRates{}
-	for _, q := range earlier.(*allQueries).Queries {
+	for _, q := range earlier.(*queriesSample).Queries {
 		before[q.Name] = q
 	}
 	for i := range a.Queries {
@@ -196,15 +196,15 @@ func (a *allQueries) since(earlier view, seconds float64) {
 	}
 }
 
-func (a *allQueries) table() (*output.Table, []string) {
+func (a *queriesSample) table() (*output.Table, []string) {
 	g := &output.Table{
 		Header: []string{"QUERY", "STATE", "IN/S", "OUT/S", "LAG", "BEHIND", "BUSY", "MEMORY", "DISK", "MISSES/S", "ERRORS"},
 		Right:  map[int]bool{2: true, 3: true, 4: true, 5: true, 6: true, 7: true, 8: true, 9: true, 10: true},
 	}
 	var below []string
 	for _, q := range a.Queries {
-		g.Add(q.Name, q.State, rateText(q.In), rateText(q.Out), usertext.Thousands(q.Lag), behindText(q.LagMs),
-			percent(&q.Busy), usertext.Size(q.Memory), usertext.Size(q.Disk), rateText(q.Misses), usertext.Thousands(q.Errors))
+		g.Add(q.Name, q.State, formatRate(q.In), formatRate(q.Out), usertext.Thousands(q.Lag), formatAge(q.LagMs),
+			percent(&q.Busy), usertext.Size(q.Memory), usertext.Size(q.Disk), formatRate(q.Misses), usertext.Thousands(q.Errors))
 		if q.Error != nil {
 			below = append(below, howto.Commands(fmt.Sprintf("%s: %v", q.Name, q.Error)))
 		}
@@ -219,24 +219,24 @@ type stepRates struct {
 	Out float64 `json:"rows_out_per_second"`
 }
 
-type allSteps struct {
+type stepsSample struct {
 	OK    bool        `json:"ok"`
 	Name  string      `json:"name"`
 	Steps []stepRates `json:"nodes"`
 }
 
-func lookAtSteps(ctx context.Context, queries client.Queries, name string) (view, error) {
+func pollSteps(ctx context.Context, queries client.Queries, name string) (sample, error) {
 	steps, err := queries.Steps(ctx, name)
-	all := &allSteps{OK: true, Name: name}
+	all := &stepsSample{OK: true, Name: name}
 	for _, step := range steps {
 		all.Steps = append(all.Steps, stepRates{Step: step})
 	}
 	return all, err
 }
 
-func (a *allSteps) since(earlier view, seconds float64) {
+func (a *stepsSample) computeRates(earlier sample, seconds float64) {
 	before := map[string]client.Step{}
-	for _, step := range earlier.(*allSteps).Steps {
+	for _, step := range earlier.(*stepsSample).Steps {
 		before[step.ID] = step.Step
 	}
 	for i := range a.Steps {
@@ -247,7 +247,7 @@ func (a *allSteps) since(earlier view, seconds float64) {
 	}
 }
 
-func (a *allSteps) table() (*output.Table, []string) {
+func (a *stepsSample) table() (*output.Table, []string) {
 	g := &output.Table{Header: []string{"STEP", "IN/S", "OUT/S", "ROWS IN", "ROWS OUT", "BUSY", "STATE", "WATERMARK", ""},
 		Right: map[int]bool{1: true, 2: true, 3: true, 4: true, 5: true, 6: true}}
 	for _, step := range a.Steps {
@@ -255,22 +255,22 @@ func (a *allSteps) table() (*output.Table, []string) {
 		if step.Watermark != nil {
 			watermark = output.Time(*step.Watermark)
 		}
-		g.Add(step.ID, rateText(step.In), rateText(step.Out), usertext.Thousands(step.RowsIn),
+		g.Add(step.ID, formatRate(step.In), formatRate(step.Out), usertext.Thousands(step.RowsIn),
 			usertext.Thousands(step.RowsOut), percent(step.Busy), usertext.Size(step.StateBytes), watermark,
-			clip([]byte(step.Text)))
+			truncate([]byte(step.Text)))
 	}
 	return g, nil
 }
 
-func rateText(perSecond float64) string {
+func formatRate(perSecond float64) string {
 	if perSecond > 0 && perSecond < 10 {
 		return fmt.Sprintf("%.1f", perSecond)
 	}
 	return usertext.Thousands(int64(perSecond + 0.5))
 }
 
-// behindText formats an age in the largest unit in which it has at least two digits.
-func behindText(ms int64) string {
+// formatAge formats an age in the largest unit in which it is at least 2, or in seconds or milliseconds.
+func formatAge(ms int64) string {
 	age := time.Duration(ms) * time.Millisecond
 	switch {
 	case age < time.Second:

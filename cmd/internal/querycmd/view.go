@@ -100,13 +100,13 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 	}
 	found, err := queries.View(ctx, name, f.keys, f.order.WindowStart)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == "invalid_parameter" && f.keys == nil {
-		f.order.Limit = defaultViewRows // the node lists the rows of a query with windows only if it is asked to
+		f.order.Limit = defaultViewRows // without a limit, the node does not list the rows of a windowed query
 		return f.printPage(ctx, s, queries, name)
 	}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
 		found.Stale, found.Warnings = refused.Stale, refused.Warnings
 	}
-	if err != nil || s.Format == output.FormatTable { // JSON has them as a member
+	if err != nil || s.Format == output.FormatTable { // otherwise the document includes the warnings
 		s.Warn(found.Warnings...)
 	}
 	warnIfStale(s, found.Stale)
@@ -114,14 +114,14 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 		if found.Row == nil {
 			return f.drawPage(ctx, s, queries, name, w, found.Rows, found.Next)
 		}
-		return drawView(w, []json.RawMessage{found.Row}, "")
+		return printViewRows(w, []json.RawMessage{found.Row}, "")
 	})
 }
 
 const defaultViewRows = 100
 
-// warnIfStale says on standard error how old the rows are, and why. stale may be nil. It leaves outages to
-// reportOutage.
+// warnIfStale warns how old the rows are, and why. stale may be nil. It ignores outages, which the session's client
+// reports.
 func warnIfStale(s *cli.Session, stale *client.Stale) {
 	if stale != nil && !stale.IsOutage() {
 		s.Warn(output.Printable(stale.String()))
@@ -134,7 +134,7 @@ func (f *viewFlags) writeTo(ctx context.Context, s *cli.Session, queries client.
 	if err != nil {
 		return err
 	}
-	if row != nil { // a view has no withdrawals; a member of that name in the rows themselves is still found
+	if row != nil { // a view has no withdrawn rows; a user's own field of that name is still written
 		row.Fields = slices.DeleteFunc(row.Fields, func(f codecs.TypeField) bool {
 			return f.Name == operators.WithdrawnMember
 		})
@@ -169,7 +169,7 @@ func (f *viewFlags) printPage(ctx context.Context, s *cli.Session, queries clien
 func (f *viewFlags) drawPage(ctx context.Context, s *cli.Session, queries client.Queries, name string, w io.Writer,
 	rows []json.RawMessage, next string) error {
 	if len(rows) > 0 || next != "" || !f.selectsAll() {
-		return drawView(w, rows, next)
+		return printViewRows(w, rows, next)
 	}
 	noteEmptyView(ctx, s, queries, name)
 	return nil
@@ -189,9 +189,9 @@ func noteEmptyView(ctx context.Context, s *cli.Session, queries client.Queries, 
 	}
 }
 
-// drawView prints rows of a view, and how to get the next page.
-func drawView(w io.Writer, rows []json.RawMessage, next string) error {
-	g, err := drawRows(rows)
+// printViewRows prints rows of a view, and how to get the next page.
+func printViewRows(w io.Writer, rows []json.RawMessage, next string) error {
+	g, err := resultTable(rows)
 	if err != nil {
 		return fmt.Errorf("draw the rows: %w", err)
 	}
@@ -210,7 +210,7 @@ func (f *viewFlags) printChanges(ctx context.Context, s *cli.Session, queries cl
 		return err
 	}
 	defer changes.Close()
-	var silent cli.Outage
+	var outage cli.Outage
 	var stale *client.Stale // of the last change with an offset
 	printer := &rowPrinter{w: s.Out}
 	for {
@@ -225,7 +225,7 @@ func (f *viewFlags) printChanges(ctx context.Context, s *cli.Session, queries cl
 			stale = change.Stale
 		}
 		switch {
-		case silent.Retry(ctx, err):
+		case outage.Retry(ctx, err):
 			continue
 		case err != nil:
 		case s.Format != output.FormatTable:

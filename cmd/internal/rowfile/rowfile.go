@@ -41,7 +41,7 @@ func New(s *cli.Session, name string) *File { return &File{name: name, options: 
 
 // Create creates the temporary file, whose rows are encoded by the writer that newWriter returns.
 func (f *File) Create(newWriter func(*os.File) (rows.Writer, error)) (err error) {
-	if err = f.create(); err == nil {
+	if err = f.openTemp(); err == nil {
 		f.out, err = newWriter(f.file)
 	}
 	return err
@@ -50,7 +50,7 @@ func (f *File) Create(newWriter func(*os.File) (rows.Writer, error)) (err error)
 // CloseWriter releases the encoder of a file that will not be committed.
 func (f *File) CloseWriter() error { return f.out.Close() }
 
-func (f *File) create() (err error) {
+func (f *File) openTemp() (err error) {
 	if objectstore.IsURL(f.name) {
 		if f.store, f.object, err = objectstore.Beside(f.name, f.options(f.name)); err != nil {
 			return cli.Usagef("%v", err)
@@ -59,11 +59,11 @@ func (f *File) create() (err error) {
 		return err
 	}
 	name := filepath.Join(filepath.Dir(f.name), ".leat-"+rand.Text())
-	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // less the umask, as others write files
+	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // the umask applies
 	return err
 }
 
-// Add adds a row, or returns the reason why the file cannot store it.
+// Add appends a row, or returns the reason why the file's format cannot store it.
 func (f *File) Add(row []byte) (reason string, err error) {
 	if reason, err = f.out.Add(row); reason == "" && err == nil {
 		f.Written++
@@ -71,7 +71,7 @@ func (f *File) Add(row []byte) (reason string, err error) {
 	return reason, err
 }
 
-// Commit completes the file and renames it to its final name, or uploads it.
+// Commit completes the file, and renames it to its final name or uploads it.
 func (f *File) Commit(ctx context.Context) error {
 	if err := errors.Join(f.out.Close(), f.file.Close()); err != nil {
 		return fmt.Errorf("write %s: %w", f.name, err)
@@ -90,9 +90,9 @@ func (f *File) Commit(ctx context.Context) error {
 	})
 }
 
-// KeepPartial reports whether the file is to be completed although the command ends with err: after an interrupt, if it
-// has rows. A part never replaces a file that exists, so the name may change, as from rows.csv to rows.partial.csv.
-// A part is not uploaded.
+// KeepPartial reports whether the file should be committed although the command has failed with err. That is so after
+// an interrupt, if the file is local and has rows. A partial file never replaces an existing one, so KeepPartial may
+// change the name, as from rows.csv to rows.partial.csv.
 func (f *File) KeepPartial(err error) bool {
 	if !errors.Is(err, context.Canceled) || f.Written == 0 || f.store != nil {
 		return false
@@ -110,12 +110,12 @@ func (f *File) KeepPartial(err error) bool {
 	}
 }
 
-// Interrupted returns the error of a command that has written only a part of its rows.
+// Interrupted returns the error for a command that has committed a partial file.
 func (f *File) Interrupted() error {
 	return fmt.Errorf("%w: %s has the %s so far", context.Canceled, f.name, output.Plural(f.Written, "row"))
 }
 
-// Discard removes the temporary file if it was not completed.
+// Discard removes the temporary file, unless Commit has renamed it.
 func (f *File) Discard() {
 	if f.file != nil {
 		_ = f.file.Close()
@@ -125,7 +125,7 @@ func (f *File) Discard() {
 
 // CreateForPlan creates the file for the rows of a plan.
 func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
-	if err := f.create(); err != nil {
+	if err := f.openTemp(); err != nil {
 		return err
 	}
 	switch kind := rows.FileKind(f.name); kind {
@@ -144,7 +144,7 @@ func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
 		newFile = formats.NewTypedRowFile
 	}
 	rows, err := newFile(f.file, plan.Name, plan.Row, container.Deflate, rows.SyncMarker())
-	f.out = planSink{rows}
+	f.out = planWriter{rows}
 	if member, ok := errors.AsType[*codecs.MemberError](err); ok {
 		return &cli.Error{Exit: cli.ExitFailure, Code: "invalid_schema", Text: fmt.Sprintf(
 			"the rows cannot be written to %s: %v; convert the value in \"select\", as with string(x), int(x) or float(x)",
@@ -153,10 +153,10 @@ func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
 	return err
 }
 
-// beginAny creates the file for rows that need not have their type, as those of a query that was edited. name is that
-// of the rows in a schema, and row may be nil.
-func (f *File) beginAny(name string, row *codecs.Type) (err error) {
-	if err := f.create(); err != nil {
+// createUntyped creates the file for rows that may not all have the type row, such as those of an edited query. name is
+// the name of the record type in the file's schema. row may be nil.
+func (f *File) createUntyped(name string, row *codecs.Type) (err error) {
+	if err := f.openTemp(); err != nil {
 		return err
 	}
 	switch kind := rows.FileKind(f.name); kind {
@@ -170,12 +170,12 @@ func (f *File) beginAny(name string, row *codecs.Type) (err error) {
 	return err
 }
 
-// Warnings returns what has to be said about a complete file.
+// Warnings returns the warnings about a committed file.
 func (f *File) Warnings() []string {
 	if p, ok := f.out.(*rows.ParquetFile); ok {
 		return p.Warnings()
 	}
-	if p, ok := f.out.(planSink); ok && p.HasRoundedIntegers() {
+	if p, ok := f.out.(planWriter); ok && p.HasRoundedIntegers() {
 		return []string{fmt.Sprintf(`long integers are rounded in %s, because their member may also have fractions; `+
 			`convert it in "select" with int(x) or string(x), or write .parquet or .ndjson`, f.name)}
 	}
@@ -194,13 +194,14 @@ func (f *File) put(row []byte) error {
 	return nil
 }
 
-// TakesDetails reports whether the file can store details, see engine.Output.
+// TakesDetails reports whether the file can store the parts of values that JSON lacks, such as microseconds. See
+// engine.Output.Details.
 func (f *File) TakesDetails() bool {
 	kind := rows.FileKind(f.name)
 	return kind == rows.FileAvro || kind == rows.FileParquet
 }
 
-// PutDetailed is like put for a row that may have details.
+// PutDetailed appends a row that may have details (see TakesDetails). It fails if the file cannot store the row.
 func (f *File) PutDetailed(row []byte) error {
 	if p, ok := f.out.(*rows.ParquetFile); ok {
 		row = p.ResolveDetails(row)
@@ -208,22 +209,23 @@ func (f *File) PutDetailed(row []byte) error {
 	return f.put(row)
 }
 
-// planSink adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.
-type planSink struct{ *formats.RowFile }
+// planWriter adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.
+type planWriter struct{ *formats.RowFile }
 
-func (p planSink) Add(row []byte) (string, error) { return "", p.Append(row) }
+func (p planWriter) Add(row []byte) (string, error) { return "", p.Append(row) }
 
-// ErrExtension is the error for a file of --to whose name does not say how to write it.
+// ErrExtension returns the usage error for a --to whose extension is not that of a known format.
 func ErrExtension() error {
 	return cli.Usagef("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv")
 }
 
-// Write writes the rows that each passes to put to a file. row is their type, and may be nil.
+// Write creates the file with the given name, and returns its number of rows. each has to call put for every row.
+// query names the record type in the file's schema. row is the type of the rows, and may be nil.
 func Write(ctx context.Context, s *cli.Session, name, query string, row *codecs.Type,
 	each func(put func(row []byte) error) error) (written int, _ error) {
 	file := New(s, name)
 	defer file.Discard()
-	if err := file.beginAny(query, row); err != nil {
+	if err := file.createUntyped(query, row); err != nil {
 		return 0, err
 	}
 	ended := each(file.put)

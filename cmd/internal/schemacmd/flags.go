@@ -30,7 +30,7 @@ type schemaFlags struct {
 	kind       string
 	references []string
 	imports    []string
-	folders    string // as in formatFlags
+	folders    string // further folders for imports, separated as in PATH
 }
 
 func (f *schemaFlags) add(c *cobra.Command) {
@@ -152,7 +152,8 @@ func (l *localSchema) check(
 	return result, adviseOnImports(err)
 }
 
-// adviseOnImports explains the error of a node that has tried to parse a form as JSON.
+// adviseOnImports adds advice to the error of an older node, which cannot parse the multipart form that carries
+// imports.
 func adviseOnImports(err error) error {
 	if refusal, ok := errors.AsType[*client.Error](err); !ok || refusal.Status != http.StatusBadRequest {
 		return err

@@ -72,7 +72,7 @@ you get the subject's newest version. -o json and -o yaml also show the schema's
 			if byID {
 				found, err = c.Schemas().ByID(cmd.Context(), uint32(id))
 			} else {
-				found, err = c.Schemas().Version(cmd.Context(), args[0], cmp.Or(second(args), "latest"), deleted)
+				found, err = c.Schemas().Version(cmd.Context(), args[0], cmp.Or(secondArg(args), "latest"), deleted)
 			}
 			return s.PrintResponse(found.JSON(), err, func(w io.Writer) error {
 				if !output.IsTerminal(w) {
@@ -87,8 +87,8 @@ you get the subject's newest version. -o json and -o yaml also show the schema's
 	return c
 }
 
-// second returns the second argument, "" if there is none.
-func second(args []string) string {
+// secondArg returns the second argument, "" if there is none.
+func secondArg(args []string) string {
 	if len(args) < 2 {
 		return ""
 	}
@@ -139,12 +139,12 @@ schema is incompatible, the command prints the reasons and exits with code 4.`,
 			if err != nil {
 				return err
 			}
-			told, err := sent.check(cmd.Context(), c.Schemas(), args[0], version)
-			if err == nil && !told.Compatible {
-				err = &cli.Error{Exit: cli.ExitConflict, Code: "incompatible_schema", Body: told.JSON(),
-					Text: "the schema is not compatible with " + args[0] + "\n  " + strings.Join(told.Messages, "\n  ")}
+			result, err := sent.check(cmd.Context(), c.Schemas(), args[0], version)
+			if err == nil && !result.Compatible {
+				err = &cli.Error{Exit: cli.ExitConflict, Code: "incompatible_schema", Body: result.JSON(),
+					Text: "the schema is not compatible with " + args[0] + "\n  " + strings.Join(result.Messages, "\n  ")}
 			}
-			return s.PrintResponse(told.JSON(), err, output.Line("the schema is compatible with %s", args[0]))
+			return s.PrintResponse(result.JSON(), err, output.Line("the schema is compatible with %s", args[0]))
 		}),
 	}
 	schema.add(c)
@@ -168,7 +168,7 @@ unreadable, unless another subject has the same schema.`,
 			if permanent {
 				how = "deleted for good"
 			}
-			body, err := c.Schemas().Delete(cmd.Context(), args[0], second(args), permanent)
+			body, err := c.Schemas().Delete(cmd.Context(), args[0], secondArg(args), permanent)
 			return s.PrintResponse(body, err, output.Line("%s of %s: %s", how, args[0], strings.Trim(string(body), "[]")))
 		}),
 	}
@@ -195,9 +195,9 @@ FULL_TRANSITIVE. The modes are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT
 				return cli.Usagef("--reset excludes --compatibility and --mode")
 			}
 			ctx := cmd.Context()
-			for _, set := range []struct{ call, member, value string }{{"config", "compatibility", level},
+			for _, set := range []struct{ route, field, value string }{{"config", "compatibility", level},
 				{"mode", "mode", mode}} {
-				if err := configure(ctx, c, client.Path(append([]string{set.call}, args...)...), set.member, set.value, reset,
+				if err := updateSetting(ctx, c, client.Path(append([]string{set.route}, args...)...), set.field, set.value, reset,
 					force); err != nil {
 					return err
 				}
@@ -212,8 +212,9 @@ FULL_TRANSITIVE. The modes are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT
 	return c
 }
 
-// configure sets a setting if value is not "". If reset is true, it removes the setting.
-func configure(ctx context.Context, c *client.Client, path, member, value string, reset, force bool) error {
+// updateSetting sets the field of the setting at path, unless value is "". If reset is true, it removes the setting
+// instead.
+func updateSetting(ctx context.Context, c *client.Client, path, field, value string, reset, force bool) error {
 	if reset {
 		_, err := c.Call(ctx, client.Request{Method: http.MethodDelete, Path: path})
 		if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.NotFound() {
@@ -224,7 +225,7 @@ func configure(ctx context.Context, c *client.Client, path, member, value string
 	if value == "" {
 		return nil
 	}
-	body, err := json.Marshal(map[string]string{member: value})
+	body, err := json.Marshal(map[string]string{field: value})
 	if err != nil {
 		return fmt.Errorf("encode the request: %w", err)
 	}

@@ -27,8 +27,8 @@ func kindFlag(c *cobra.Command, kind *string) {
 	c.Flags().StringVar(kind, "kind", "", "postgres or kafka, if both have a connection of this name")
 }
 
-// connectionKind returns the value of --kind, or else the kind of the node's connection with that name. In doubt it is
-// Postgres. The request that follows reports an unknown name or a refused token.
+// connectionKind returns the value of --kind, or else the kind of the node's connection with that name. If that is
+// unclear, it returns Postgres, and the caller's next request reports an unknown name or a refused token.
 func connectionKind(ctx context.Context, c *client.Client, name, flag string) (string, error) {
 	if flag == postgresKind || flag == kafkaKind {
 		return flag, nil
@@ -90,7 +90,7 @@ func findKafkaTopic(spec client.KafkaSourceSpec, name string) int {
 	})
 }
 
-// parseKafkaStart converts the value of --start to the member "start".
+// parseKafkaStart converts the value of --start to the field "start" of a spec.
 func parseKafkaStart(text string) (json.RawMessage, error) {
 	switch text {
 	case "":
@@ -105,8 +105,8 @@ func parseKafkaStart(text string) (json.RawMessage, error) {
 	return json.Marshal(map[string]int64{"timestamp": at.UnixMilli()})
 }
 
-// drawKafkaTopics writes the topics of a source for Kafka.
-func drawKafkaTopics(w io.Writer, source *client.Source) error {
+// printKafkaTopics writes the topics of a source for Kafka.
+func printKafkaTopics(w io.Writer, source *client.Source) error {
 	if lag, known := source.LagOffsets(); known {
 		fmt.Fprintf(w, "lag in offsets: %s, measured at %s\n", usertext.Thousands(lag), output.Time(source.MeasuredMs))
 	}

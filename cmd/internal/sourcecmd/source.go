@@ -78,13 +78,13 @@ printed to standard error.`,
 		Example: "  leat source list\n  leat source list -o yaml",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, _ []string) error {
 			list, err := c.Sources().List(cmd.Context())
-			return s.PrintResponse(list.JSON(), err, func(w io.Writer) error { return drawSources(w, s.Err, list.Sources) })
+			return s.PrintResponse(list.JSON(), err, func(w io.Writer) error { return printSources(w, s.Err, list.Sources) })
 		}),
 	}
 }
 
-// drawSources writes the table of the sources to w, and what is wrong with them to warnings.
-func drawSources(w, warnings io.Writer, list []client.Source) error {
+// printSources writes the table of the sources to w, and what is wrong with them to warnings.
+func printSources(w, warnings io.Writer, list []client.Source) error {
 	g := &output.Table{Header: []string{"SOURCE", "STATE", "CONNECTION", "TABLES", "LAG", "RETAINED"}}
 	for _, source := range list {
 		lag, retained := "-", "-"
@@ -114,12 +114,12 @@ func newSourceShow(s *cli.Session) *cobra.Command {
 		Example: "  leat source show shop",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			source, err := c.Sources().Get(cmd.Context(), args[0])
-			return s.PrintResponse(source.JSON(), err, func(w io.Writer) error { return drawSource(w, &source) })
+			return s.PrintResponse(source.JSON(), err, func(w io.Writer) error { return printSource(w, &source) })
 		}),
 	}
 }
 
-func drawSource(w io.Writer, source *client.Source) error {
+func printSource(w io.Writer, source *client.Source) error {
 	fmt.Fprintf(w, "%s is %s\n", source.Name, source.State)
 	if source.Error != "" {
 		fmt.Fprintf(w, "  because of: %s\n", howto.Commands(source.Error))
@@ -145,13 +145,13 @@ func drawSource(w io.Writer, source *client.Source) error {
 	if len(source.Tables) == 0 {
 		return nil
 	}
-	draw := drawSourceTables
+	draw := printTables
 	if source.Kind == kafkaKind {
-		draw = drawKafkaTopics
+		draw = printKafkaTopics
 	}
 	err := draw(w, source)
 	for _, t := range source.Tables {
-		shown := t.State == "stopped" || source.Kind == kafkaKind && t.State == "waiting" // as a warning or the error
+		shown := t.State == "stopped" || source.Kind == kafkaKind && t.State == "waiting" // the reason is already printed
 		if err == nil && t.Reason != "" && !shown {
 			_, err = fmt.Fprintf(w, "%s: %s\n", t.Name, howto.Commands(t.Reason))
 		}
@@ -159,7 +159,7 @@ func drawSource(w io.Writer, source *client.Source) error {
 	return err
 }
 
-func drawSourceTables(w io.Writer, source *client.Source) error {
+func printTables(w io.Writer, source *client.Source) error {
 	fmt.Fprintln(w)
 	g := &output.Table{Header: []string{"TABLE", "TOPIC", "STATE", "COPIED", "RECORDS"}}
 	for _, t := range source.Tables {
@@ -172,7 +172,7 @@ func drawSourceTables(w io.Writer, source *client.Source) error {
 	return g.Write(w)
 }
 
-// dropSQL returns the lines that show the member drop_sql, or "" if it is empty.
+// dropSQL formats the field drop_sql of a response. It returns "" if sql is empty.
 func dropSQL(sql string) string {
 	if sql == "" {
 		return ""
@@ -188,8 +188,8 @@ func indented(sql string) string {
 	return "    " + strings.ReplaceAll(strings.TrimSpace(sql), "\n", "\n    ") + "\n"
 }
 
-// changedSource prints the answer to a change of a source.
-func changedSource(s *cli.Session, done client.ChangedSource, err error, format string, args ...any) error {
+// printChanged prints the response to a change of a source.
+func printChanged(s *cli.Session, done client.ChangedSource, err error, format string, args ...any) error {
 	return s.PrintResponse(done.JSON(), err, func(w io.Writer) error {
 		s.Warn(done.Warnings...)
 		return output.Line(format, args...)(w)
@@ -203,7 +203,7 @@ func newSourcePause(s *cli.Session) *cobra.Command {
 		Example: "  leat source pause shop",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			done, err := c.Sources().Pause(cmd.Context(), args[0])
-			return changedSource(s, done, err, "source %s is paused", args[0])
+			return printChanged(s, done, err, "source %s is paused", args[0])
 		}),
 	}
 }
@@ -220,7 +220,7 @@ func newSourceResume(s *cli.Session) *cobra.Command {
 				resume = c.Sources().ResumeWithLoss
 			}
 			done, err := resume(cmd.Context(), args[0])
-			return changedSource(s, done, err, "source %s is resumed", args[0])
+			return printChanged(s, done, err, "source %s is resumed", args[0])
 		}),
 	}
 	c.Flags().BoolVar(&allowLoss, "allow-loss", false, "continue stopped topics of Kafka at the next available record")
@@ -234,7 +234,7 @@ func newSourceCopy(s *cli.Session) *cobra.Command {
 		Example: "  leat source copy shop\n  leat source copy shop orders",
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) error {
 			done, err := c.Sources().Copy(cmd.Context(), args[0], args[1:]...)
-			return changedSource(s, done, err, "source %s copies again to %s", args[0], strings.Join(done.Topics, ", "))
+			return printChanged(s, done, err, "source %s copies again to %s", args[0], strings.Join(done.Topics, ", "))
 		}),
 	}
 }

@@ -16,14 +16,14 @@ import (
 	"leat/internal/howto"
 )
 
-// sourceSpecCommand completes a command that sends the spec of a source, which comes from a file or from arguments.
-// outcome returns its output if the server accepts the spec.
+// sourceSpecCommand gives c the flags and a RunE that pass the spec of a source to send. The spec comes from a file or
+// from the arguments. outcome returns the text to print if the server accepts it.
 func sourceSpecCommand(s *cli.Session, c *cobra.Command,
 	send func(sources client.Sources, ctx context.Context, spec []byte) (client.AcceptedSource, error),
 	outcome func(name string) string) *cobra.Command {
 	var file, connection, publication, kind string
 	var tables sourceFlags
-	tables.declare(c)
+	tables.register(c)
 	kindFlag(c, &kind)
 	c.Flags().StringVarP(&file, "file", "f", "", "file with the spec, - for the standard input")
 	c.Flags().StringVar(&connection, "connection", "", "name in --postgres or --kafka of the nodes (default: NAME)")
@@ -39,7 +39,7 @@ func sourceSpecCommand(s *cli.Session, c *cobra.Command,
 			for _, name := range args[1:] {
 				plain.Tables = append(plain.Tables, client.SourceTableSpec{Table: name})
 			}
-			spec, err = tables.created(cmd.Context(), c, plain, kind)
+			spec, err = tables.newSpec(cmd.Context(), c, plain, kind)
 		default:
 			err = cli.Usagef("%q takes either a name and tables or --schema, or only -f SPEC.json; see %q",
 				cmd.CommandPath(), cmd.CommandPath()+" --help")
@@ -48,13 +48,13 @@ func sourceSpecCommand(s *cli.Session, c *cobra.Command,
 			return err
 		}
 		done, err := send(c.Sources(), cmd.Context(), spec)
-		return acceptedSource(s, done, err, outcome(done.Name))
+		return printAccepted(s, done, err, outcome(done.Name))
 	})
 	return c
 }
 
-// acceptedSource prints the answer to a spec.
-func acceptedSource(s *cli.Session, done client.AcceptedSource, err error, outcome string) error {
+// printAccepted prints the response to creating, editing or validating a source.
+func printAccepted(s *cli.Session, done client.AcceptedSource, err error, outcome string) error {
 	return s.PrintResponse(done.JSON(), err, func(w io.Writer) error {
 		for _, p := range done.Warnings {
 			fmt.Fprintf(s.Err, "warning: %s\n%s", howto.Commands(p.Message), indented(p.SQL))
@@ -103,7 +103,7 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 					return err
 				}
 				done, err := c.Sources().Put(cmd.Context(), args[0], spec, force)
-				return acceptedSource(s, done, err, "source "+args[0]+" writes to")
+				return printAccepted(s, done, err, "source "+args[0]+" writes to")
 			}
 			if file != "" && tables.given() {
 				return cli.Usagef("-f has the whole spec: give it without --add and --remove, or other flags for tables")
@@ -112,8 +112,8 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 				return send(input.ReadSpec(s, file))
 			}
 			if tables.given() {
-				done, err := c.Sources().Edit(cmd.Context(), args[0], force, tables.edited)
-				return acceptedSource(s, done, err, "source "+args[0]+" writes to")
+				done, err := c.Sources().Edit(cmd.Context(), args[0], force, tables.editedSpec)
+				return printAccepted(s, done, err, "source "+args[0]+" writes to")
 			}
 			source, err := input.GetCurrent(cmd.Context(), s, c, c.Sources().Get, args[0])
 			if err != nil {
@@ -130,7 +130,7 @@ the spec opens in your editor (VISUAL or EDITOR).`,
 	cli.SingleValued(c.Flags(), "file")
 	c.Flags().StringArrayVar(&tables.add, "add", nil, "table or Kafka topic to add; can be repeated")
 	c.Flags().StringArrayVar(&tables.remove, "remove", nil, "table or Kafka topic to remove; can be repeated")
-	tables.declare(c)
+	tables.register(c)
 	c.Flags().BoolVar(&force, "force", false, "delete the topics of removed tables even if queries read them")
 	return c
 }

@@ -22,8 +22,8 @@ type sourceFlags struct {
 	start            string
 }
 
-// declare adds the flags other than --add and --remove to a command.
-func (f *sourceFlags) declare(c *cobra.Command) {
+// register adds the flags other than --add and --remove to a command.
+func (f *sourceFlags) register(c *cobra.Command) {
 	flag := func(values *[]string, name, usage string) { c.Flags().StringArrayVar(values, name, nil, usage) }
 	flag(&f.schemas, "schema", "schema to follow with all of its tables, including later ones; can be repeated")
 	flag(&f.except, "except", "table to leave out of --schema, where * stands for any text; can be repeated")
@@ -45,9 +45,9 @@ func errStartNeedsKafka(connection string) error {
 	return cli.Usagef("--start is for topics of Kafka, and %s is not a connection to Kafka", connection)
 }
 
-// created returns the spec of a new source. plain has the arguments, as if its connection led to Postgres. kind is the
-// value of --kind.
-func (f *sourceFlags) created(ctx context.Context, c *client.Client, plain client.SourceSpec,
+// newSpec returns the spec of a new source. plain holds the command's arguments as a Postgres spec, which is converted
+// if the connection is one to Kafka. kind is the value of --kind.
+func (f *sourceFlags) newSpec(ctx context.Context, c *client.Client, plain client.SourceSpec,
 	kind string) ([]byte, error) {
 	spec, err := f.apply(plain, nil) // mistakes in the flags need no server
 	if err == nil {
@@ -69,8 +69,8 @@ func (f *sourceFlags) created(ctx context.Context, c *client.Client, plain clien
 	return f.applyToKafka(client.KafkaSourceSpec{Name: plain.Name, Kafka: plain.Postgres})
 }
 
-// edited returns the spec of a source with the changes that the flags ask for.
-func (f *sourceFlags) edited(source *client.Source) ([]byte, error) {
+// editedSpec returns the spec of a source with the changes that the flags ask for.
+func (f *sourceFlags) editedSpec(source *client.Source) ([]byte, error) {
 	if source.Kind == kafkaKind {
 		var spec client.KafkaSourceSpec
 		if err := json.Unmarshal(source.Spec, &spec); err != nil {
@@ -92,7 +92,7 @@ func (f *sourceFlags) edited(source *client.Source) ([]byte, error) {
 type tableDraft struct {
 	client.SourceTableSpec
 	status client.SourceTable // the zero value for a new table
-	listed bool               // it belongs into "tables"
+	listed bool               // it has an entry in the spec's "tables"
 }
 
 // findRenamed is like findDraft, but also finds a renamed table by its new name.
@@ -105,7 +105,7 @@ func findRenamed(tables []tableDraft, source, name string) int {
 	})
 }
 
-// findDraft returns the index of a table that is named as in the spec or the status, or -1.
+// findDraft returns the index of the table that has name in the spec or in the status, or -1.
 func findDraft(tables []tableDraft, source, name string) int {
 	for _, is := range []func(tableDraft) bool{
 		func(t tableDraft) bool { return t.Table == name },
@@ -136,7 +136,7 @@ func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable)
 			return nil, errNoTable(spec.Name, name)
 		}
 		t := tables[i].status
-		if len(spec.Schemas) > 0 { // otherwise its schema would bring it back
+		if len(spec.Schemas) > 0 { // exclude it, or "schemas" would add it again
 			spec.Except = appendNew(spec.Except, t.Name, t.RenamedTo)
 		}
 		tables = slices.Delete(tables, i, i+1)
@@ -159,7 +159,8 @@ func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable)
 	return json.Marshal(spec)
 }
 
-// setOptions applies --columns, --exclude and --insert-only. It lists a table of a schema that gets one of them.
+// setOptions applies --columns, --exclude and --insert-only. A table that is followed only through --schema gets its
+// own entry in the spec, to hold these options.
 func (f *sourceFlags) setOptions(spec *client.SourceSpec, tables []tableDraft) ([]tableDraft, error) {
 	for _, option := range []struct {
 		flag   string

@@ -45,7 +45,7 @@ func TestFlagsChangeTheTablesOfASource(t *testing.T) {
 		{&kafka, sourceFlags{exclude: []string{"a=b"}}, "are for Postgres"},
 		{&kafka, sourceFlags{remove: []string{"b"}}, `source s has no topic "b"`},
 	} {
-		if spec, err := c.flags.edited(c.source); !strings.Contains(fmt.Sprint(string(spec), err), c.want) {
+		if spec, err := c.flags.editedSpec(c.source); !strings.Contains(fmt.Sprint(string(spec), err), c.want) {
 			t.Errorf("%+v gives %s, %v; want %s", c.flags, spec, err, c.want)
 		}
 	}

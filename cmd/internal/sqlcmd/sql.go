@@ -70,7 +70,7 @@ If no data follows the statement, it is read from standard input.`,
 	return c
 }
 
-// StreamsRows reports whether a value of --output is one that only leat sql has.
+// StreamsRows reports whether format is csv or ndjson, the values of --output that only leat sql accepts.
 func StreamsRows(format string) bool { return format == "csv" || format == "ndjson" }
 
 func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error {
@@ -103,7 +103,7 @@ func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error 
 			err = r.print(cmd.Context(), statement)
 		}
 		if err != nil {
-			return r.marked(err, script, piece, len(pieces) > 1)
+			return r.withPosition(err, script, piece, len(pieces) > 1)
 		}
 	}
 	return nil
@@ -177,7 +177,7 @@ func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
 	if output.IsTerminal(to) {
 		to = r.Text()
 	}
-	_, err = result.WriteTo(&wholeLines{to: to})
+	_, err = result.WriteTo(&completeLineWriter{to: to})
 	r.Warn(result.Notices...)
 	if result.Command != "" {
 		fmt.Fprintln(r.Err, result.Command)
@@ -185,13 +185,14 @@ func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
 	return err
 }
 
-// wholeLines writes only lines that have their line break. So it leaves out the error that ends a failed download.
-type wholeLines struct {
+// completeLineWriter passes on only lines that end with a line break. A failed download ends with an error message
+// without one, which is thus left out.
+type completeLineWriter struct {
 	to   io.Writer
 	rest []byte
 }
 
-func (w *wholeLines) Write(text []byte) (_ int, err error) {
+func (w *completeLineWriter) Write(text []byte) (_ int, err error) {
 	end := bytes.LastIndexByte(text, '\n') + 1
 	if end > 0 {
 		w.rest = append(w.rest, text[:end]...)
@@ -232,8 +233,9 @@ func (r *sqlRun) writeFile(ctx context.Context, s client.Statement) error {
 		output.Line("%s to %s", output.Plural(written, "row"), name))
 }
 
-// marked adds the line of a script to the error of one of its statements, with a mark at the position.
-func (r *sqlRun) marked(err error, script string, piece sqltext.Piece, several bool) error {
+// withPosition adds to the error of a statement the line of the script in which it occurred, with a caret below the
+// position. several says that the script has more than one statement.
+func (r *sqlRun) withPosition(err error, script string, piece sqltext.Piece, several bool) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if !ok || e.SQLState == "" {
 		return err
@@ -251,7 +253,8 @@ func (r *sqlRun) marked(err error, script string, piece sqltext.Piece, several b
 	return f
 }
 
-// markPosition returns the line of a text that has an offset, and below it a line that points there.
+// markPosition returns the line of text that contains the byte offset, followed by a line with a caret at that
+// position.
 func markPosition(text string, offset int) string {
 	const reach = 60 // characters on either side
 	start := strings.LastIndexByte(text[:offset], '\n') + 1

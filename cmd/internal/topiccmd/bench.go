@@ -86,7 +86,7 @@ prints the throughput and the latency. It commits no offsets.`,
 			return bench(cmd.Context(), s, c, l)
 		}),
 	}
-	l.commonFlags(c, consumePage, "most records of a request")
+	l.commonFlags(c, pageRecords, "most records of a request")
 	return c
 }
 
@@ -99,8 +99,8 @@ func (l *benchLoad) check(server string) error {
 	switch {
 	case l.connections < 1 || l.connections > maxBenchConnections:
 		return cli.Usagef("--connections has to be from 1 to %d", maxBenchConnections)
-	case l.batch < 1 || l.kind == "consume" && l.batch > consumePage:
-		return cli.Usagef("--batch has to be 1 or above, and with consume at most %d", consumePage)
+	case l.batch < 1 || l.kind == "consume" && l.batch > pageRecords:
+		return cli.Usagef("--batch has to be 1 or above, and with consume at most %d", pageRecords)
 	case l.kind == "produce" && (l.size < 1 || l.size > maxBenchBytes || (l.size+1)*l.batch > maxBenchBytes):
 		return cli.Usagef("--size has to be 1 or above, and a request at most %d bytes", maxBenchBytes)
 	case l.duration <= 0 || l.duration > maxBenchTime:
@@ -114,8 +114,8 @@ func (l *benchLoad) check(server string) error {
 	return nil
 }
 
-// measured is the result of a load.
-type measured struct {
+// benchResult is the result of a load.
+type benchResult struct {
 	OK                bool             `json:"ok"`
 	Load              string           `json:"load"`
 	Topic             string           `json:"topic"`
@@ -151,7 +151,7 @@ func bench(ctx context.Context, s *cli.Session, c *client.Client, l benchLoad) e
 	if err != nil {
 		return err
 	}
-	if err := s.Print(m, func(w io.Writer) error { return drawMeasured(w, &m) }); err != nil {
+	if err := s.Print(m, func(w io.Writer) error { return printBenchResult(w, &m) }); err != nil {
 		return err
 	}
 	if m.Failed > 0 {
@@ -161,7 +161,7 @@ func bench(ctx context.Context, s *cli.Session, c *client.Client, l benchLoad) e
 	return nil
 }
 
-func drawMeasured(w io.Writer, m *measured) error {
+func printBenchResult(w io.Writer, m *benchResult) error {
 	_, err := fmt.Fprintf(w, `%s of %s, %s, for %.1fs
   requests  %14s   %12s/s
   records   %14s   %12s/s
@@ -177,26 +177,26 @@ func drawMeasured(w io.Writer, m *measured) error {
 
 // Latencies are recorded in microseconds, up to slowest, with three significant digits.
 const (
-	slowest = int64(2 * time.Minute / time.Microsecond)
-	digits  = 3
+	maxLatency    = int64(2 * time.Minute / time.Microsecond)
+	latencyDigits = 3
 )
 
-// tally counts the requests of one connection.
-type tally struct {
+// connectionStats counts the requests of one connection.
+type connectionStats struct {
 	requests, records, bytes int64
 	failed                   map[string]int64 // number of failed requests by error code
 	took                     *hdrhistogram.Histogram
 }
 
-// exchange makes one request and returns how many records and bytes it has transferred.
-type exchange func(ctx context.Context) (records, bytes int64, err error)
+// benchRequest sends one request, and returns how many records and bytes it has transferred.
+type benchRequest func(ctx context.Context) (records, bytes int64, err error)
 
-// runLoad runs the connections until the time is over. A permanent error ends the load; temporary errors are only
-// counted.
-func runLoad(ctx context.Context, c *client.Client, l benchLoad) (measured, error) {
+// runLoad sends requests on all connections for the duration of the benchmark. A permanent error ends it; temporary
+// errors are only counted.
+func runLoad(ctx context.Context, c *client.Client, l benchLoad) (benchResult, error) {
 	topic, err := c.Topic(ctx, l.topic)
 	if err != nil {
-		return measured{}, err
+		return benchResult{}, err
 	}
 	var filled []client.Partition
 	for _, p := range topic.Partitions {
@@ -205,23 +205,23 @@ func runLoad(ctx context.Context, c *client.Client, l benchLoad) (measured, erro
 		}
 	}
 	if l.kind == "consume" && len(filled) == 0 {
-		return measured{}, &cli.Error{Exit: cli.ExitFailure, Code: "empty_topic",
+		return benchResult{}, &cli.Error{Exit: cli.ExitFailure, Code: "empty_topic",
 			Text: "topic " + l.topic + " has no records"}
 	}
 	started := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, l.duration)
 	defer cancel()
-	tallies := make([]tally, l.connections)
+	stats := make([]connectionStats, l.connections)
 	failed := make(chan error, l.connections)
 	var connections sync.WaitGroup
-	for i := range tallies {
-		tallies[i] = tally{failed: make(map[string]int64), took: hdrhistogram.New(1, slowest, digits)}
+	for i := range stats {
+		stats[i] = connectionStats{failed: make(map[string]int64), took: hdrhistogram.New(1, maxLatency, latencyDigits)}
 		exchange := l.produce(c)
 		if l.kind == "consume" {
 			exchange = l.consume(c, filled[i%len(filled)])
 		}
 		connections.Go(func() {
-			if err := tallies[i].run(ctx, exchange); err != nil {
+			if err := stats[i].run(ctx, exchange); err != nil {
 				failed <- err
 				cancel()
 			}
@@ -230,14 +230,14 @@ func runLoad(ctx context.Context, c *client.Client, l benchLoad) (measured, erro
 	connections.Wait()
 	select {
 	case err := <-failed:
-		return measured{}, err
+		return benchResult{}, err
 	default:
 	}
-	return sumUp(l, tallies, time.Since(started)), nil
+	return summarize(l, stats, time.Since(started)), nil
 }
 
 // run makes one request after another until ctx ends. It does not count the request that is cancelled then.
-func (t *tally) run(ctx context.Context, request exchange) error {
+func (t *connectionStats) run(ctx context.Context, request benchRequest) error {
 	for {
 		began := time.Now()
 		records, bytes, err := request(ctx)
@@ -256,8 +256,8 @@ func (t *tally) run(ctx context.Context, request exchange) error {
 	}
 }
 
-// produce returns an exchange that appends the same records every time.
-func (l *benchLoad) produce(c *client.Client) exchange {
+// produce returns a request that appends the same records every time.
+func (l *benchLoad) produce(c *client.Client) benchRequest {
 	send, body := c.Produce, bytes.Repeat([]byte{'x'}, l.size)
 	if l.batch > 1 {
 		send, body = c.ProduceLines, bytes.Repeat(append(body, '\n'), l.batch)
@@ -268,9 +268,9 @@ func (l *benchLoad) produce(c *client.Client) exchange {
 	}
 }
 
-// consume returns an exchange that reads a partition page by page, repeatedly from the beginning. It does not decode
-// the records, because only the server is measured.
-func (l *benchLoad) consume(c *client.Client, partition client.Partition) exchange {
+// consume returns a request that reads the next page of a partition, and starts over at its end. It does not decode the
+// records, because only the server is measured.
+func (l *benchLoad) consume(c *client.Client, partition client.Partition) benchRequest {
 	next := partition.First
 	path := client.Path("broker", "consume", l.topic, "leat-bench", strconv.Itoa(partition.Partition))
 	return func(ctx context.Context) (int64, int64, error) {
@@ -293,14 +293,14 @@ func pageEnd(body []byte) (count, next int64) {
 	return lastNumber(body, `"count":`), lastNumber(body, `"next_offset":`)
 }
 
-// lastNumber returns the number after the last occurrence of a member. The last one is that of the response itself,
-// because the records come first.
-func lastNumber(body []byte, member string) (n int64) {
-	at := bytes.LastIndex(body, []byte(member))
+// lastNumber returns the number after the last occurrence of field in body. The records come first in a response, so
+// the last occurrence is never inside a record.
+func lastNumber(body []byte, field string) (n int64) {
+	at := bytes.LastIndex(body, []byte(field))
 	if at < 0 {
 		return 0
 	}
-	for _, digit := range body[at+len(member):] {
+	for _, digit := range body[at+len(field):] {
 		if digit < '0' || digit > '9' {
 			break
 		}
@@ -309,13 +309,13 @@ func lastNumber(body []byte, member string) (n int64) {
 	return n
 }
 
-func sumUp(l benchLoad, tallies []tally, elapsed time.Duration) measured {
-	m := measured{OK: true, Load: l.kind, Topic: l.topic, Connections: l.connections, Batch: l.batch,
+func summarize(l benchLoad, stats []connectionStats, elapsed time.Duration) benchResult {
+	m := benchResult{OK: true, Load: l.kind, Topic: l.topic, Connections: l.connections, Batch: l.batch,
 		Seconds: elapsed.Seconds(),
 		Reasons: make(map[string]int64)}
-	all := hdrhistogram.New(1, slowest, digits)
-	for i := range tallies {
-		t := &tallies[i]
+	all := hdrhistogram.New(1, maxLatency, latencyDigits)
+	for i := range stats {
+		t := &stats[i]
 		m.Requests, m.Records, m.Bytes = m.Requests+t.requests, m.Records+t.records, m.Bytes+t.bytes
 		all.Merge(t.took)
 		for reason, n := range t.failed {

@@ -2,7 +2,7 @@ package topiccmd
 
 import "testing"
 
-// TestPageEnd: records that look like the members of a page do not count.
+// TestPageEnd checks that field names inside records are ignored.
 func TestPageEnd(t *testing.T) {
 	t.Parallel()
 	count, next := pageEnd([]byte(`{"messages":[{"offset":4,"partition":0,"value":"{\"count\":9,\"next_offset\":8}"}],"count":1,"next_offset":50,"committed_offset":null}`))

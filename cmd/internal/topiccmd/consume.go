@@ -25,8 +25,8 @@ import (
 	"leat/codecs/formats"
 )
 
-// consumption has the arguments of a consume command.
-type consumption struct {
+// consumeOptions has the arguments of a consume command.
+type consumeOptions struct {
 	topic      string
 	group      string
 	share      bool
@@ -34,7 +34,7 @@ type consumption struct {
 	partitions []int  // none = all
 	offset     int64  // -1 = after the group's committed offset, or the first record
 	limit      int64  // 0 = no limit
-	limited    bool   // --limit is given
+	limitSet   bool   // --limit is given
 	from       time.Time
 	follow     bool
 	commit     bool
@@ -44,8 +44,8 @@ type consumption struct {
 	codec      string // of a container file
 }
 
-// consumePage is the maximum number of records per request.
-const consumePage = 1000
+// pageRecords is the maximum number of records per request.
+const pageRecords = 1000
 
 // maxReported is the number of records for which --to says why they are left out.
 const maxReported = 5
@@ -54,7 +54,7 @@ const maxReported = 5
 const memberWait = 30 * time.Second
 
 func newConsume(s *cli.Session) *cobra.Command {
-	r, from := consumption{}, ""
+	r, from := consumeOptions{}, ""
 	c := &cobra.Command{
 		Use:   "consume TOPIC",
 		Short: "Read records",
@@ -90,7 +90,7 @@ meant only for the file, add --format json.`,
   leat consume weather --limit 5 --to records.ndjson`,
 		RunE: s.WithClient(func(cmd *cobra.Command, c *client.Client, args []string) (err error) {
 			flags := cmd.Flags()
-			r.topic, r.limited = args[0], flags.Changed("limit")
+			r.topic, r.limitSet = args[0], flags.Changed("limit")
 			switch {
 			case r.limit < 0:
 				return cli.Usagef("--limit has to be 0 or above")
@@ -107,7 +107,7 @@ meant only for the file, add --format json.`,
 			switch {
 			case !r.decode && r.to == "" && r.rows != (formatFlags{}):
 				return cli.Usagef("--schema, --subject, --message and --format need --decode or --to")
-			case (r.follow || r.to != "") && !r.limited:
+			case (r.follow || r.to != "") && !r.limitSet:
 				r.limit = 0
 			}
 			if err := r.checkTo(); err != nil {
@@ -120,7 +120,7 @@ meant only for the file, add --format json.`,
 				return cli.Usagef("--from does not go with --offset and --share")
 			}
 			r.decode = r.decode || r.to != ""
-			if err := r.rows.known(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
+			if err := r.rows.checkFormat(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
 				return err
 			}
 			r.rows.schema, r.rows.folders, r.to = s.ExpandPath(r.rows.schema), s.ExpandPath(r.rows.folders), s.ExpandPath(r.to)
@@ -132,7 +132,7 @@ meant only for the file, add --format json.`,
 	return c
 }
 
-func (r *consumption) register(c *cobra.Command, from *string) {
+func (r *consumeOptions) register(c *cobra.Command, from *string) {
 	flags := c.Flags()
 	flags.StringVar(&r.group, "group", "", "consumer group to read and commit as")
 	flags.BoolVar(&r.share, "share", false, "share the partitions with the other members of --group")
@@ -151,10 +151,10 @@ func (r *consumption) register(c *cobra.Command, from *string) {
 	r.rows.register(c)
 }
 
-func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumption) (err error) {
+func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumeOptions) (err error) {
 	s.Endless = r.follow
 	partitions := slices.Compact(slices.Sorted(slices.Values(r.partitions)))
-	if (len(partitions) == 0 || r.follow) && !r.share { // a command that follows first shows that the server answers
+	if (len(partitions) == 0 || r.follow) && !r.share { // --follow first checks that the server is up
 		topic, err := c.Topic(ctx, r.topic)
 		if err != nil {
 			return err
@@ -167,7 +167,7 @@ func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumptio
 	}
 	finish, cancel := cli.GraceContext(ctx)
 	defer cancel()
-	p := &recordPrinter{Session: s, client: c, consumption: r, finish: finish, noted: map[int]int64{}}
+	p := &recordPrinter{Session: s, client: c, consumeOptions: r, finish: finish, noted: map[int]int64{}}
 	switch {
 	case r.to != "":
 		return p.consumeTo(ctx, partitions)
@@ -177,7 +177,7 @@ func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumptio
 		}
 	}
 	if r.share {
-		return p.asMember(ctx)
+		return p.consumeAsMember(ctx)
 	}
 	if r.follow {
 		return p.follow(ctx, partitions)
@@ -186,7 +186,7 @@ func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumptio
 }
 
 // start returns the first offset to read in each partition. nil means that the group or --from determines it.
-func (r *consumption) start() *int64 {
+func (r *consumeOptions) start() *int64 {
 	switch {
 	case r.offset >= 0:
 		return &r.offset
@@ -200,15 +200,15 @@ func (r *consumption) start() *int64 {
 type recordPrinter struct {
 	*cli.Session
 	client *client.Client
-	consumption
-	finish  context.Context // for decoding and committing the records that have arrived, also after an interrupt
-	titled  bool
-	rows    rows.Reader   // nil = print values without decoding them
-	file    *rowfile.File // nil = print to the standard output
-	left    int           // number of records that could not be written to the file
-	deletes bool          // one of them deletes its key
-	last    map[int]int64 // by partition, the offset to be committed when the file is complete
-	noted   map[int]int64 // by partition, when the last transaction that was named began
+	consumeOptions
+	finish        context.Context // for decoding and committing the records that have arrived, also after an interrupt
+	headerPrinted bool
+	rows          rows.Reader   // nil = print values without decoding them
+	file          *rowfile.File // nil = print to the standard output
+	leftOut       int           // number of records that could not be written to the file
+	deletes       bool          // a record that was left out is a tombstone
+	last          map[int]int64 // by partition, the offset to be committed when the file is complete
+	noted         map[int]int64 // by partition, the start time of the last transaction that was reported
 }
 
 // read prints the existing records, one partition after another.
@@ -217,9 +217,9 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 	for _, partition := range partitions {
 		next := client.Fetch{Topic: p.topic, Group: p.group, Partition: partition, Offset: p.start(), From: p.from}
 		for p.limit == 0 || left > 0 {
-			next.Limit = consumePage
+			next.Limit = pageRecords
 			if p.limit > 0 {
-				next.Limit = int(min(left, consumePage))
+				next.Limit = int(min(left, pageRecords))
 			}
 			page, err := p.client.Fetch(ctx, next)
 			if err != nil {
@@ -243,14 +243,15 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 	return nil
 }
 
-// noteLimit says that there may be more records if the default limit has been reached. left is what remains of it.
+// noteLimit tells the user that there may be more records, if the default limit has been reached. left is the unused
+// part of the limit.
 func (p *recordPrinter) noteLimit(left int64) {
-	if p.limit > 0 && left == 0 && !p.limited {
+	if p.limit > 0 && left == 0 && !p.limitSet {
 		output.NoteLimit(p.Err, "record", int(p.limit))
 	}
 }
 
-// noteNewHolds names each transaction once for a partition, however long the command waits for it.
+// noteNewHolds reports the open transactions that withhold records, each only once per partition.
 func (p *recordPrinter) noteNewHolds(holds []client.Hold) {
 	for _, h := range holds {
 		if p.noted[h.Partition] != h.StartedMs {
@@ -272,10 +273,10 @@ func (p *recordPrinter) follow(ctx context.Context, partitions []int) error {
 		return err
 	}
 	defer consumer.Close()
-	var silent cli.Outage
+	var outage cli.Outage
 	for left := p.limit; p.limit == 0 || left > 0; {
 		page, err := consumer.Poll(ctx)
-		if silent.Retry(ctx, err) {
+		if outage.Retry(ctx, err) {
 			continue
 		}
 		if err != nil {
@@ -293,10 +294,10 @@ func (p *recordPrinter) follow(ctx context.Context, partitions []int) error {
 	return nil
 }
 
-// asMember prints the records that the consumer receives as a member of the group: the existing ones, and with --follow
-// also new ones.
-func (p *recordPrinter) asMember(ctx context.Context) (err error) {
-	o := client.MemberOptions{Topic: p.topic, Group: p.group, Name: p.member, Limit: consumePage}
+// consumeAsMember prints the records that the consumer receives as a member of the group: the existing ones, and with
+// --follow also new ones.
+func (p *recordPrinter) consumeAsMember(ctx context.Context) (err error) {
+	o := client.MemberOptions{Topic: p.topic, Group: p.group, Name: p.member, Limit: pageRecords}
 	if o.Name == "" {
 		o.Name = "leat-" + rand.Text()
 	}
@@ -306,16 +307,16 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 			err = errors.Join(err, p.client.NewMember(o).Leave(p.finish))
 		}
 	}()
-	var silent cli.Outage
-	wait := time.Duration(0) // at first, so that a server that does not answer is noticed at once
+	var outage cli.Outage
+	wait := time.Duration(0) // the first poll does not wait, so that an unreachable server is reported at once
 	warned := false
 	for left := p.limit; p.limit == 0 || left > 0; {
 		if p.limit > 0 {
-			o.Limit = int(min(left, consumePage))
+			o.Limit = int(min(left, pageRecords))
 		}
 		member := p.client.NewMember(o)
 		batch, err := member.Poll(ctx, wait)
-		if joined && p.consumption.follow && silent.Retry(ctx, err) {
+		if joined && p.consumeOptions.follow && outage.Retry(ctx, err) {
 			continue
 		}
 		if err != nil {
@@ -330,7 +331,7 @@ func (p *recordPrinter) asMember(ctx context.Context) (err error) {
 			warnPastEnd(p.Session, p.group, p.topic, batch.PastEnd)
 			warned = true
 		}
-		if len(batch.Records) == 0 && !p.consumption.follow {
+		if len(batch.Records) == 0 && !p.consumeOptions.follow {
 			return nil
 		}
 		left -= int64(len(batch.Records))
@@ -390,8 +391,8 @@ func (p *recordPrinter) printOne(r *client.Record) error {
 	return output.WriteItem(p.Out, p.Format, text)
 }
 
-// recordJSON returns a record as the server writes it, which is also a line for "leat produce --envelope". A key or
-// value that is not UTF-8 is there in base64 too, because JSON text cannot have all of its bytes.
+// recordJSON encodes a record as the server does, which is also the format of "leat produce --envelope". A key or value
+// that is not valid UTF-8 is added in base64, because a JSON string cannot hold all of its bytes.
 func recordJSON(r *client.Record) ([]byte, error) {
 	text := fmt.Appendf(nil, `{"offset":%d,"partition":%d`, r.Offset, r.Partition)
 	add := func(name string, value []byte) {
@@ -419,8 +420,8 @@ func recordJSON(r *client.Record) ([]byte, error) {
 
 // line prints a record as a line of a table.
 func (p *recordPrinter) line(r *client.Record, value string) error {
-	if !p.titled {
-		p.titled = true
+	if !p.headerPrinted {
+		p.headerPrinted = true
 		if _, err := fmt.Fprintf(p.Out, "%-9s  %-10s  %-12s  %s\n", "PARTITION", "OFFSET", "KEY", "VALUE"); err != nil {
 			return err
 		}
@@ -439,7 +440,7 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 	row, reason := p.rows.Row(r.Value)
 	if reason != "" && len(r.Value) == 0 { // a tombstone: it deletes its key
 		if p.file != nil {
-			p.left, p.deletes = p.left+1, p.deletes || r.Key != nil
+			p.leftOut, p.deletes = p.leftOut+1, p.deletes || r.Key != nil
 			return nil
 		}
 		row, reason = []byte("null"), ""
@@ -451,7 +452,7 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 			}
 		}
 		if reason != "" {
-			if p.left++; p.left <= maxReported {
+			if p.leftOut++; p.leftOut <= maxReported {
 				fmt.Fprintf(p.Err, "leat: partition %d, offset %d is left out: %s\n", r.Partition, r.Offset, reason)
 			}
 		}
@@ -491,7 +492,7 @@ func (p *recordPrinter) printRow(r *client.Record) (err error) {
 }
 
 // reader returns the reader that decodes the records of the topic to rows.
-func (r *consumption) reader(ctx context.Context, c *client.Client) (rows.Reader, error) {
+func (r *consumeOptions) reader(ctx context.Context, c *client.Client) (rows.Reader, error) {
 	var bare *formats.Codec
 	if r.rows != (formatFlags{}) {
 		var err error
@@ -510,7 +511,8 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 	}
 	p.file, p.last = rowfile.New(p.Session, p.to), make(map[int]int64)
 	defer p.file.Discard()
-	if err := p.file.Create(func(f *os.File) (rows.Writer, error) { return p.sink(f, schema, p.rows) }); err != nil {
+	newWriter := func(f *os.File) (rows.Writer, error) { return p.newFileWriter(f, schema, p.rows) }
+	if err := p.file.Create(newWriter); err != nil {
 		return err
 	}
 	ended := p.read(ctx, partitions)
@@ -531,14 +533,15 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 		return p.file.Interrupted()
 	}
 	note := ""
-	if p.left > 0 {
-		note = fmt.Sprintf(", %d left out", p.left)
+	if p.leftOut > 0 {
+		note = fmt.Sprintf(", %d left out", p.leftOut)
 	}
-	return p.Print(map[string]any{"ok": true, "file": p.to, "rows": p.file.Written, "left_out": p.left},
+	return p.Print(map[string]any{"ok": true, "file": p.to, "rows": p.file.Written, "left_out": p.leftOut},
 		output.Line("%s to %s%s", output.Plural(p.file.Written, "row"), p.to, note))
 }
 
-// warnOfChanges says that a file does not have the present rows of a table, if the topic is known to be one.
+// warnOfChanges warns if the topic is known to hold the changes of a table. The file then also has rows that were
+// replaced or deleted.
 func (p *recordPrinter) warnOfChanges() {
 	var settings struct{ Cleanup string }
 	topic, err := p.client.Topic(p.finish, p.topic)
@@ -552,9 +555,9 @@ func (p *recordPrinter) warnOfChanges() {
 	}
 }
 
-// fileReader returns the reader of the records, and the Avro schema for a container file: that of --schema or of the
-// topic's subject, nil if there is none.
-func (r *consumption) fileReader(ctx context.Context, c *client.Client) (reader rows.Reader, schema *formats.Codec,
+// fileReader returns the reader that decodes the records for --to, and the schema for an Avro file. That is the schema
+// of --schema or of the topic's subject, or nil if there is neither.
+func (r *consumeOptions) fileReader(ctx context.Context, c *client.Client) (reader rows.Reader, schema *formats.Codec,
 	err error) {
 	if r.rows.schema != "" && r.fileKind() == rows.FileAvro {
 		file := formatFlags{format: codecs.FormatAvro, schema: r.rows.schema}
@@ -579,7 +582,7 @@ func (r *consumption) fileReader(ctx context.Context, c *client.Client) (reader 
 }
 
 // fileKind returns the format of the file of --to, "" if neither its name nor a flag determines it.
-func (r *consumption) fileKind() string {
+func (r *consumeOptions) fileKind() string {
 	if kind := rows.FileKind(r.to); kind != "" || r.rows.schema == "" {
 		return kind
 	}
@@ -587,7 +590,7 @@ func (r *consumption) fileKind() string {
 }
 
 // checkTo returns an error if --to is used with an unsupported file type, codec or flag.
-func (r *consumption) checkTo() error {
+func (r *consumeOptions) checkTo() error {
 	switch {
 	case r.to == "":
 		return nil
@@ -602,8 +605,8 @@ func (r *consumption) checkTo() error {
 	return nil
 }
 
-// sink returns the writer for the rows.
-func (r *consumption) sink(f *os.File, schema *formats.Codec, reader rows.Reader) (rows.Writer, error) {
+// newFileWriter returns the writer that encodes rows in the format of --to.
+func (r *consumeOptions) newFileWriter(f *os.File, schema *formats.Codec, reader rows.Reader) (rows.Writer, error) {
 	switch kind := r.fileKind(); {
 	case kind == rows.FileNDJSON:
 		return rows.NewLines(f), nil

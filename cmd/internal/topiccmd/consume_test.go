@@ -10,7 +10,7 @@ import (
 	"leat/codecs/formats"
 )
 
-// TestConsumeDeletedKeys: an empty record deletes its key and is no damaged row.
+// TestConsumeDeletedKeys checks that a tombstone is printed as a null row, not as a decoding error.
 func TestConsumeDeletedKeys(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder

@@ -43,7 +43,7 @@ func (f *formatFlags) load(ctx context.Context, c *client.Client) (*formats.Code
 	case f.schema != "" && f.subject != "":
 		return nil, cli.Usagef("take --schema or --subject, not both")
 	case f.subject != "":
-		return f.registered(ctx, c)
+		return f.loadSubject(ctx, c)
 	case f.schema == "" && (f.format == codecs.FormatAvro || f.format == codecs.FormatProtobuf):
 		return nil, cli.Usagef("--format %s needs --schema FILE or --subject SUBJECT", f.format)
 	case f.schema == "" && f.message != "":
@@ -89,16 +89,16 @@ func (f *formatFlags) read() (*formats.Codec, error) {
 	return r, nil
 }
 
-// known returns an error if --format is not one of names.
-func (f *formatFlags) known(names ...string) error {
+// checkFormat returns an error if --format is not one of names.
+func (f *formatFlags) checkFormat(names ...string) error {
 	if f.format == "" || slices.Contains(names, f.format) {
 		return nil
 	}
 	return cli.Usagef("--format is %s, not %q", strings.Join(names, ", "), f.format)
 }
 
-// registered reads the schema of --subject from the schema registry.
-func (f *formatFlags) registered(ctx context.Context, c *client.Client) (*formats.Codec, error) {
+// loadSubject reads the schema of --subject from the schema registry.
+func (f *formatFlags) loadSubject(ctx context.Context, c *client.Client) (*formats.Codec, error) {
 	subject, version := f.subject, "latest"
 	if i := strings.LastIndexByte(subject, ':'); i >= 0 {
 		subject, version = subject[:i], subject[i+1:]

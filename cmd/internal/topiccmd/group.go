@@ -15,7 +15,7 @@ import (
 	"leat/cmd/internal/output"
 )
 
-func newGroupCommands(s *cli.Session) *cobra.Command {
+func newGroup(s *cli.Session) *cobra.Command {
 	commands := []*cobra.Command{newGroupList(s), newGroupShow(s), newGroupCommit(s), newGroupReset(s),
 		newGroupDelete(s)}
 	s.ClientFlags(commands...)
@@ -68,7 +68,7 @@ records after the committed offset. If the group has not committed yet, all reco
 			if err != nil {
 				return err
 			}
-			lags, err := countedLags(cmd.Context(), c, topic, args[0])
+			lags, err := serverLags(cmd.Context(), c, topic, args[0])
 			if err != nil {
 				return err
 			}
@@ -105,9 +105,9 @@ records after the committed offset. If the group has not committed yet, all reco
 	}
 }
 
-// countedLags returns the lag of a group by partition, as the node counts it. It asks only if the topic has hidden
-// records, because otherwise the lag follows from the offsets.
-func countedLags(ctx context.Context, c *client.Client, topic client.Topic, group string) (map[int]int64, error) {
+// serverLags asks the node for the lag of a group in each partition. It returns nil if the topic has no hidden records,
+// because the lag then follows from the offsets.
+func serverLags(ctx context.Context, c *client.Client, topic client.Topic, group string) (map[int]int64, error) {
 	if !slices.ContainsFunc(topic.Partitions, func(p client.Partition) bool { return p.Hidden > 0 }) {
 		return nil, nil
 	}
@@ -128,8 +128,8 @@ func noteHolds(s *cli.Session, holds ...client.Hold) {
 	}
 }
 
-// warnPastEnd prints a warning that a group receives no records of a topic, or of one of its partitions, because it has
-// committed offsets past the end.
+// warnPastEnd warns that a group receives no records because it has committed offsets past the end of a topic, or of
+// the given partition.
 func warnPastEnd(s *cli.Session, group, topic string, records int64, partition ...int) {
 	where := topic
 	for _, p := range partition {

@@ -28,8 +28,8 @@ import (
 	"leat/internal/usertext"
 )
 
-// production has the arguments of a produce command.
-type production struct {
+// produceOptions has the arguments of a produce command.
+type produceOptions struct {
 	topic          string
 	files          []string // of records, "-" is the standard input
 	key            string
@@ -44,7 +44,7 @@ type production struct {
 }
 
 func newProduce(s *cli.Session) *cobra.Command {
-	p := production{}
+	p := produceOptions{}
 	c := &cobra.Command{
 		Use:   "produce TOPIC [VALUE]",
 		Short: "Append one record, or each line of a file",
@@ -101,7 +101,7 @@ The records of an Avro container file are sent unchanged, unless you convert the
 			if p.envelope && (!fromFile || p.rows != (formatFlags{subject: p.rows.subject, message: p.rows.message})) {
 				return cli.Usagef("--envelope needs -f, and does not go with --schema and --format")
 			}
-			if err := p.rows.known(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
+			if err := p.rows.checkFormat(codecs.FormatJSON, codecs.FormatAvro, codecs.FormatProtobuf); err != nil {
 				return err
 			}
 			if err := checkHeaders(s, p.headers); err != nil {
@@ -124,7 +124,7 @@ The records of an Avro container file are sent unchanged, unless you convert the
 	return c
 }
 
-func (p *production) register(c *cobra.Command) {
+func (p *produceOptions) register(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringArrayVarP(&p.files, "file", "f", nil, "file, folder or pattern to send, - for the standard input; can be repeated")
 	flags.StringVar(&p.key, "key", "", "key of the records; it also chooses the partition")
@@ -138,7 +138,7 @@ func (p *production) register(c *cobra.Command) {
 	p.tables.Register(c)
 }
 
-// checkHeaders checks the values of --header, and warns of a name that has two of them.
+// checkHeaders checks the values of --header, and warns if one header has different values.
 func checkHeaders(s *cli.Session, headers []string) error {
 	values := map[string]string{}
 	for _, h := range headers {
@@ -163,8 +163,9 @@ func splitHeader(header string) (name, value string) {
 	return strings.TrimSpace(header[:at]), strings.TrimSpace(header[at+1:])
 }
 
-// options returns the options of a call. batch is the number of the batch in all files, -1 for a single record.
-func (p *production) options(batch int) client.ProduceOptions {
+// options returns the options of a request. batch is the number of the batch, counted across all files, or -1 for a
+// single record.
+func (p *produceOptions) options(batch int) client.ProduceOptions {
 	o := client.ProduceOptions{IdempotencyKey: p.idempotencyKey, Envelope: p.envelope, Repartition: p.repartition}
 	for _, h := range p.headers {
 		name, value := splitHeader(h)
@@ -189,7 +190,7 @@ func (p *production) options(batch int) client.ProduceOptions {
 	return o
 }
 
-func produceOne(ctx context.Context, s *cli.Session, c *client.Client, p production, value string) error {
+func produceOne(ctx context.Context, s *cli.Session, c *client.Client, p produceOptions, value string) error {
 	record := []byte(value)
 	if !p.format.IsPlain() {
 		var err error
@@ -211,11 +212,11 @@ func produceOne(ctx context.Context, s *cli.Session, c *client.Client, p product
 	})
 }
 
-// longestWait is how long a line from a pipe waits for others at most.
-const longestWait = 500 * time.Millisecond
+// lingerTime is the longest time that a line from a pipe waits for its batch to fill.
+const lingerTime = 500 * time.Millisecond
 
-// produced is the summary of the records that were appended from files.
-type produced struct {
+// produceSummary is the summary of the records that were appended from files.
+type produceSummary struct {
 	OK         bool   `json:"ok"`
 	Topic      string `json:"topic"`
 	Records    int64  `json:"records"`
@@ -227,26 +228,26 @@ type produced struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// uploadInput is what one -f names.
+// uploadInput is the file, folder or pattern of one -f.
 type uploadInput struct {
 	name, path string
 	file       io.Reader         // nil for a folder or a pattern
-	several    []recordfile.File // their files
+	files      []recordfile.File // the files of a folder or a pattern
 	isPipe     bool              // the size of file is unknown
 }
 
-func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p production) (err error) {
+func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produceOptions) (err error) {
 	inputs, size := make([]uploadInput, len(p.files)), int64(0)
-	for i, name := range p.files { // all of them before anything is sent
+	for i, name := range p.files { // open all of them before anything is sent
 		in := &inputs[i]
 		in.name, in.path = name, input.FullPath(s, name)
-		if in.several, err = input.Find(s, name); err != nil {
+		if in.files, err = input.Find(s, name); err != nil {
 			return err
 		}
-		for _, file := range in.several {
+		for _, file := range in.files {
 			size += file.Size
 		}
-		if in.several == nil {
+		if in.files == nil {
 			file, bytes, err := input.Open(s, name)
 			if err != nil {
 				return err
@@ -255,7 +256,7 @@ func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produc
 			in.file, in.isPipe, size = file, bytes == 0, size+bytes
 		}
 	}
-	u := upload{production: p, client: c, total: produced{OK: true, Topic: p.topic}}
+	u := upload{produceOptions: p, client: c, total: produceSummary{OK: true, Topic: p.topic}}
 	if s.Format == output.FormatTable {
 		u.show = s.Warn
 	}
@@ -271,7 +272,7 @@ func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produc
 		err = fmt.Errorf("%w; the lines of the unfinished batch are not sent, so that repeating the command with the "+
 			"same --idempotency-key writes exactly what is missing", context.Canceled)
 	} else if errors.Is(err, context.Canceled) && ctx.Err() != nil && !u.unanswered {
-		err = ctx.Err() // the line at which it happened is of no interest
+		err = ctx.Err() // without the number of the line at which the interrupt came
 	}
 	if err != nil && total.Records > 0 {
 		return fmt.Errorf("after %s %s written: %w", output.Plural(int(total.Records), "record"),
@@ -290,12 +291,12 @@ func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produc
 
 // upload sends the records of files to a topic.
 type upload struct {
-	production
-	show       func(warnings ...string) // nil: warnings are only added to total
+	produceOptions
+	show       func(warnings ...string) // prints warnings; if nil, they are only added to total
 	client     *client.Client
 	bar        *output.Progress
 	read       atomic.Int64 // bytes of all files
-	total      produced
+	total      produceSummary
 	declared   *declaredColumns // set by the first call of open
 	unanswered bool             // a batch has failed, so it may or may not be written
 }
@@ -305,7 +306,7 @@ type upload struct {
 func Load(
 	ctx context.Context, c *client.Client, topic string, partition int, format *formats.Codec, file io.Reader,
 ) (records int64, _ error) {
-	u := upload{production: production{topic: topic, partition: partition, format: format}, client: c}
+	u := upload{produceOptions: produceOptions{topic: topic, partition: partition, format: format}, client: c}
 	err := u.send(ctx, uploadInput{file: file})
 	return u.total.Records, err
 }
@@ -323,11 +324,11 @@ func (u *upload) open(ctx context.Context, in uploadInput, hints recordfile.Hint
 		in.path = ""
 	}
 	o.Path, o.Prompt = in.path, in.isPipe && u.idempotencyKey == ""
-	if in.several == nil {
+	if in.files == nil {
 		return recordfile.Open(&countingReader{ctx: ctx, r: in.file, n: &u.read}, o)
 	}
-	files := slices.Clone(in.several)
-	for i, file := range in.several {
+	files := slices.Clone(in.files)
+	for i, file := range in.files {
 		if u.envelope {
 			files[i].Path = path.Base(file.Path)
 		}
@@ -361,11 +362,11 @@ func (u *upload) send(ctx context.Context, in uploadInput) error {
 		u.warn(name, unregisteredSchema(ctx, u.client.Schemas(), u.topic, file.Schema()))
 	}
 	next := b.Next
-	if in.several != nil { // they do not make a reader wait
+	if in.files != nil { // regular files never block, so batches need no timeout
 		defer file.Close()
-	} else if u.idempotencyKey == "" { // else the batches have to be the same when the command is repeated
+	} else if u.idempotencyKey == "" { // with a key, a repeated command has to make the same batches
 		var stop func()
-		next, stop = b.Prompt(longestWait)
+		next, stop = b.Prompt(lingerTime)
 		defer stop()
 	}
 	sending, cancel := cli.GraceContext(ctx)
@@ -391,8 +392,8 @@ func (u *upload) send(ctx context.Context, in uploadInput) error {
 	}
 }
 
-// unregisteredSchema returns a warning unless queries read a topic with the schema of an Avro file, whose records are
-// sent without frames.
+// unregisteredSchema returns a warning if the topic's subject lacks the schema of an Avro file. The file's records are
+// sent without a schema ID, so queries could not decode them.
 func unregisteredSchema(ctx context.Context, c client.Schemas, topic, fileSchema string) []string {
 	const lost = "the records are stored without the schema of the Avro file, "
 	subject := topic + "-value"
@@ -410,8 +411,8 @@ func unregisteredSchema(ctx context.Context, c client.Schemas, topic, fileSchema
 		"--subject %s", topic, subject)}
 }
 
-// adviseOnKeys adds the remedies to the error for a file without keys. --key is not one of them: it gives all records
-// the same key, so compaction would keep only the last.
+// adviseOnKeys adds remedies to the error for records without keys. It does not suggest --key, which gives all records
+// the same key, so that compaction would keep only the last.
 func adviseOnKeys(err error) error {
 	if refused, ok := errors.AsType[*client.Error](err); !ok || refused.Code != "missing_key" {
 		return err
@@ -443,8 +444,8 @@ func (u *upload) sendBatch(ctx context.Context, name string, lines rows.Batch, b
 	return nil
 }
 
-// warn adds the warnings about a file that are new to the summary. People see them at once, because a pipe may never
-// end.
+// warn adds new warnings about the file name to the summary. With table output they are also printed at once, because a
+// pipe may never end.
 func (u *upload) warn(name string, warnings []string) {
 	for _, warning := range warnings {
 		if len(u.files) > 1 {
@@ -482,7 +483,7 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Stat describes the input if it is a file. Only then ReadAt can be used.
+// Stat describes the input if it is a file. ReadAt works only in that case.
 func (c *countingReader) Stat() (os.FileInfo, error) {
 	if file, ok := c.r.(interface{ Stat() (os.FileInfo, error) }); ok {
 		return file.Stat()

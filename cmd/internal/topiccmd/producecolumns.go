@@ -14,8 +14,8 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// declaredColumns has the columns that tables declare for a topic. It asks the node only for a file that does not
-// consist of JSON objects. It is safe for concurrent use.
+// declaredColumns provides the columns that SQL tables declare for a topic. It requests them lazily, so a file of JSON
+// objects causes no request. It is safe for concurrent use.
 type declaredColumns struct {
 	load func() ([]sqltable.Member, error)
 
@@ -47,7 +47,7 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 	})}
 }
 
-// members returns the columns. The rows of a file must not be sent if err reports a failure afterwards.
+// members returns the columns. It has no error result, so callers have to check the method err before they send rows.
 func (d *declaredColumns) members() []sqltable.Member {
 	members, err := d.load()
 	d.mu.Lock()

@@ -15,17 +15,17 @@ import (
 )
 
 func newQueue(s *cli.Session) *cobra.Command {
-	ack := newQueueEnd(s, "ack", "Acknowledge processed records",
+	ack := newSettleCommand(s, "ack", "Acknowledge processed records",
 		"Acknowledge processed records: no worker receives them again.", client.Queue.Ack)
 	var delay time.Duration
-	nack := newQueueEnd(s, "nack", "Return records to the queue",
+	nack := newSettleCommand(s, "nack", "Return records to the queue",
 		"Return records to the queue: a worker receives them again, at once or after --delay.",
 		func(q client.Queue, ctx context.Context, jobs ...client.Job) (client.Settled, error) {
 			return q.Nack(ctx, delay, jobs...)
 		})
 	cli.DurationVar(nack.Flags(), &delay, "delay", 0, "time before a worker receives them again")
 	var lease time.Duration
-	extend := newQueueEnd(s, "extend", "Extend the leases of records",
+	extend := newSettleCommand(s, "extend", "Extend the leases of records",
 		"Extend the leases of records that need more time. The new leases last for --lease, counted from now.",
 		func(q client.Queue, ctx context.Context, jobs ...client.Job) (client.Settled, error) {
 			if lease < time.Millisecond {
@@ -100,19 +100,19 @@ under the name GROUP, so you can repeat it after a failure.`,
 	}
 }
 
-// takeJobs takes records and waits for them, also while the server restarts. The first request does not wait, so that a
-// server that does not answer is noticed at once.
+// takeJobs takes records, waiting up to o.Wait for them even if the server restarts meanwhile. The first request does
+// not wait, so that an unreachable server is reported at once.
 func takeJobs(ctx context.Context, q client.Queue, o client.TakeOptions) (client.Taken, error) {
 	end := time.Now().Add(o.Wait)
 	o.Wait = 0
-	var silent cli.Outage
+	var outage cli.Outage
 	for reached := false; ; reached = true {
 		taken, err := q.Poll(ctx, o)
 		o.Wait = time.Until(end)
 		switch {
 		case o.Wait < time.Millisecond || len(taken.Jobs) > 0:
 			return taken, err
-		case reached && silent.Retry(ctx, err):
+		case reached && outage.Retry(ctx, err):
 			continue
 		case err != nil:
 			return taken, err
@@ -143,8 +143,9 @@ func printJobs(s *cli.Session, jobs []client.Job) error {
 	return s.PrintResponse(body, nil, t.Write)
 }
 
-// newQueueEnd returns a command that settles leased records.
-func newQueueEnd(s *cli.Session, name, short, long string,
+// newSettleCommand returns a command that calls end for leased records, to acknowledge them, return them or extend
+// their leases.
+func newSettleCommand(s *cli.Session, name, short, long string,
 	end func(client.Queue, context.Context, ...client.Job) (client.Settled, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:     name + " TOPIC GROUP PARTITION/OFFSET...",

@@ -20,7 +20,7 @@ import (
 // Commands returns the commands of this package.
 func Commands(s *cli.Session) []*cobra.Command {
 	return []*cobra.Command{
-		newTopic(s), newProduce(s), newConsume(s), newGroupCommands(s), newQueue(s), newTransactions(s), newBench(s),
+		newTopic(s), newProduce(s), newConsume(s), newGroup(s), newQueue(s), newTransactions(s), newBench(s),
 	}
 }
 
@@ -198,8 +198,8 @@ With --cleanup compact,delete, the topic is compacted and the limits apply too.`
 	return c
 }
 
-// retentionLine returns the line that describes the policy that was set. If policy leaves a bound unset, a more general
-// policy applies, whose value the response does not have.
+// retentionLine returns the line that describes the policy that was set. A limit that policy leaves unset is inherited
+// from a more general policy, whose value is not in the response.
 func retentionLine(set *client.Retained, policy client.Retention) func(io.Writer) error {
 	where := "topic " + set.Topic
 	if set.Topic == "*" {

@@ -9,8 +9,7 @@ import (
 	"leat/client"
 )
 
-// The two queries of the fault test, and what they have to give, computed from the
-// log by the definitions alone.
+// This file has the two queries of TestFaultsKill, and a simple model that computes their results from the log.
 
 const (
 	evenSpec = `{"name":"even","source":{"topic":"events"},"filter":"v % 2 == 0","select":{"id":"id","v":"v"},
@@ -19,7 +18,7 @@ const (
 		"filter":[{"field":"v","op":"ge","value":10}],
 		"group_by":["k"],"window":{"tumbling":"1s"},
 		"aggregate":{"n":"count()","total":"sum(v)","least":"min(v)","most":"max(v)"},
-		"sink":{"kv":"` + sinkSpace + `","key":"k"}}`
+		"sink":{"kv":"` + sinkNamespace + `","key":"k"}}`
 
 	windowMs   = 1000
 	disorderMs = 1000
@@ -34,7 +33,7 @@ type event struct {
 	V  int64  `json:"v"`
 }
 
-// expected is what the two queries give.
+// expected has the expected rows and counters of the two queries.
 type expected struct {
 	even     []string // rows, sorted: the order over partitions is free
 	evenRows client.RowCounts
@@ -50,7 +49,7 @@ type group struct {
 	least, highest int64
 }
 
-// evaluate computes what the queries have to give over the partitions of a log.
+// evaluate computes the expected results of the queries from the partitions of a log.
 func evaluate(partitions [][]string) expected {
 	var e expected
 	groups := make(map[[2]any]*group)
@@ -116,7 +115,7 @@ func add(groups map[[2]any]*group, r *event, start int64) {
 	g.least, g.highest = min(g.least, r.V), max(g.highest, r.V)
 }
 
-// close gives the rows of the windows that end at the watermark or before it.
+// close emits the rows of the windows that end at or before the watermark.
 func (e *expected) close(groups map[[2]any]*group, watermark int64) {
 	var closed []*group
 	for _, g := range groups {
@@ -134,7 +133,7 @@ func (e *expected) close(groups map[[2]any]*group, watermark int64) {
 	}
 }
 
-// compareRows tells how rows differ from those expected.
+// compareRows returns an error that describes the first difference between two lists of rows.
 func compareRows(query string, want, got []string) error {
 	for i := range want {
 		if i >= len(got) {

@@ -11,8 +11,8 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestJoinedDirectory: a node that was added says what does not fit its directory, and
-// what does.
+// TestJoinedDirectory checks the errors of a node that has joined a cluster and is started with the wrong --node-id or
+// --nodes.
 func TestJoinedDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -37,8 +37,8 @@ func TestJoinedDirectory(t *testing.T) {
 	}
 }
 
-// TestWriteConcernOfTheEnvironment: a node that is started like one of Ayder
-// has its name, and answers as its write concern says.
+// TestWriteConcernOfTheEnvironment checks that a single node with the settings of a cluster reports its name, and
+// acknowledges writes according to --write-concern.
 func TestWriteConcernOfTheEnvironment(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()

@@ -3,8 +3,11 @@ package commands
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net"
+	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -15,8 +18,8 @@ import (
 // finding is the result of one check of leat doctor.
 type finding struct{ Check, Status, Message string }
 
-// TestDoctorOfARunningNode: the port is answered, the server is ready, and the data
-// directory has nothing in it that was not there.
+// TestDoctorOfARunningNode checks that leat doctor recognizes the node on its port, and leaves no files in the data
+// directory.
 func TestDoctorOfARunningNode(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -62,12 +65,12 @@ func TestDoctorOfARunningNode(t *testing.T) {
 	}
 }
 
-// TestDoctorOfMembers: on a cluster of processes all is well; without one of them it says
-// which, and that no other may be lost.
+// TestDoctorOfMembers checks that leat doctor finds a cluster healthy. After a node is killed, it names that node and
+// warns about the quorum.
 func TestDoctorOfMembers(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	m := startMembers(t)
+	m := startCluster(t)
 	ask := func() (lines []string) {
 		t.Helper()
 		got := leat(t, "", nil, "doctor", "--data-dir", t.TempDir(), "--server", m.url["a"], "--port", "0", "-o", "json")
@@ -95,4 +98,28 @@ func TestDoctorOfMembers(t *testing.T) {
 	wait("member a ok", "member b ok", "member c ok", "quorum ok", "shards ok", "versions ok", "clocks ok")
 	m.nodes["c"].Kill()
 	wait("member a ok", "member b ok", "member c fail", "quorum warn: 2 of 3", "shards ok")
+}
+
+// TestDoctorOfBackups checks that leat doctor names the error of a failing backup, and stops warning once the cause is
+// removed.
+func TestDoctorOfBackups(t *testing.T) {
+	t.Parallel()
+	folder := filepath.Join(t.TempDir(), "backups")
+	if err := os.WriteFile(folder, nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	d := newCommandNode(t, "--backup-to", filepath.Join(folder, "leat"), "--backup-every", "1s")
+	says := func(pattern string) {
+		testenv.Succeeds(t, pattern, func() error {
+			if got := d.try("", "doctor", "--data-dir", d.dir); !regexp.MustCompile(pattern).MatchString(got.out) {
+				return fmt.Errorf("%+v", got)
+			}
+			return nil
+		})
+	}
+	says(`warn +backups .* fail.*not a directory`)
+	if err := os.Remove(folder); err != nil {
+		t.Fatal(err)
+	}
+	says(`ok +backups +the newest backup is`)
 }

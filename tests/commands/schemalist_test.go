@@ -12,9 +12,8 @@ import (
 	"leat/client"
 )
 
-// TestSchemaListHasAll: the server answers a page of the versions at a time, and the list
-// has all of them, as they are.
-func TestSchemaListHasAll(t *testing.T) {
+// TestSchemaListPaginates checks that leat schema list fetches all pages of versions, and prints them unchanged.
+func TestSchemaListPaginates(t *testing.T) {
 	t.Parallel()
 	const page = 1000
 	for _, there := range []int{0, 1, page, 2*page + 3} {

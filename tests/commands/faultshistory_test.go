@@ -8,24 +8,23 @@ import (
 	"testing"
 )
 
-// place is where a record lies.
-type place struct {
+// position is the partition and offset of a record.
+type position struct {
 	partition int
 	offset    int64
 }
 
-// history is what the clients of the fault test asked for and were told. It is
-// safe for concurrent use.
+// history records the requests of the fault test's clients and the responses. It is safe for concurrent use.
 type history struct {
 	mu    sync.Mutex
-	sent  map[string]bool    // value → with an idempotency key
-	acks  map[string][]place // value → every place it was acknowledged at
-	group map[int]int64      // partition → highest commit acknowledged
-	moved []string           // commits that went back
+	sent  map[string]bool       // value → with an idempotency key
+	acks  map[string][]position // value → every place it was acknowledged at
+	group map[int]int64         // partition → highest commit acknowledged
+	moved []string              // commits that went back
 }
 
 func newHistory() *history {
-	return &history{sent: make(map[string]bool), acks: make(map[string][]place), group: make(map[int]int64)}
+	return &history{sent: make(map[string]bool), acks: make(map[string][]position), group: make(map[int]int64)}
 }
 
 // send notes that a value is about to be sent. Values are unique.
@@ -35,15 +34,14 @@ func (h *history) send(value string, keyed bool) {
 	h.sent[value] = keyed
 }
 
-func (h *history) acknowledged(value string, at place) {
+func (h *history) acknowledged(value string, at position) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.acks[value] = append(h.acks[value], at)
 }
 
-// stands notes where a group was said to stand in a partition. After a commit it
-// can only have moved forward.
-func (h *history) stands(partition int, committed int64) {
+// recordCommit records the committed offset that the node has reported for a partition, and notes if it has decreased.
+func (h *history) recordCommit(partition int, committed int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if before, known := h.group[partition]; known && committed < before {
@@ -52,8 +50,8 @@ func (h *history) stands(partition int, committed int64) {
 	h.group[partition] = max(h.group[partition], committed)
 }
 
-// check compares the history with the log: what was acknowledged is there, once,
-// and nothing is there that was not sent.
+// check verifies that every acknowledged record is in the log exactly once, and that the log has only records that were
+// sent.
 func (h *history) check(partitions [][]string) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -88,24 +86,24 @@ func (h *history) check(partitions [][]string) error {
 	return nil
 }
 
-// honest is a small history and the log it belongs to.
-func honest() (*history, [][]string) {
+// consistentHistory returns a small history and a log that matches it.
+func consistentHistory() (*history, [][]string) {
 	h := newHistory()
 	partitions := [][]string{{}, {}}
 	for i := range 6000 {
 		p := i % 2
 		value := fmt.Sprintf(`{"id":"%d","k":"k%d","t":%d,"v":%d}`, i, i%3, 1_000_000+int64(i)*7-int64(i%5)*600, i%50)
 		h.send(value, i%4 == 0)
-		h.acknowledged(value, place{p, int64(len(partitions[p]))})
+		h.acknowledged(value, position{p, int64(len(partitions[p]))})
 		partitions[p] = append(partitions[p], value)
 	}
-	h.stands(0, 10)
-	h.stands(0, 11)
+	h.recordCommit(0, 10)
+	h.recordCommit(0, 11)
 	return h, partitions
 }
 
-// TestHistoryCheckSees: a check that never failed proves nothing.
-func TestHistoryCheckSees(t *testing.T) {
+// TestHistoryCheckDetectsErrors corrupts a log in several ways, and expects history.check to fail for each.
+func TestHistoryCheckDetectsErrors(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		doctor func(h *history, log [][]string)
@@ -118,12 +116,12 @@ func TestHistoryCheckSees(t *testing.T) {
 		"doubled elsewhere":  {func(_ *history, log [][]string) { log[0] = append(log[0], log[1][0]) }, "in the log twice"},
 		"changed":            {func(_ *history, log [][]string) { log[0][3] = "else" }, "nobody sent"},
 		"swapped":            {func(_ *history, log [][]string) { log[0][3], log[0][4] = log[0][4], log[0][3] }, "was acknowledged at"},
-		"two offsets":        {func(h *history, log [][]string) { h.acknowledged(log[0][0], place{0, 1}) }, "and at"},
-		"commit back":        {func(h *history, _ [][]string) { h.stands(0, 9) }, "commits went back"},
+		"two offsets":        {func(h *history, log [][]string) { h.acknowledged(log[0][0], position{0, 1}) }, "and at"},
+		"commit back":        {func(h *history, _ [][]string) { h.recordCommit(0, 9) }, "commits went back"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			h, log := honest()
+			h, log := consistentHistory()
 			c.doctor(h, log)
 			err := h.check(log)
 			if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
@@ -133,11 +131,11 @@ func TestHistoryCheckSees(t *testing.T) {
 	}
 }
 
-// TestRowCheckSees: the comparison of rows fails on one that is lost or doubled,
-// and the evaluation on a record that is.
-func TestRowCheckSees(t *testing.T) {
+// TestRowCheckDetectsErrors checks that compareRows detects a lost or duplicated row, and that a duplicated record
+// changes the expected rows.
+func TestRowCheckDetectsErrors(t *testing.T) {
 	t.Parallel()
-	_, log := honest()
+	_, log := consistentHistory()
 	want := evaluate(log)
 	if len(want.even) < 100 || len(want.keys) < 20 || want.keyRows.Late == 0 || want.keyRows.Filtered == 0 {
 		t.Fatalf("the history is too small to show anything: %d, %d, %+v", len(want.even), len(want.keys), want.keyRows)

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,45 +15,9 @@ import (
 	"leat/tests/nodetest"
 )
 
-// desk is a node, and a folder for the files of commands.
-type desk struct {
-	*testing.T
-	url, dir string
-}
-
-func newDesk(t *testing.T, flags ...string) desk {
-	return desk{t, start(t, t.TempDir(), flags...).URL, t.TempDir()}
-}
-
-func (d desk) try(stdin string, args ...string) outcome {
-	return leat(d.T, stdin, map[string]string{"LEAT_SERVER": d.url}, args...)
-}
-
-// do runs a command that has to succeed. Its words are separated by spaces; more are added as they are.
-func (d desk) do(stdin, command string, more ...string) outcome {
-	d.Helper()
-	got := d.try(stdin, append(strings.Fields(command), more...)...)
-	if got.exit != exitOK {
-		d.Fatalf("leat %s %q: %+v", command, more, got)
-	}
-	return got
-}
-
-// await waits until a query has written a number of rows.
-func (d desk) await(query string, rows int64) {
-	d.Helper()
-	queries := nodetest.Dial(d, d.url).Queries()
-	testenv.Succeeds(d, "the rows of "+query, func() error {
-		q, err := queries.Get(d.Context(), query)
-		if err == nil && q.Rows.Out != rows {
-			err = fmt.Errorf("it has written %d of %d", q.Rows.Out, rows)
-		}
-		return err
-	})
-}
-
-// present returns the sorted values of the member n in the rows of a file. If they are marked, it applies the changes.
-func (d desk) present(file string) string {
+// present returns the sorted values of the field n in the rows of a file. If the rows are changes, it applies them
+// first.
+func (d commandNode) present(file string) string {
 	d.Helper()
 	latest := map[any]any{}
 	for i, line := range strings.Fields(d.do(`{"name":"r","source":{"topic":"t"}}`, "query run - --input", file).out) {
@@ -79,11 +42,12 @@ func (d desk) present(file string) string {
 	return strings.Join(values, " ")
 }
 
-// TestExportsOfChangingRows: every file has the present rows, or changes from which they follow.
+// TestExportsOfChangingRows checks that every exported file has either the current rows, or changes that result in
+// them.
 func TestExportsOfChangingRows(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	d := newDesk(t)
+	d := newCommandNode(t)
 	const (
 		table  = `"source":{"topic":"in","table":{"key":"id"}},"filter":"n > 0"`
 		stream = `"source":{"topic":"in","event_time":"t"},"emit":"changes","aggregate":{"n":"sum(n)"}`
@@ -146,11 +110,11 @@ func TestExportsOfChangingRows(t *testing.T) {
 	}
 }
 
-// TestViewsExplainThemselves: a view says why it is empty, and when its filter cannot select what was meant.
-func TestViewsExplainThemselves(t *testing.T) {
+// TestViewWarnings checks that a view says why it is empty, and warns of a filter that cannot match.
+func TestViewWarnings(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	d := newDesk(t)
+	d := newCommandNode(t)
 	d.do("", "topic create in --partitions 1")
 	d.do(`{"at":"2024-03-05T10:00:00Z","city":"York"}`+"\n"+`{"at":"2024-03-05T10:05:00Z","city":"York"}`, "produce in -f -")
 	const counts = `"source":{"topic":"in","event_time":"at"},"aggregate":{"n":"count()"}`
@@ -207,27 +171,4 @@ func TestViewsExplainThemselves(t *testing.T) {
 			t.Errorf("%s: %s, %v", call, body, err)
 		}
 	}
-}
-
-// TestDoctorOfBackups: the doctor names the error of a failing backup, and is content once the cause is removed.
-func TestDoctorOfBackups(t *testing.T) {
-	t.Parallel()
-	folder := filepath.Join(t.TempDir(), "backups")
-	if err := os.WriteFile(folder, nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	d := newDesk(t, "--backup-to", filepath.Join(folder, "leat"), "--backup-every", "1s")
-	says := func(pattern string) {
-		testenv.Succeeds(t, pattern, func() error {
-			if got := d.try("", "doctor", "--data-dir", d.dir); !regexp.MustCompile(pattern).MatchString(got.out) {
-				return fmt.Errorf("%+v", got)
-			}
-			return nil
-		})
-	}
-	says(`warn +backups .* fail.*not a directory`)
-	if err := os.Remove(folder); err != nil {
-		t.Fatal(err)
-	}
-	says(`ok +backups +the newest backup is`)
 }

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestDamagedIdentity: a node of a cluster whose directory does not say for sure whose it is
-// says so before it asks what it has joined, and what to do.
+// TestDamagedIdentity checks that a cluster node with a corrupt identity.json reports that and suggests "leat cluster
+// rejoin".
 func TestDamagedIdentity(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

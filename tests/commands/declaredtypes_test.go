@@ -90,8 +90,8 @@ func TestFilesGetDeclaredTypes(t *testing.T) {
 	}
 }
 
-// TestEveryReadSaysThatRowsAreLeftOut reads a view with a dead letter, and a view of that view.
-func TestEveryReadSaysThatRowsAreLeftOut(t *testing.T) {
+// TestEveryReadWarnsOfDeadLetters reads a view with a dead letter, and a view of that view.
+func TestEveryReadWarnsOfDeadLetters(t *testing.T) {
 	t.Parallel()
 	n := sqlNode{t, start(t, t.TempDir()).URL}
 	n.sql(`CREATE TABLE pay (k text, amount int); INSERT INTO pay VALUES ('a', 10);
