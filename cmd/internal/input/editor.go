@@ -53,7 +53,7 @@ func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, sen
 		}
 		return nil
 	}
-	if isScreenEditor(editor) && !output.IsTerminal(s.In) {
+	if isScreenEditor(editor) && !s.InputIsTerminal() {
 		if !output.IsTerminal(s.Err) {
 			s.Warn(fmt.Sprintf("the editor %q has no terminal, so the standard input is read; in a script, %s", editor,
 				specFlagAdvice))
