@@ -323,9 +323,9 @@ func (r *reader) locateFrame(at *place, from Offset, tries int) bool {
 	return true
 }
 
-// singleFrame is the size, in multiples of Options.IndexBytes, from which frames are read one by one: 32 KiB by
-// default. A system call for each of them costs less than reading a part of a frame that does not fit.
-const singleFrame = 2
+// separateReadThreshold is the frame size, in multiples of Options.IndexBytes, from which each frame gets a read of its
+// own: 32 KiB by default. The extra system call costs less than reading part of a frame that does not fit.
+const separateReadThreshold = 2
 
 // firstBytes returns how many bytes a read of maxBytes takes from the file at first.
 func (at *place) firstBytes(maxBytes, most, indexBytes int) int64 {
@@ -334,7 +334,7 @@ func (at *place) firstBytes(maxBytes, most, indexBytes int) int64 {
 		return int64(maxBytes) + int64(indexBytes)
 	case at.size == 0 || at.size > most:
 		return int64(maxBytes)
-	case at.size >= singleFrame*indexBytes:
+	case at.size >= separateReadThreshold*indexBytes:
 		return int64(at.size + frameHeaderBytes)
 	}
 	// The next frames are probably as long, and a part of one would be read again.
@@ -354,7 +354,7 @@ func (at *place) read(from Offset, maxBytes, most, indexBytes int, buf []byte) (
 			wrong = bad("the frame begins with offset %d instead of %d", f.base, next)
 		}
 		if room := maxBytes - (end - start); need > 0 && need <= room && end > start {
-			buf = at.extend(buf, end, pos, min(room, max(need, singleFrame*indexBytes)))
+			buf = at.extend(buf, end, pos, min(room, max(need, separateReadThreshold*indexBytes)))
 			if len(buf) >= end+need {
 				continue
 			}
