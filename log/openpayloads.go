@@ -7,7 +7,7 @@ import (
 
 // openPayloads keeps the most recently read payload files open, so that a scan opens each of them once and not for
 // every read. A reader takes a file out while it uses it. So nothing closes a file that is in use, and a second reader
-// of the same file opens its own. A nil *openPayloads keeps no files. All methods are safe for concurrent use.
+// of the same file opens its own. The zero value keeps no files. All methods are safe for concurrent use.
 type openPayloads struct {
 	limit int
 
@@ -27,9 +27,6 @@ type openPayload struct {
 // take removes a file from the list and returns it. If it is not open, File is nil, and the caller opens it.
 func (o *openPayloads) take(segment *segmentFile, number uint64) openPayload {
 	taken := openPayload{segment: segment, number: number}
-	if o == nil {
-		return taken
-	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	taken.closes = o.closes
@@ -53,9 +50,6 @@ func (o *openPayloads) keep(p openPayload) {
 // add adds a file to the list, and returns the least recently used one if there are too many. It returns the file
 // itself if close has been called since it was taken, because that call could not see it.
 func (o *openPayloads) add(p openPayload) (unwanted File) {
-	if o == nil {
-		return p.File
-	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if p.closes != o.closes {
@@ -74,9 +68,6 @@ func (o *openPayloads) closeAll() bool { return o.close(func(openPayload) bool {
 
 // close closes the files for which selected returns true, and reports whether there were any.
 func (o *openPayloads) close(selected func(openPayload) bool) bool {
-	if o == nil {
-		return false
-	}
 	var closing []File
 	o.mu.Lock()
 	o.closes++

@@ -19,7 +19,7 @@ type segmentFile struct {
 	File
 	files    FS
 	name     string
-	payloads *openPayloads // nil if no payload file stays open
+	payloads *openPayloads // shared by all segments of a FileCache
 
 	mu sync.RWMutex
 	linkTable
@@ -39,7 +39,7 @@ func openSegment(files FS, name string) (*segmentFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &segmentFile{File: file, files: files, name: name}
+	f := &segmentFile{File: file, files: files, name: name, payloads: new(openPayloads)}
 	if table.nextSlot == 0 {
 		return f, nil
 	}
