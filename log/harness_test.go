@@ -80,6 +80,20 @@ func (h *history) grow(rng *rand.Rand) log.Batch {
 	return log.Batch{RaftIndex: b.raftIndex, TimeMs: b.timeMs, Blocks: blocks}
 }
 
+// growBy adds a batch with the given values, without keys or headers.
+func (h *history) growBy(values ...[]byte) log.Batch {
+	b := batch{
+		base: h.next, raftIndex: h.raftIndex + 1, timeMs: 7,
+		keys: make([][]byte, len(values)), values: values, headers: make([]log.Headers, len(values)),
+	}
+	h.batches, h.next, h.raftIndex = append(h.batches, b), b.end(), b.raftIndex
+	var block log.Block
+	for _, value := range values {
+		block.Add(nil, value)
+	}
+	return log.Batch{RaftIndex: b.raftIndex, TimeMs: b.timeMs, Blocks: []log.Block{block}}
+}
+
 func randomBytes(rng *rand.Rand, n int) []byte {
 	b := make([]byte, n)
 	for i := range b {

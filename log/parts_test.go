@@ -18,15 +18,12 @@ func TestRecordsOfALargeBatch(t *testing.T) {
 	p, h := mustOpen(t, w, log.Options{IndexBytes: 1 << 10}), &history{}
 	mustAppend(t, p, h.grow(r))
 	const records = 5000
-	b := batch{base: h.next, raftIndex: h.raftIndex + 1, timeMs: 7}
-	var block log.Block
-	for range records {
-		value := randomBytes(r, r.IntN(100))
-		block.Add(nil, value)
-		b.keys, b.values, b.headers = append(b.keys, nil), append(b.values, value), append(b.headers, nil)
+	values := make([][]byte, records)
+	for i := range values {
+		values[i] = randomBytes(r, r.IntN(100))
 	}
-	h.batches, h.next, h.raftIndex = append(h.batches, b), b.end(), b.raftIndex
-	mustAppend(t, p, log.Batch{RaftIndex: b.raftIndex, TimeMs: b.timeMs, Blocks: []log.Block{block}})
+	mustAppend(t, p, h.growBy(values...))
+	b := h.batches[len(h.batches)-1]
 	mustAppend(t, p, h.grow(r))
 	mustClose(t, p)
 

@@ -18,12 +18,7 @@ func unequalFrames(t *testing.T, w *watchedFS, count int) (p *log.Partition, h *
 	p, h = mustOpen(t, w, log.Options{IndexBytes: 1 << 10}), &history{}
 	for range count {
 		value := randomBytes(r, 2<<10+r.IntN(12<<10))
-		b := batch{base: h.next, raftIndex: h.raftIndex + 1, timeMs: 7}
-		b.keys, b.values, b.headers = append(b.keys, nil), append(b.values, value), append(b.headers, nil)
-		h.batches, h.next, h.raftIndex = append(h.batches, b), b.end(), b.raftIndex
-		var block log.Block
-		block.Add(nil, value)
-		mustAppend(t, p, log.Batch{RaftIndex: b.raftIndex, TimeMs: b.timeMs, Blocks: []log.Block{block}})
+		mustAppend(t, p, h.growBy(value))
 		stored += len(value) + recordOverhead
 	}
 	mustClose(t, p) // watchedFS does not count the reads of a file that it has created
