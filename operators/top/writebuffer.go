@@ -45,12 +45,15 @@ const (
 	maxBufferedRank = 256 // bytes, also of the values of Per
 )
 
+// slot returns the slot for the codecs.KeyHash of a ranking.
+func (ws *writeBuffers) slot(hash uint64) *bufferSlot { return &ws.slots[hash%maxBuffers] }
+
 // of returns the buffer of a ranking, or nil.
 func (ws *writeBuffers) of(per []byte) *writeBuffer {
 	if ws.open == 0 {
 		return nil
 	}
-	if w := ws.slots[codecs.KeyHash(per)%maxBuffers].buffer; w != nil && bytes.Equal(w.per, per) {
+	if w := ws.slot(codecs.KeyHash(per)).buffer; w != nil && bytes.Equal(w.per, per) {
 		return w
 	}
 	return nil
@@ -58,7 +61,7 @@ func (ws *writeBuffers) of(per []byte) *writeBuffer {
 
 // remove drops the buffer of a ranking, which must have one.
 func (ws *writeBuffers) remove(per []byte) {
-	ws.slots[codecs.KeyHash(per)%maxBuffers] = bufferSlot{}
+	*ws.slot(codecs.KeyHash(per)) = bufferSlot{}
 	ws.open--
 }
 
@@ -87,7 +90,7 @@ func (s *Stream) noteKept(t dataflow.Time) {
 		return
 	}
 	hash := codecs.KeyHash(s.per)
-	slot := &s.buffers.slots[hash%maxBuffers]
+	slot := s.buffers.slot(hash)
 	if slot.hash != uint32(hash>>32) {
 		slot.hash, slot.stored = uint32(hash>>32), 0
 	}
