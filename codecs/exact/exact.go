@@ -47,12 +47,13 @@ func number(v codecs.Value) (_ codecs.Value, rounded bool) {
 func isShortest(v codecs.Value) bool {
 	const exactIntegers = 1 << 53 // from here on, a float does not stand for its shortest digits
 	var written, shortest [32]byte
-	return math.Abs(v.Float()) < exactIntegers && bytes.Equal(significant(append(written[:0], v.Str...)),
-		significant(strconv.AppendFloat(shortest[:0], v.Float(), 'e', -1, 64)))
+	return math.Abs(v.Float()) < exactIntegers && bytes.Equal(SignificantDigits(append(written[:0], v.Str...)),
+		SignificantDigits(strconv.AppendFloat(shortest[:0], v.Float(), 'e', -1, 64)))
 }
 
-// significant returns the digits of a number without its exponent and outer zeros. It overwrites text.
-func significant(text []byte) []byte {
+// SignificantDigits returns the digits of a JSON number without its sign, decimal point, exponent, and leading or
+// trailing zeros. It overwrites text.
+func SignificantDigits(text []byte) []byte {
 	digits := text[:0]
 	for _, c := range text {
 		if c|0x20 == 'e' {

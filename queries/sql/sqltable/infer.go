@@ -1,12 +1,14 @@
 package sqltable
 
 import (
+	"bytes"
 	"slices"
 	"strconv"
 	"strings"
 
 	"leat/codecs"
 	"leat/codecs/debezium"
+	"leat/codecs/exact"
 	"leat/codecs/jsoncodec"
 	"leat/codecs/temporal"
 	"leat/operators"
@@ -76,25 +78,19 @@ func HasMoreDigitsThanFloat(v codecs.Value) bool {
 	case codecs.Int:
 		return v.Int() > exactIntegers || v.Int() < -exactIntegers
 	case codecs.Uint, codecs.Decimal:
-		return len(significantDigits(string(codecs.AppendJSON(nil, v)))) > exactDigits
+		return len(exact.SignificantDigits(codecs.AppendJSON(nil, v))) > exactDigits
 	case codecs.Float:
 	default:
 		return false
 	}
-	written := significantDigits(v.Str)
+	written := exact.SignificantDigits([]byte(v.Str))
 	if len(written) <= exactDigits {
 		return false
 	}
-	as := func(precision int) string {
-		return significantDigits(strconv.FormatFloat(v.Float(), 'e', precision, 64))
+	matches := func(precision int) bool {
+		return bytes.Equal(written, exact.SignificantDigits(strconv.AppendFloat(nil, v.Float(), 'e', precision, 64)))
 	}
-	return written != as(-1) && written != as(len(written)-1)
-}
-
-// significantDigits returns the digits of a number in JSON, without zeros at either end.
-func significantDigits(number string) string {
-	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
-	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "-0")
+	return !matches(-1) && !matches(len(written)-1)
 }
 
 // baseOf returns the narrowest type that is inferred for a value of JSON, Unknown for null.
