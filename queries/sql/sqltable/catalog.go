@@ -74,6 +74,8 @@ type Catalog struct {
 	absent  []string          // see Absent
 	usage   func() sql.Usage  // see ExpectColumns
 	failure error             // of the resolver, if it has no SQLSTATE
+
+	hasRoundedKey bool // Definition.hasRoundedKey is true for one of the entries
 }
 
 // entry is a table that the statement names.
@@ -142,7 +144,7 @@ func (c *Catalog) Table(n sql.Name) (*sql.Table, error) {
 		}
 	}
 	c.entries[name] = e
-	c.roundTogether()
+	c.roundTogether(e.whole)
 	return e.table, nil
 }
 

@@ -50,9 +50,10 @@ func (d *Definition) RoundKey(row []codecs.Value) {
 	}
 }
 
-// roundTogether sets BesideRounded in all tables of a statement, if one of them has a rounded key.
-func (c *Catalog) roundTogether() {
-	if !slices.ContainsFunc(c.Found(), (*Definition).hasRoundedKey) {
+// roundTogether sets BesideRounded in all tables of a statement, if one of them has a rounded key. added is the table
+// that has just been looked up.
+func (c *Catalog) roundTogether(added *Definition) {
+	if c.hasRoundedKey = c.hasRoundedKey || added.hasRoundedKey(); !c.hasRoundedKey {
 		return
 	}
 	for _, e := range c.entries {
