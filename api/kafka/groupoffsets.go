@@ -101,7 +101,7 @@ func (r groupCall) commit(
 	}
 	g := bus.GroupOffset{Group: m.Group, Topic: topic, Partition: p.Partition}
 	partition := assignment.Partition{Topic: topic, Index: p.Partition}
-	for permit.Refused[partition] == coordinator.OK {
+	for !permit.Stale[partition] {
 		target, stale, err := r.commitTarget(ctx, g, c, offsetOrigin{p.LeaderEpoch, permit.Topics[partition]})
 		if stale || err != nil {
 			return groupCode(err)
@@ -119,7 +119,7 @@ func (r groupCall) commit(
 			return int16(code)
 		}
 	}
-	return int16(permit.Refused[partition])
+	return int16(coordinator.StaleEpoch)
 }
 
 // acceptCommit converts an offset of a request to a commit. The error code is 0 unless it is refused.

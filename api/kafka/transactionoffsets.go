@@ -99,7 +99,7 @@ func (r groupCall) permitPending(
 	}
 	permit, code := r.server.groups.Transacting(ctx, m, partitions...)
 	for _, o := range offsets {
-		*o.code = memberCode(cmp.Or(code, permit.Refused[o.partition()]))
+		*o.code = memberCode(cmp.Or(code, permit.Code(o.partition())))
 		if *o.code == 0 {
 			o.origin.assigned = permit.Topics[o.partition()]
 			permitted = append(permitted, o)

@@ -10,10 +10,18 @@ import (
 type Permit struct {
 	// Fence is the value of Record.Fence on which the commits depend. It is negative if the client is no member.
 	Fence int32
-	// Refused has a code for each partition that the member may not commit.
-	Refused map[assignment.Partition]Code
+	// Stale is the set of partitions that the member may not commit in its epoch.
+	Stale map[assignment.Partition]bool
 	// Topics has the ID that the topic of each partition had when the member was assigned it, or zero if that is unknown.
 	Topics map[assignment.Partition]assignment.TopicID
+}
+
+// Code returns OK if the Permit covers a partition, and otherwise StaleEpoch.
+func (p Permit) Code(partition assignment.Partition) Code {
+	if p.Stale[partition] {
+		return StaleEpoch
+	}
+	return OK
 }
 
 // Committing returns a Permit if a client may commit offsets. A client that is no member has a negative generation, and
@@ -70,11 +78,11 @@ func (g *group) permit(m Member, partitions []assignment.Partition, p *Permit) (
 	if _, code = g.find(m); code != OK {
 		return code
 	}
-	p.Refused = make(map[assignment.Partition]Code)
+	p.Stale = make(map[assignment.Partition]bool)
 	for _, partition := range partitions {
 		p.Topics[partition] = g.consumers.HeldIn(m.ID, partition)
 		if !g.consumers.MayCommit(m.ID, m.Generation, partition) {
-			p.Refused[partition] = StaleEpoch
+			p.Stale[partition] = true
 		}
 	}
 	return OK

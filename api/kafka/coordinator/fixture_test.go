@@ -205,7 +205,7 @@ func (f *fixture) commit(m Member, indexes ...int32) Code {
 	}
 	permit, code := f.Committing(f.t.Context(), m, partitions...)
 	for _, p := range partitions {
-		code = cmp.Or(code, permit.Refused[p])
+		code = cmp.Or(code, permit.Code(p))
 	}
 	return code
 }
