@@ -60,11 +60,13 @@ func (r groupCall) commitInTransaction(q *kmsg.TxnOffsetCommitRequest) (*kmsg.Tx
 // because the fence has advanced for other partitions.
 func (r groupCall) commitPending(
 	ctx context.Context, t bus.Transactor, m coordinator.Member, offsets []pendingOffset,
-) (overtaken []pendingOffset) {
+) (superseded []pendingOffset) {
 	fence, offsets := r.permitPending(ctx, m, offsets)
 	// A condition fails if the fence has just advanced, but also if the partition has moved or this node was behind.
 	for left, again := offsets, false; len(left) > 0; again = true {
-		left = r.storePending(ctx, t, left, fence, again)
+		var late []pendingOffset
+		left, late = r.storePending(ctx, t, left, fence, again)
+		superseded = append(superseded, late...)
 	}
 	if len(offsets) == 0 || fence < 0 {
 		return nil
@@ -80,12 +82,13 @@ func (r groupCall) commitPending(
 			*o.code = cmp.Or(*o.code, code)
 		case *o.code == 0:
 			stored = append(stored, o)
-		case *o.code == kerr.IllegalGeneration.Code && advanced:
-			overtaken = append(overtaken, o)
 		}
 	}
 	r.permitPending(ctx, m, stored) // sets an error code for those that the member has lost
-	return overtaken
+	if code != 0 || !advanced {
+		return nil
+	}
+	return superseded
 }
 
 // permitPending asks the coordinator whether a member may commit offsets, and sets their error codes. It returns the
@@ -128,11 +131,11 @@ func memberCode(code coordinator.Code) int16 {
 	return int16(code)
 }
 
-// storePending stores offsets in a transaction and sets their error codes. It returns those whose condition has failed,
-// and none once ctx has ended.
+// storePending stores offsets in a transaction and sets their error codes. fenced has the offsets whose condition has
+// failed, and is empty once ctx has ended. superseded has those that were not sent because the fence has advanced.
 func (r groupCall) storePending(
 	ctx context.Context, t bus.Transactor, offsets []pendingOffset, fence int32, again bool,
-) (fenced []pendingOffset) {
+) (fenced, superseded []pendingOffset) {
 	var sent []pendingOffset
 	var commits []bus.PendingCommit
 	for _, o := range offsets {
@@ -144,12 +147,15 @@ func (r groupCall) storePending(
 		o.Place.TopicID = target
 		o.Fence, err = r.conditionOf(ctx, o.Place, fence, again)
 		*o.code = pendingCode(err)
-		if err == nil {
+		switch {
+		case err == nil:
 			sent, commits = append(sent, o), append(commits, o.PendingCommit)
+		case errors.Is(err, errSuperseded):
+			superseded = append(superseded, o)
 		}
 	}
 	if len(commits) == 0 {
-		return nil
+		return nil, superseded
 	}
 	for i, err := range r.server.config.Node.CommitOffsets(ctx, t, commits) {
 		*sent[i].code = pendingCode(err)
@@ -157,7 +163,7 @@ func (r groupCall) storePending(
 			fenced = append(fenced, sent[i])
 		}
 	}
-	return fenced
+	return fenced, superseded
 }
 
 // pendingCode returns the error code for an offset of TxnOffsetCommit. In no version do all clients expect
