@@ -319,12 +319,14 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 		if err != nil {
 			return false
 		}
-		stale := w.config.Jobs.Stale(now)
-		if stale == nil || !stale.Stalled {
+		if stale := w.config.Jobs.Stale(now); stale != nil && stale.Stalled {
+			w.noticeStale(q.Name, stale)
+			return true
+		}
+		if !now.Paused {
 			return false
 		}
-		w.noticeStale(q.Name, stale)
-		return true
+		why = "is paused"
 	}
 	w.notices.add(`view %q lacks the newest changes, because its query %s; %s says more`,
 		q.Name, why, howto.ShowQuery.For(q.Name))

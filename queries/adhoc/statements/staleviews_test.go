@@ -138,6 +138,23 @@ func TestPauseEndsTheWaitForAViewOfASource(t *testing.T) {
 	})
 }
 
+func TestPauseEndsTheWaitForAViewOfATable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, Limits{})
+		n.want(`CREATE TABLE t (k int PRIMARY KEY);
+			CREATE MATERIALIZED VIEW m WITH (emit = '{"changes": {"every": "4s"}}') AS SELECT count(*) FROM t;
+			TABLE m`, "0")
+		paused := make(chan error, 1)
+		time.AfterFunc(time.Second, func() { paused <- n.manager.Pause(t.Context(), "m") })
+		n.wantAfter(time.Second, 2*time.Second, `INSERT INTO t VALUES (1); TABLE m`,
+			`0; view "m" lacks the newest changes, because its query is paused…`)
+		if err := <-paused; err != nil {
+			t.Fatal(err)
+		}
+	})
+}
+
 func TestViewWithoutAResultIsNotShown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
