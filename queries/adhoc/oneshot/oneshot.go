@@ -3,6 +3,19 @@
 //
 // Records that are not JSON objects or cannot be decoded in the format of the source are skipped, as are records
 // without a valid event time. A condition that fails for a record counts as false.
+//
+// The package has its own executor, because a plan (see plan.Plan.Once) would change these released answers:
+//
+//   - A call that reaches its deadline, or a limit on records or memory, succeeds. It returns the result for the
+//     records that it has read, and the exact offset at which to continue. A plan fails at such a limit.
+//   - Rows are grouped by the text of their keys, so the number 1 and the string "1" are one group. The operators of a
+//     plan compare typed keys.
+//   - Numeric aggregates ignore values of other kinds, and a sum that overflows becomes a float. The count of the group
+//     still includes such a row. A plan rejects the row or the group as a dead letter.
+//   - One pass returns both the first matching rows and the aggregates. A plan has one result.
+//   - A join returns its pairs in the order of the left input, followed by the unmatched rows of each side. It counts
+//     the unmatched rows of both sides even in an inner join or a truncated answer, and "dedupe_once" keeps only the
+//     earliest match of each left row. The join operators of a plan do none of this.
 package oneshot
 
 import (
