@@ -6,6 +6,9 @@ import (
 	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // A table without a key is read by ranges of its blocks, all in one transaction. Each chunk ends with a rollback to a
@@ -41,21 +44,21 @@ func (c *chunkReader) takeSnapshot(conn *pgconn.PgConn) error {
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}
-	for attempt := range patientAttempts {
+	for attempt := range pgsession.PatientAttempts {
 		results, err := conn.Exec(c.ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_current_snapshot(); "+
 			"SET LOCAL enable_seqscan = off; SAVEPOINT chunk").ReadAll()
 		if err != nil {
 			return err
 		}
-		s := parseSnapshot(string(results[1].Rows[0][0]))
-		if !slices.ContainsFunc(skipped, func(xid uint32) bool { return !s.sees(xid) }) {
+		s := pgsql.ParseSnapshot(string(results[1].Rows[0][0]))
+		if !slices.ContainsFunc(skipped, func(xid uint32) bool { return !s.Sees(xid) }) {
 			c.piece = &piece{first: true, snapshot: s}
 			return c.sendPiece()
 		}
 		if err := conn.Exec(c.ctx, "ROLLBACK").Close(); err != nil {
 			return err
 		}
-		if err := pause(c.ctx, attempt); err != nil {
+		if err := pgsession.Pause(c.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -94,7 +97,7 @@ func (c *chunkReader) readRanges(conn *pgconn.PgConn, columns string) error {
 		}
 		if string(row[2]) == "t" { // a role that may read only some columns gets all rows in one chunk
 			condition += fmt.Sprintf(" AND ctid >= '(%d,0)'", from)
-			if last = from+blocks >= number(string(row[1])); !last {
+			if last = from+blocks >= pgsql.ParseInt(string(row[1])); !last {
 				condition += fmt.Sprintf(" AND ctid < '(%d,0)'", from+blocks)
 			}
 		}

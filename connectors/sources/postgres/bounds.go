@@ -9,6 +9,7 @@ import (
 	"unicode/utf8"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -112,8 +113,8 @@ func (r *run) readBounds(o observed, oids []uint32) (map[uint32]string, error) {
 	bounds := map[uint32]string{}
 	for some := range slices.Chunk(oids, boundsPerQuery) {
 		read := map[uint32]string{}
-		ok, err := r.probe(fmt.Sprintf(boundsSQL, oidArray(some)), func(row [][]byte) {
-			oid := uint32(number(string(row[0])))
+		ok, err := r.probe(fmt.Sprintf(boundsSQL, pgsql.OIDArray(some)), func(row [][]byte) {
+			oid := uint32(pgsql.ParseInt(string(row[0])))
 			if row[2] == nil {
 				read[oid] = string(row[1])
 			} else if strings.HasSuffix(o.Versions.Files[oid].Attached, "/"+string(row[2])) {
@@ -156,9 +157,9 @@ func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, vis
 	err = t.writer.Keys(from, before, func(keys [][]byte) (bool, error) {
 		list := keysAsJSON(keys, len(t.detail.Shape.Key))
 		sure := !strings.ContainsRune(list, utf8.RuneError) // which stands for other bytes in SQL_ASCII
-		ok, err = r.probe(fmt.Sprintf(withinSQL, quoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
+		ok, err = r.probe(fmt.Sprintf(withinSQL, pgsql.QuoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
 			if sure = sure && row[1] != nil; sure && more {
-				more = visit(keys[number(string(row[0]))-1])
+				more = visit(keys[pgsql.ParseInt(string(row[0]))-1])
 			}
 		})
 		ok = ok && sure
@@ -188,7 +189,7 @@ func (r *run) keyColumnsSQL(s shape) (list string, ok bool, err error) {
 		if c.Type == store.Bytes && !c.Array {
 			value = "decode(" + value + ", 'base64')"
 		}
-		columns = append(columns, fmt.Sprintf("%s::%s%s AS %s", value, row[0], row[1], quoteName(c.Name)))
+		columns = append(columns, fmt.Sprintf("%s::%s%s AS %s", value, row[0], row[1], pgsql.QuoteName(c.Name)))
 	})
 	return strings.Join(columns, ", "), ok, err
 }

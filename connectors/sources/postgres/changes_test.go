@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -28,7 +29,7 @@ func changeTests() []sharedTest {
 
 func testCopyAndFollow(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders+customers, "orders", "customers").follow()
-	before := parseLSN(s.sql("SELECT pg_current_wal_insert_lsn()"))
+	before := pgsql.ParseLSN(s.sql("SELECT pg_current_wal_insert_lsn()"))
 	s.sql(`INSERT INTO orders VALUES (3, NULL); UPDATE orders SET total = 11 WHERE id = 1;
 		UPDATE orders SET id = 4 WHERE id = 2; DELETE FROM customers`)
 	s.awaitEqual()
@@ -36,7 +37,7 @@ func testCopyAndFollow(t *testing.T, server *testenv.Postgres) {
 	s.wantOperations("customers", "copy ada, delete ada")
 	r := s.records("orders")[2]
 	when, err := time.Parse(time.RFC3339, r.time)
-	if at := parseLSN(r.lsn); at.String() != r.lsn || at < before || err != nil || time.Since(when).Abs() > time.Hour {
+	if at := pgsql.ParseLSN(r.lsn); at.String() != r.lsn || at < before || err != nil || time.Since(when).Abs() > time.Hour {
 		t.Fatalf("the record is %+v", r)
 	}
 	if got := s.table("orders"); got.Copied != 2 || fmt.Sprint(got.Key, len(got.Columns)) != "[id] 2" || got.Reason != "" {
@@ -84,7 +85,7 @@ func testHugeTransaction(t *testing.T, server *testenv.Postgres) {
 		INSERT INTO notes SELECT i, i, repeat('x', 200) FROM generate_series(1, %d) i`, rows))
 	s.failure()
 	if p, stored := s.position(), len(s.records("notes")); !p.Partial || stored == 0 || s.cutOf("notes").End != 0 ||
-		parseLSN(s.slot("confirmed_flush_lsn")) > p.LSN {
+		pgsql.ParseLSN(s.slot("confirmed_flush_lsn")) > p.LSN {
 		t.Fatalf("position %+v, %d records, cut %v", p, stored, s.cut())
 	}
 	s.source.Tables = s.source.Tables[:1]

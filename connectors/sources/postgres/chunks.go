@@ -12,13 +12,15 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 const (
 	// pieceBytes is the size from which the rows of a chunk are passed on. A change waits at most for one such piece.
 	pieceBytes = 256 << 10
-	// patientAttempts is the number of calls of pause after which a wait is reported. They take a quarter of a second.
-	patientAttempts = 8
 )
 
 // piece has some rows of a chunk, as records.
@@ -27,11 +29,11 @@ type piece struct {
 	ends  []recordEnd
 	after [][]byte // the texts of the key of the last row so far
 
-	first      bool     // of its chunk
-	snapshot   snapshot // not newer than that of its chunk
-	partitions []uint32 // the OIDs of those that its chunk reads, if it is the first piece
-	last       bool     // of the table
-	problem    string   // why the table cannot be read, and what helps; the other fields are empty then
+	first      bool           // of its chunk
+	snapshot   pgsql.Snapshot // not newer than that of its chunk
+	partitions []uint32       // the OIDs of those that its chunk reads, if it is the first piece
+	last       bool           // of the table
+	problem    string         // why the table cannot be read, and what helps; the other fields are empty then
 
 	// These are for a table without a key. A piece that has one of them has nothing else.
 	skipped chan<- []uint32 // the reader is about to take its snapshot, and waits for keylessCopy.skipped
@@ -103,8 +105,8 @@ func (c *chunkReader) read(ctx context.Context) error {
 	case err == nil || ctx.Err() != nil:
 	case isRow:
 		send(ctx, c.pieces, &piece{problem: string(row)})
-	case isRefusal(err):
-		send(ctx, c.pieces, &piece{problem: unreadable(err)})
+	case pgerror.IsRefusal(err):
+		send(ctx, c.pieces, &piece{problem: pgerror.Unreadable(err)})
 	default:
 		return fmt.Errorf("copy %s: %w", c.name, err)
 	}
@@ -130,7 +132,7 @@ func (c *chunkReader) awaitLocks(modes string) error {
 	r := c.run
 	var awaited [][]string
 	for attempt := 0; ; attempt++ {
-		writers, err := r.control.query(r.ctx, holdersSQL, fmt.Sprint(c.shape.OID), modes)
+		writers, err := r.control.Query(r.ctx, holdersSQL, fmt.Sprint(c.shape.OID), modes)
 		if err != nil {
 			return err
 		}
@@ -143,15 +145,16 @@ func (c *chunkReader) awaitLocks(modes string) error {
 		if awaited = writers; len(awaited) == 0 {
 			return nil
 		}
-		if attempt == patientAttempts {
+		if attempt == pgsession.PatientAttempts {
 			defer r.Report("")
 		}
-		if attempt >= patientAttempts {
-			if err := r.reportBlockers("to copy "+c.name, `(SELECT $1::int)`, awaited[0][1]); err != nil {
+		if attempt >= pgsession.PatientAttempts {
+			if err := r.control.ReportBlockers(r.ctx, r.Report, "to copy "+c.name, `(SELECT $1::int)`,
+				awaited[0][1]); err != nil {
 				return err
 			}
 		}
-		if err := pause(c.ctx, attempt); err != nil {
+		if err := pgsession.Pause(c.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -162,7 +165,7 @@ func (c *chunkReader) awaitLocks(modes string) error {
 func (c *chunkReader) readChunks() error {
 	for attempt := 0; ; attempt++ {
 		gaveWay, err := c.readOnConnection()
-		if err == nil || !gaveWay && sqlState(err) != lockNotAvailable {
+		if err == nil || !gaveWay && pgerror.SQLState(err) != pgerror.LockNotAvailable {
 			return err
 		}
 		if c.shape.isKeyless() { // its snapshot has ended with the connection
@@ -175,7 +178,7 @@ func (c *chunkReader) readChunks() error {
 			}
 			attempt = 0
 		}
-		if err := pause(c.ctx, patientAttempts/2+attempt); err != nil {
+		if err := pgsession.Pause(c.ctx, pgsession.PatientAttempts/2+attempt); err != nil {
 			return err
 		}
 		if err := c.awaitLocks(exclusiveModes); err != nil {
@@ -188,7 +191,7 @@ func (c *chunkReader) readChunks() error {
 // connection for the sake of another transaction.
 func (c *chunkReader) readOnConnection() (gaveWay bool, err error) {
 	r := c.run
-	conn, err := r.kind.connect(c.ctx, r.Connection, func(config *pgconn.Config) {
+	conn, err := r.kind.dialer.Connect(c.ctx, r.Connection, func(config *pgconn.Config) {
 		// The rows have to come from the index, in one process.
 		config.RuntimeParams["enable_sort"], config.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
 		config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
@@ -198,8 +201,8 @@ func (c *chunkReader) readOnConnection() (gaveWay bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	defer disconnect(conn)
-	session, err := query(c.ctx, conn, limitLockWaitsSQL(briefLockWait))
+	defer pgsession.Disconnect(conn)
+	session, err := pgsession.Query(c.ctx, conn, pgsession.LimitLockWaitsSQL(pgsession.BriefLockWait))
 	if err != nil {
 		return false, err
 	}
@@ -244,9 +247,9 @@ func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) partial", columns, from, c.within)
 	}
 	c.newPiece()
-	c.piece.first, c.piece.snapshot, c.rows, c.bytes = true, parseSnapshot(string(results[2].Rows[0][0])), 0, 0
+	c.piece.first, c.piece.snapshot, c.rows, c.bytes = true, pgsql.ParseSnapshot(string(results[2].Rows[0][0])), 0, 0
 	for _, row := range results[4].Rows {
-		c.piece.partitions = append(c.piece.partitions, uint32(number(string(row[0]))))
+		c.piece.partitions = append(c.piece.partitions, uint32(pgsql.ParseInt(string(row[0]))))
 	}
 	_, err = conn.CopyTo(c.ctx, c, "COPY ("+c.order.selectAfter(columns, from, c.after, limit)+") TO STDOUT; COMMIT")
 	return err
@@ -256,7 +259,7 @@ func (c *chunkReader) readChunk(conn *pgconn.PgConn, limit int) error {
 func (s shape) columnList() string {
 	names := make([]string, len(s.Columns))
 	for i, column := range s.Columns {
-		names[i] = quoteName(column.Name)
+		names[i] = pgsql.QuoteName(column.Name)
 	}
 	return strings.Join(names, ", ")
 }
@@ -267,7 +270,7 @@ func (s shape) columnList() string {
 func (c *chunkReader) definitionSQL() string {
 	var numbers, names []string
 	for _, column := range c.shape.Columns {
-		numbers, names = append(numbers, fmt.Sprint(column.Number)), append(names, quoteText(column.Name))
+		numbers, names = append(numbers, fmt.Sprint(column.Number)), append(names, pgsql.QuoteText(column.Name))
 	}
 	filter := "'true'"
 	if c.filter != 0 {
@@ -275,7 +278,7 @@ func (c *chunkReader) definitionSQL() string {
 	}
 	return fmt.Sprintf(`SELECT %s::regclass::oid, bool_and(name IS NOT DISTINCT FROM
 			(pg_identify_object_as_address('pg_class'::regclass, %d, number)).object_names[3]), %s
-		FROM unnest(ARRAY[%s], ARRAY[%s]) c(number, name)`, quoteText(strings.TrimPrefix(c.from, "ONLY ")), c.shape.OID,
+		FROM unnest(ARRAY[%s], ARRAY[%s]) c(number, name)`, pgsql.QuoteText(strings.TrimPrefix(c.from, "ONLY ")), c.shape.OID,
 		filter, strings.Join(numbers, ", "), strings.Join(names, ", "))
 }
 
@@ -283,7 +286,7 @@ func (c *chunkReader) definitionSQL() string {
 func (c *chunkReader) checkDefinition(row [][]byte) (filter string, err error) {
 	const during = " during its copy: let the migration finish"
 	switch {
-	case uint32(number(string(row[0]))) != c.shape.OID:
+	case uint32(pgsql.ParseInt(string(row[0]))) != c.shape.OID:
 		return "", rowError(replaced + during)
 	case string(row[1]) != "t": // a name may now be that of a column that is left out
 		return "", rowError(columnsChanged + during)
@@ -383,7 +386,7 @@ func (c *chunkReader) sendPiece() error {
 	c.piece = nil
 	// A crash of Postgres must not undo a transaction that the chunk has seen, because the stream would not say so.
 	if p.first {
-		if err := c.run.flushWAL(); err != nil {
+		if err := c.run.control.FlushWAL(c.run.ctx, c.run.slot); err != nil {
 			return err
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/internal/testenv"
 )
 
@@ -24,9 +25,9 @@ func testConnectionLimit(t *testing.T, server *testenv.Postgres) {
 	needed := 2
 	if conn, err := pgconn.Connect(t.Context(), s.address); err == nil { // newer versions do not count the stream
 		needed = 1
-		disconnect(conn)
+		pgsession.Disconnect(conn)
 	}
-	disconnect(stream)
+	pgsession.Disconnect(stream)
 
 	for _, c := range []struct {
 		spare int

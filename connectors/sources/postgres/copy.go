@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -44,7 +45,7 @@ type tableCopy struct {
 
 	// snapshot is not newer than that of any chunk that is yet to come. changed has the keys that the stream has changed
 	// in transactions which it does not see, each with the last of them.
-	snapshot     snapshot
+	snapshot     pgsql.Snapshot
 	changed      map[string]uint32
 	changedBytes int
 
@@ -174,7 +175,7 @@ func (r *run) startReader() {
 // noteChange keeps the chunk that is being read from overwriting a change that it does not see.
 func (r *run) noteChange(key []byte) {
 	c, xid := r.copy, r.transaction.xid
-	if c.pieces == nil || c.snapshot.sees(xid) {
+	if c.pieces == nil || c.snapshot.Sees(xid) {
 		return
 	}
 	known := len(c.changed)
@@ -238,7 +239,7 @@ func (r *run) storePiece(p *piece) error {
 			return r.save()
 		}
 		c.snapshot, c.changedBytes, c.urgent = p.snapshot, 0, false
-		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.sees(xid) })
+		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.Sees(xid) })
 		for key := range c.changed {
 			c.changedBytes += len(key) + trackedOverhead
 		}
@@ -271,7 +272,7 @@ func (r *run) emitForCopy() error {
 	if r.copy == c {
 		c.emitted++
 		c.awaited = rand.Text()
-		if _, err := r.emit(c.awaited); err != nil {
+		if _, err := r.control.Emit(r.ctx, r.slot, c.awaited); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // Postgres refuses to update or delete the rows of a table without a replica identity if a publication has these
@@ -36,19 +38,19 @@ func (r *run) prepareInserts() error {
 	}
 	prefix := successorPrefix(r.slot) + strconv.FormatUint(uint64(c.own), 36) + "_"
 	for name := prefix + strings.ToLower(rand.Text()[:4]); ; {
-		rows, err := r.control.query(r.ctx,
+		rows, err := r.control.Query(r.ctx,
 			"SELECT pubname, oid FROM pg_publication WHERE starts_with(pubname, $1) ORDER BY oid", prefix)
 		if err != nil {
 			return fmt.Errorf("look for the publication of the insert-only tables: %w", err)
 		}
 		if len(rows) > 0 {
-			c.inserts = insertsPublication{rows[0][0], uint32(number(rows[0][1]))}
+			c.inserts = insertsPublication{rows[0][0], uint32(pgsql.ParseInt(rows[0][1]))}
 			return nil
 		}
 		if !slices.ContainsFunc(r.tables, func(t *table) bool { return t.InsertOnly }) {
 			return nil
 		}
-		if err := r.control.exec(r.ctx, "CREATE PUBLICATION "+quoteName(name)+" WITH "+c.options(insertsOnly)); err != nil {
+		if err := r.control.Exec(r.ctx, "CREATE PUBLICATION "+pgsql.QuoteName(name)+" WITH "+c.options(insertsOnly)); err != nil {
 			return fmt.Errorf("create the publication %s: %w", name, err)
 		}
 	}
@@ -88,24 +90,24 @@ func (c *chunkReader) awaitAll() error {
 	const older = `(SELECT coalesce(pid, 0) FROM pg_locks
 		WHERE locktype = 'transactionid' AND granted AND age(transactionid) > age(xid($1::xid8)))`
 	r := c.run
-	rows, err := r.control.query(r.ctx, "SELECT pg_current_xact_id()")
+	rows, err := r.control.Query(r.ctx, "SELECT pg_current_xact_id()")
 	if err != nil {
 		return err
 	}
 	for attempt, now := 0, rows[0][0]; ; attempt++ {
-		ended, err := r.control.query(r.ctx, "SELECT WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8", now)
+		ended, err := r.control.Query(r.ctx, "SELECT WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8", now)
 		if err != nil || len(ended) > 0 {
 			return err
 		}
-		if attempt == patientAttempts {
+		if attempt == pgsession.PatientAttempts {
 			defer r.Report("")
 		}
-		if attempt >= patientAttempts {
-			if err := r.reportBlockers("to copy "+c.name, older, now); err != nil {
+		if attempt >= pgsession.PatientAttempts {
+			if err := r.control.ReportBlockers(r.ctx, r.Report, "to copy "+c.name, older, now); err != nil {
 				return err
 			}
 		}
-		if err := pause(c.ctx, attempt); err != nil {
+		if err := pgsession.Pause(c.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -125,7 +127,7 @@ func (c *catalog) readInserts(
 	ctx context.Context, conn *pgconn.PgConn, relations []introspect.Relation, selections []introspect.Selection,
 ) (state insertsState, err error) {
 	if c.inserts.oid != 0 {
-		rows, err := query(ctx, conn, `SELECT pubinsert AND pubtruncate AND pubviaroot AND NOT pubupdate AND NOT pubdelete
+		rows, err := pgsession.Query(ctx, conn, `SELECT pubinsert AND pubtruncate AND pubviaroot AND NOT pubupdate AND NOT pubdelete
 			FROM pg_publication WHERE oid = $1 AND pubname = $2`, fmt.Sprint(c.inserts.oid), c.inserts.name)
 		if err != nil {
 			return state, err
@@ -156,9 +158,9 @@ func (c *catalog) readInserts(
 			relations[i] = again[k]
 		}
 	}
-	rows, err := query(ctx, conn, modificationsSQL, oidArray(oids))
+	rows, err := pgsession.Query(ctx, conn, modificationsSQL, pgsql.OIDArray(oids))
 	for k, row := range rows {
-		relations[places[k]].Modifications = number(row[0])
+		relations[places[k]].Modifications = pgsql.ParseInt(row[0])
 	}
 	return state, err
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -23,7 +24,7 @@ func (s *scene) ownPublications() string {
 func (s *scene) inSession(sql string) {
 	conn := s.session()
 	s.in(conn, sql)
-	disconnect(conn)
+	pgsession.Disconnect(conn)
 }
 
 func testInsertOnly(t *testing.T, server *testenv.Postgres) {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -25,7 +26,7 @@ func (s shape) isKeyless() bool { return s.OID != 0 && len(s.Key) == 0 }
 // keylessCopy is the part of a tableCopy for a table without a key.
 type keylessCopy struct {
 	// snapshot is that of all chunks. Until it is valid, all changes are skipped, and skipped has their transactions.
-	snapshot snapshot
+	snapshot pgsql.Snapshot
 	skipped  []uint32
 	removed  *store.DigestList
 }
@@ -91,18 +92,18 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 // skipForCopy reports whether the rows of a copy include the current transaction.
 func (r *run) skipForCopy(k *keylessCopy) (skip bool, err error) {
 	xid := r.transaction.xid
-	if k.snapshot.valid {
-		return k.snapshot.sees(xid), nil
+	if k.snapshot.Valid() {
+		return k.snapshot.Sees(xid), nil
 	}
 	if n := len(k.skipped); n > 0 && k.skipped[n-1] == xid {
 		return true, nil
 	}
 	if k.skipped = append(k.skipped, xid); len(k.skipped)%skippedPerCheck == 0 {
-		now, err := r.currentSnapshot()
+		now, err := r.control.CurrentSnapshot(r.ctx)
 		if err != nil {
 			return true, err
 		}
-		k.skipped = slices.DeleteFunc(k.skipped, now.sees)
+		k.skipped = slices.DeleteFunc(k.skipped, now.Sees)
 	}
 	return true, nil
 }

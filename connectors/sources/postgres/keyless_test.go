@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -196,7 +197,7 @@ func testRandomKeyless(t *testing.T, server *testenv.Postgres) {
 			s.source.Tables[1].Request++
 			s.start()
 		case n < 10:
-			at := parseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
+			at := pgsql.ParseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
 			testenv.Eventually(t, "the source catches up", func() bool { return len(s.ended) > 0 || s.position().LSN > at })
 		}
 	}

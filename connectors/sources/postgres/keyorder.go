@@ -4,6 +4,9 @@ import (
 	"context"
 	"fmt"
 	"strings"
+
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // keyOrder writes the conditions that find rows by their key. Only Postgres compares keys, so any type and collation
@@ -32,21 +35,21 @@ SELECT coalesce((SELECT format_type(oid, -1) FROM types WHERE typbasetype = 0), 
 	ORDER BY i.indisreplident DESC, i.indisprimary DESC LIMIT 1
 ), 'pg_catalog')`
 
-func loadKeyOrder(ctx context.Context, c *control, s shape) (order keyOrder, err error) {
+func loadKeyOrder(ctx context.Context, c *pgsession.Control, s shape) (order keyOrder, err error) {
 	for _, i := range s.Key {
 		column := s.Columns[i]
-		rows, err := c.query(ctx, keyColumnSQL, fmt.Sprint(s.OID), fmt.Sprint(column.Number), fmt.Sprint(column.TypeOID))
+		rows, err := c.Query(ctx, keyColumnSQL, fmt.Sprint(s.OID), fmt.Sprint(column.Number), fmt.Sprint(column.TypeOID))
 		if err != nil {
 			return nil, fmt.Errorf("read the type of the key: %w", err)
 		}
-		order = append(order, keyColumn{name: quoteName(column.Name), base: rows[0][0], operators: rows[0][1]})
+		order = append(order, keyColumn{name: pgsql.QuoteName(column.Name), base: rows[0][0], operators: rows[0][1]})
 	}
 	return order, nil
 }
 
 func (c keyColumn) compare(operator string, text []byte) string {
 	return fmt.Sprintf("%s::%s OPERATOR(%s.%s) %s::%[2]s", c.name, c.base, c.operators,
-		operator, quoteText(string(text)))
+		operator, pgsql.QuoteText(string(text)))
 }
 
 // equal returns the condition for the rows whose key begins with some values.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/usertext"
 	"leat/queries/source"
 )
@@ -24,30 +26,30 @@ func (k *Kind) Measure(ctx context.Context, s cdc.Source, stored json.RawMessage
 		return h, err
 	}
 	h.Warnings = k.switchoverWarnings(ctx, s, p.Switchover) // it may take a while, and h.ClockMs has to be recent
-	c, err := k.openControl(ctx, s.Connection)
+	c, err := k.dialer.OpenControl(ctx, s.Connection)
 	if err != nil {
 		return h, err
 	}
-	defer c.close()
-	rows, err := c.query(ctx, slotsSQL, baseName(s))
+	defer c.Close()
+	rows, err := c.Query(ctx, slotsSQL, baseName(s))
 	if err != nil {
 		return h, fmt.Errorf("read the state of the slot: %w", err)
 	}
-	h.ClockMs = number(rows[0][0])
-	if flushed := parseLSN(rows[0][1]); p.Origin != nil && flushed > p.LSN {
+	h.ClockMs = pgsql.ParseInt(rows[0][0])
+	if flushed := pgsql.ParseLSN(rows[0][1]); p.Origin != nil && flushed > p.LSN {
 		h.LagBytes = int64(flushed - p.LSN)
 	}
 	for _, row := range rows {
 		name, active, left, status, invalid := row[3], row[4] == "t", row[6], row[7], row[8]
 		var retained int64
-		if end, restart := parseLSN(row[2]), parseLSN(row[5]); restart != 0 && invalid == "" && end > restart {
+		if end, restart := pgsql.ParseLSN(row[2]), pgsql.ParseLSN(row[5]); restart != 0 && invalid == "" && end > restart {
 			retained = int64(end - restart)
 		}
 		switch {
 		case name == slotName(s):
 			h.Slot, h.RetainedBytes = name, retained
 			if left != "" {
-				h.LeftBytes = new(max(0, number(left)))
+				h.LeftBytes = new(max(0, pgsql.ParseInt(left)))
 			}
 			if warning := k.slotWarning(h, active, status, invalid); warning != "" {
 				h.Warnings = append(h.Warnings, warning)
@@ -61,7 +63,7 @@ func (k *Kind) Measure(ctx context.Context, s cdc.Source, stored json.RawMessage
 	if h.Slot == "" && p.Origin != nil && p.Origin.Slot == slotName(s) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("the slot %s does not exist any more: "+repairedByRun, slotName(s)))
 	}
-	if h.Slot != "" && c.version >= failoverVersion {
+	if h.Slot != "" && c.Version >= failoverVersion {
 		warnings, err := standbyWarnings(ctx, c, h.Slot)
 		h.Warnings = append(h.Warnings, warnings...)
 		return h, err
@@ -77,8 +79,8 @@ WHERE name <> '' AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = 
 
 // standbyWarnings warns if Postgres holds back the stream of a slot for a standby that is not connected. The stream
 // has no error then, and its keepalives go on.
-func standbyWarnings(ctx context.Context, c *control, slot string) ([]string, error) {
-	rows, err := c.query(ctx, standbysSQL, slot)
+func standbyWarnings(ctx context.Context, c *pgsession.Control, slot string) ([]string, error) {
+	rows, err := c.Query(ctx, standbysSQL, slot)
 	if err != nil {
 		return nil, fmt.Errorf("read the state of the standbys: %w", err)
 	}
@@ -96,7 +98,7 @@ func standbyWarnings(ctx context.Context, c *control, slot string) ([]string, er
 	return []string{fmt.Sprintf("Postgres sends no changes, because no standby is connected to the slot %s, which "+
 		"synchronized_standby_slots names: start that standby, or go on without it with "+
 		"ALTER SYSTEM SET synchronized_standby_slots = %s; SELECT pg_reload_conf()",
-		strings.Join(missing, " or "), quoteText(strings.Join(connected, ",")))}, nil
+		strings.Join(missing, " or "), pgsql.QuoteText(strings.Join(connected, ",")))}, nil
 }
 
 const repairedByRun = "when the source runs, it creates a new one and copies its tables again"

@@ -12,6 +12,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/connectors/sources/postgres/pgtext"
 	"leat/queries/source/store"
 )
@@ -47,7 +50,7 @@ func (r *run) trackColumns(t *table) error {
 		return nil
 	}
 	ok, err := r.canMigrate(t)
-	if t.detail.Unseen != 0 && t.seen.snapshot.sees(t.detail.Unseen) {
+	if t.detail.Unseen != 0 && t.seen.snapshot.Sees(t.detail.Unseen) {
 		t.detail.Unseen = 0
 		t.describe(nil)
 	}
@@ -168,7 +171,7 @@ func (r *run) planMigration(t *table) (ok bool, err error) {
 	}
 	if slices.ContainsFunc(m.columns, func(c introspect.Column) bool { return m.isDropped(c.Number) }) {
 		m.until = math.MaxUint64 // the observation is outdated, and the next one renews the migration
-	} else if m.until, err = r.emit(""); err != nil {
+	} else if m.until, err = r.control.Emit(r.ctx, r.slot, ""); err != nil {
 		return false, err
 	}
 	t.migration = m
@@ -214,12 +217,12 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 	missing = map[int16]string{}
 	for _, c := range added {
 		var result *pgconn.Result
-		args := [][]byte{fmt.Append(nil, s.OID), fmt.Append(nil, c.Number), []byte(oidArray(leaves))}
-		err := r.control.use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		args := [][]byte{fmt.Append(nil, s.OID), fmt.Append(nil, c.Number), []byte(pgsql.OIDArray(leaves))}
+		err := r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 			result = conn.ExecParams(ctx, missingSQL, args, nil, nil, nil).Read()
 			return result.Err
 		})
-		if err != nil && !isRefusal(err) {
+		if err != nil && !pgerror.IsRefusal(err) {
 			return nil, false, fmt.Errorf("read the value of a new column of %s: %w", t.Name, err)
 		}
 		if err != nil || len(result.Rows) != 1 {
@@ -254,14 +257,14 @@ func (s *shape) watchLabel(l introspect.Label) bool {
 
 // readDrops returns the dropped columns of a table, up to a number.
 func (r *run) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
-	rows, err := r.control.query(r.ctx, `SELECT attnum, xmin FROM pg_attribute
+	rows, err := r.control.Query(r.ctx, `SELECT attnum, xmin FROM pg_attribute
 		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, cmin::text::bigint`,
 		fmt.Sprint(oid), fmt.Sprint(numbers))
 	if err != nil {
 		return nil, fmt.Errorf("read the dropped columns: %w", err)
 	}
 	for _, row := range rows {
-		drops = append(drops, drop{int16(number(row[0])), uint32(number(row[1]))})
+		drops = append(drops, drop{int16(pgsql.ParseInt(row[0])), uint32(pgsql.ParseInt(row[1]))})
 	}
 	return drops, nil
 }
@@ -272,11 +275,11 @@ func (r *run) awaitAlteration(t *table, rel *relation) error {
 	if t.state != store.Following || t.migration == nil && rel.fits(t.detail.Shape) {
 		return nil
 	}
-	for attempt := range patientAttempts {
-		if now, err := r.currentSnapshot(); err != nil || now.sees(r.transaction.xid) {
+	for attempt := range pgsession.PatientAttempts {
+		if now, err := r.control.CurrentSnapshot(r.ctx); err != nil || now.Sees(r.transaction.xid) {
 			return err
 		}
-		if err := pause(r.ctx, attempt); err != nil {
+		if err := pgsession.Pause(r.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -287,7 +290,7 @@ func (r *run) awaitAlteration(t *table, rel *relation) error {
 // they cannot be identified.
 func (r *run) migrateTo(t *table, rel *relation) bool {
 	xid := r.transaction.xid
-	seen := t.seen.snapshot.sees(xid)
+	seen := t.seen.snapshot.Sees(xid)
 	if !seen {
 		t.detail.Unseen = xid
 		t.describe(nil)

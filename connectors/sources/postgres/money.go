@@ -10,6 +10,9 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/connectors/sources/postgres/pgtext"
 	"leat/queries/source/store"
 )
@@ -37,7 +40,7 @@ func (r *run) newCurrency() *currency {
 // readShift asks a new session, which has the lc_monetary of the address, the role, the database or the server.
 func (c *currency) readShift(ctx context.Context) (int8, error) {
 	const setting = "lc_monetary"
-	conn, err := c.kind.connect(ctx, c.connection, func(config *pgconn.Config) {
+	conn, err := c.kind.dialer.Connect(ctx, c.connection, func(config *pgconn.Config) {
 		delete(config.RuntimeParams, setting)
 		if given, ok := c.kind.config.Connect(c.connection); ok {
 			for name, value := range given.RuntimeParams {
@@ -50,16 +53,16 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	if err != nil {
 		return 0, err
 	}
-	defer disconnect(conn)
+	defer pgsession.Disconnect(conn)
 	ctx, cancel := context.WithTimeout(ctx, c.kind.config.Timeout)
 	defer cancel()
-	rows, err := query(ctx, conn, `SELECT scale(1::money::numeric)`)
-	if isRefusal(err) { // the encoding lacks the currency's symbol, so applications have to use another locale too
+	rows, err := pgsession.Query(ctx, conn, `SELECT scale(1::money::numeric)`)
+	if pgerror.IsRefusal(err) { // the encoding lacks the currency's symbol, so applications have to use another locale too
 		return 0, nil
 	} else if err != nil {
 		return 0, err
 	}
-	return int8(number(rows[0][0]) - pgtext.MoneyPlaces), nil
+	return int8(pgsql.ParseInt(rows[0][0]) - pgtext.MoneyPlaces), nil
 }
 
 // describe gives the columns of money their decimal places.

@@ -13,13 +13,15 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/howto"
 )
 
 // catalog reads the definitions of the tables of a run, and keeps the source's own publication in step with them. It is
 // safe for concurrent use.
 type catalog struct {
-	control  *control
+	control  *pgsession.Control
 	currency *currency
 	logger   *slog.Logger
 	source   string // its name
@@ -38,7 +40,7 @@ type catalog struct {
 	former  []member // as repairPublication has last read them
 }
 
-func newCatalog(c *control, s cdc.Source, logger *slog.Logger) *catalog {
+func newCatalog(c *pgsession.Control, s cdc.Source, logger *slog.Logger) *catalog {
 	named := s.Options[publicationOption]
 	return &catalog{
 		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slotName(s), named),
@@ -64,7 +66,7 @@ type observed struct {
 	table    *table
 	trace    cdc.Trace // as of this observation
 	serial   uint64    // greater in a later observation
-	snapshot snapshot
+	snapshot pgsql.Snapshot
 	horizon  uint64 // all transactions with a lower ID had ended
 	// labels has a word for each value of the enums in its columns, and for each composite type, sorted. Release 0.4
 	// compares them.
@@ -128,7 +130,7 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		relations  []introspect.Relation
 		rows       [][]string
 	)
-	err = c.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+	err = c.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		if err := conn.Exec(ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ").Close(); err != nil {
 			return err
 		}
@@ -148,7 +150,7 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 			oids = append(oids, r.OID)
 		}
 		// The additional element gives a row to a source without tables.
-		rows, err = query(ctx, conn, observationSQL, c.publication, oidArray(append(oids, 0)))
+		rows, err = pgsession.Query(ctx, conn, observationSQL, c.publication, pgsql.OIDArray(append(oids, 0)))
 		if err != nil {
 			return err
 		}
@@ -164,8 +166,8 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		return seen, err
 	}
 	c.serial++
-	visible, horizon := parseSnapshot(rows[0][0]), uint64(number(rows[0][1]))
-	seen.publication, seen.altered = uint32(number(rows[0][2])), rows[0][3] == "t"
+	visible, horizon := pgsql.ParseSnapshot(rows[0][0]), uint64(pgsql.ParseInt(rows[0][1]))
+	seen.publication, seen.altered = uint32(pgsql.ParseInt(rows[0][2])), rows[0][3] == "t"
 	for i, r := range relations {
 		s := &tables[i].omission.selection
 		if r.OID != 0 {

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -162,7 +163,7 @@ func (s *scene) followRemedies() {
 		ALTER TABLE new RENAME TO users`
 	published := func() string {
 		return s.sql("SELECT attnames, rowfilter FROM pg_publication_tables WHERE tablename = 'users' AND pubname = " +
-			quoteText(s.schema))
+			pgsql.QuoteText(s.schema))
 	}
 	want := published()
 	s.sql(swap)

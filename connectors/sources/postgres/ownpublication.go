@@ -6,6 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // A dump of the database contains the source's own publication. Restoring it drops that publication, creates it again
@@ -29,10 +33,10 @@ func successorPrefix(slot string) string {
 // ownPublicationsSQL returns a condition for the rows of pg_publication that the source with a slot has created, or
 // that a restore has created from them. It omits the publication named, which the user has chosen in the spec.
 func ownPublicationsSQL(slot, named string) string {
-	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", quoteText(slot),
-		quoteText(successorPrefix(slot)))
+	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", pgsql.QuoteText(slot),
+		pgsql.QuoteText(successorPrefix(slot)))
 	if named != "" {
-		condition += " AND pubname <> " + quoteText(named)
+		condition += " AND pubname <> " + pgsql.QuoteText(named)
 	}
 	return condition
 }
@@ -44,11 +48,11 @@ func (r *run) preparePublication() error {
 		return c.prepareNamed(r.ctx)
 	}
 	known := r.position.publication(r.slot)
-	rows, err := c.control.query(r.ctx, "SELECT oid, pubname FROM pg_publication WHERE "+c.isOwn)
+	rows, err := c.control.Query(r.ctx, "SELECT oid, pubname FROM pg_publication WHERE "+c.isOwn)
 	if err != nil {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
-	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(number(row[0])) == known })
+	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(pgsql.ParseInt(row[0])) == known })
 	if i < 0 && known != 0 {
 		c.publication = successorPrefix(r.slot) + strings.ToLower(rand.Text()[:8])
 	} else if i < 0 {
@@ -56,7 +60,7 @@ func (r *run) preparePublication() error {
 		i = slices.IndexFunc(rows, func(row []string) bool { return row[1] == r.slot })
 	}
 	if i >= 0 {
-		c.own, c.publication = uint32(number(rows[i][0])), rows[i][1]
+		c.own, c.publication = uint32(pgsql.ParseInt(rows[i][0])), rows[i][1]
 	} else if err := c.createPublication(r.ctx); err != nil {
 		return err
 	}
@@ -72,40 +76,40 @@ func (r *run) preparePublication() error {
 
 // prepareNamed looks for the user's publication, and drops those from the time when the spec did not name one.
 func (c *catalog) prepareNamed(ctx context.Context) error {
-	if err := c.control.dropPublications(ctx, c.isOwn); err != nil {
+	if err := dropPublications(ctx, c.control, c.isOwn); err != nil {
 		return err
 	}
-	rows, err := c.control.query(ctx, `SELECT FROM pg_publication WHERE pubname = $1`, c.publication)
+	rows, err := c.control.Query(ctx, `SELECT FROM pg_publication WHERE pubname = $1`, c.publication)
 	if err != nil {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
 	if len(rows) == 0 {
-		return advised{fmt.Errorf(`publication %s does not exist: create it with the SQL that validating the source `+
-			`shows, or remove "publication" from the spec to follow all columns and rows`, quoteName(c.publication))}
+		return pgerror.Advised(fmt.Errorf(`publication %s does not exist: create it with the SQL that validating the source `+
+			`shows, or remove "publication" from the spec to follow all columns and rows`, pgsql.QuoteName(c.publication)))
 	}
 	return nil
 }
 
 // createPublication creates c.publication without tables, and sets c.own.
 func (c *catalog) createPublication(ctx context.Context) error {
-	rows, err := c.control.script(ctx, fmt.Sprintf(
+	rows, err := c.control.Script(ctx, fmt.Sprintf(
 		"CREATE PUBLICATION %s WITH %s; SELECT oid FROM pg_publication WHERE pubname = %s",
-		quoteName(c.publication), c.options(allOperations), quoteText(c.publication)))
+		pgsql.QuoteName(c.publication), c.options(allOperations), pgsql.QuoteText(c.publication)))
 	if err != nil {
 		return fmt.Errorf("create the publication %s: %w", c.publication, err)
 	}
-	c.own = uint32(number(string(rows[0][0])))
+	c.own = uint32(pgsql.ParseInt(string(rows[0][0])))
 	return nil
 }
 
 // dropPublications drops the publications that meet a condition of ownPublicationsSQL.
-func (c *control) dropPublications(ctx context.Context, condition string) error {
-	rows, err := c.query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
+func dropPublications(ctx context.Context, c *pgsession.Control, condition string) error {
+	rows, err := c.Query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
 	if err != nil {
 		return fmt.Errorf("look for the publications of the source: %w", err)
 	}
 	for _, row := range rows {
-		if err := c.exec(ctx, "DROP PUBLICATION IF EXISTS "+quoteName(row[0])); err != nil {
+		if err := c.Exec(ctx, "DROP PUBLICATION IF EXISTS "+pgsql.QuoteName(row[0])); err != nil {
 			return fmt.Errorf("drop the publication %s: %w", row[0], err)
 		}
 	}
@@ -125,10 +129,10 @@ func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped
 	for i, m := range former {
 		schemas[i] = m.schema
 	}
-	left, err := c.control.query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`, oidArray(schemas))
+	left, err := c.control.Query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`, pgsql.OIDArray(schemas))
 	if err != nil || len(left) > 0 {
 		return false, err
 	}
 	// A publication that is newer may be one that the restore has just created.
-	return true, c.control.dropPublications(ctx, c.isOwn+" AND oid = ANY ("+quoteText(former[0].allOwn)+")")
+	return true, dropPublications(ctx, c.control, c.isOwn+" AND oid = ANY ("+pgsql.QuoteText(former[0].allOwn)+")")
 }

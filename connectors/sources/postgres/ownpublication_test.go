@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -110,7 +112,7 @@ func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 	database, name := newDatabase(t, server)
 	s, admin := newScene(t, database, orders, "orders").follow(), newScene(t, server, "")
 	s.pause()
-	disconnect(s.conn)
+	pgsession.Disconnect(s.conn)
 	admin.sql("CREATE DATABASE clone TEMPLATE " + name)
 	admin.sql("ALTER DATABASE " + name + " RENAME TO former; ALTER DATABASE clone RENAME TO " + name)
 	s.conn = s.session()
@@ -118,7 +120,7 @@ func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 	s.follow().wantReason("orders", "another database than before")
 
 	s.pause() // as the note advises
-	disconnect(s.conn)
+	pgsession.Disconnect(s.conn)
 	admin.sql("DROP DATABASE " + name)
 }
 
@@ -140,7 +142,7 @@ func testNotes(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders").follow()
 	const migration = `; ALTER TABLE orders DROP CONSTRAINT orders_pkey; UPDATE orders SET id = id + 10;
 		ALTER TABLE orders ADD PRIMARY KEY (id);`
-	if err := s.conn.Exec(t.Context(), migration).Close(); sqlState(err) != "55000" {
+	if err := s.conn.Exec(t.Context(), migration).Close(); pgerror.SQLState(err) != "55000" {
 		t.Fatalf("the note is needless: %v", err)
 	}
 	advice := regexp.MustCompile(`ALTER TABLE \S+ REPLICA IDENTITY \w+`).FindAllString(s.note("has no key"), -1)

@@ -33,7 +33,7 @@ type partitionCache struct {
 // reviewAttachments notes whether partitions of a table have been attached or removed. Creating one does no harm.
 func (r *run) reviewAttachments(t *table) {
 	c, o := &r.partitionCache, t.seen
-	if r.control.version >= attachVersion || !o.Parted {
+	if r.control.Version >= attachVersion || !o.Parted {
 		return
 	}
 	was, known := c.right[o.OID]
@@ -55,7 +55,7 @@ func (r *run) reviewAttachments(t *table) {
 // reviewPartitionOf notes whether a change comes from a table that is no partition any more, or was one only briefly.
 func (r *run) reviewPartitionOf(t *table, root *relation) {
 	_, belongs := t.seen.Versions.Files[root.partition]
-	if r.control.version >= attachVersion || root.partition == 0 || belongs {
+	if r.control.Version >= attachVersion || root.partition == 0 || belongs {
 		return
 	}
 	r.partitionCache.stale = true
@@ -81,7 +81,7 @@ func (r *run) renewStream() (err error) {
 		for _, t := range r.tables {
 			c.passed[t.seen.OID] = t.seen.Versions.Files
 		}
-		c.until, err = r.emit("")
+		c.until, err = r.control.Emit(r.ctx, r.slot, "")
 		return err
 	case r.position.Last.LSN < c.until: // the next stream repeats the last transaction
 		return nil

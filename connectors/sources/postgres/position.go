@@ -3,21 +3,14 @@ package postgres
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/jackc/pglogrepl"
+
+	"leat/connectors/sources/postgres/pgerror"
 )
 
 // lsn is a position in the WAL.
 type lsn = pglogrepl.LSN
-
-// parseLSN returns the position that Postgres has written, or 0 for NULL.
-func parseLSN(text string) lsn {
-	at, _ := pglogrepl.ParseLSN(text)
-	return at
-}
 
 // position says which changes are stored. The zero value means that the source needs a new slot.
 type position struct {
@@ -69,36 +62,7 @@ func decodePosition(stored json.RawMessage) (p position, err error) {
 		return p, nil
 	}
 	if err := json.Unmarshal(stored, &p); err != nil {
-		return p, advised{fmt.Errorf("read the stored position: %w; delete the source, and create it again", err)}
+		return p, pgerror.Advised(fmt.Errorf("read the stored position: %w; delete the source, and create it again", err))
 	}
 	return p, nil
-}
-
-// snapshot says which transactions a statement has seen. Postgres streams a commit before it makes it visible, and a
-// synchronous standby can put any time between the two. The zero value sees nothing.
-//
-// Transaction IDs have 32 bits, as in the stream, so they can be compared only with recent ones.
-type snapshot struct {
-	valid   bool
-	end     uint32 // xmax
-	running []uint32
-}
-
-// parseSnapshot reads the result of pg_current_snapshot, such as 10:20:10,14.
-func parseSnapshot(text string) (s snapshot) {
-	for i, field := range strings.FieldsFunc(text, func(r rune) bool { return r == ':' || r == ',' }) {
-		xid, _ := strconv.ParseUint(field, 10, 64)
-		switch {
-		case i == 1:
-			s.valid, s.end = true, uint32(xid)
-		case i > 1:
-			s.running = append(s.running, uint32(xid))
-		}
-	}
-	return s
-}
-
-// sees reports whether the changes of a committed transaction were visible.
-func (s snapshot) sees(xid uint32) bool {
-	return s.valid && int32(xid-s.end) < 0 && !slices.Contains(s.running, xid)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgsession"
 )
 
 // Config has what a Kind needs.
@@ -37,9 +38,9 @@ type Config struct {
 
 // Kind follows databases of Postgres. It is safe for concurrent use.
 type Kind struct {
-	config  Config
-	watches sync.Map // the name of the connection for each *rowWatch that has a connection of its own
-	askers  sync.Map // an *asker for the token and the connection of each source
+	config Config
+	dialer *pgsession.Dialer
+	askers sync.Map // an *asker for the token and the connection of each source
 }
 
 var _ cdc.Database = (*Kind)(nil)
@@ -49,7 +50,7 @@ func New(c Config) *Kind {
 	c.Tick, c.Poll = cmp.Or(c.Tick, time.Second), cmp.Or(c.Poll, 5*time.Second)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.ChunkBytes, c.MuchWALBytes = cmp.Or(c.ChunkBytes, 16<<20), cmp.Or(c.MuchWALBytes, 1<<30)
-	return &Kind{config: c}
+	return &Kind{config: c, dialer: &pgsession.Dialer{Lookup: c.Connect, Timeout: c.Timeout}}
 }
 
 // Name implements cdc.Database.

@@ -9,6 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // presentSQL returns a position that the stream reaches with its next transaction, asker.quietXmax if it has written a
@@ -74,13 +76,13 @@ func (k *Kind) Present(ctx context.Context, s cdc.Source, reached uint64) (cdc.P
 // ask runs presentSQL. After an error the asker has no connection.
 func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p cdc.Point, err error) {
 	if a.conn == nil {
-		if a.conn, err = k.connect(ctx, s.Connection, nil); err != nil {
+		if a.conn, err = k.dialer.Connect(ctx, s.Connection, nil); err != nil {
 			return p, err
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.config.Timeout)
 	defer cancel()
-	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, quoteText(baseName(s)), a.quietXmax)).ReadAll()
+	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, pgsql.QuoteText(baseName(s)), a.quietXmax)).ReadAll()
 	if err != nil {
 		a.disconnect()
 		return p, fmt.Errorf("write a logical message: %w", err)
@@ -90,10 +92,10 @@ func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p 
 	}
 	a.idle.Reset(askerIdleTime)
 	if rows := results[2].Rows; len(rows) > 0 {
-		a.quietXmax = number(string(rows[0][0]))
+		a.quietXmax = pgsql.ParseInt(string(rows[0][0]))
 	}
 	position, clock := string(results[1].Rows[0][0]), string(results[4].Rows[0][0])
-	return cdc.Point{Position: uint64(parseLSN(position)), ClockMs: number(clock)}, nil
+	return cdc.Point{Position: uint64(pgsql.ParseLSN(position)), ClockMs: pgsql.ParseInt(clock)}, nil
 }
 
 func (a *asker) rest() {
@@ -104,7 +106,7 @@ func (a *asker) rest() {
 
 func (a *asker) disconnect() {
 	if a.conn != nil {
-		disconnect(a.conn)
+		pgsession.Disconnect(a.conn)
 		a.conn = nil
 	}
 }

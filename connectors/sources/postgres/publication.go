@@ -5,10 +5,16 @@ import (
 	"fmt"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // publicationOption is the member of a spec that names an existing publication. The source never changes that one.
 const publicationOption = "publication"
+
+// generatedVersion is the first major version of Postgres whose publications can have generated columns.
+const generatedVersion = 18
 
 // The operations of the source's first and second publication.
 const (
@@ -18,7 +24,7 @@ const (
 
 func (c *catalog) options(operations string) string {
 	options := "publish = '" + operations + "', publish_via_partition_root = true"
-	if c.control.version >= generatedVersion {
+	if c.control.Version >= generatedVersion {
 		options += ", publish_generated_columns = stored"
 	}
 	return "(" + options + ")"
@@ -34,7 +40,7 @@ type member struct {
 }
 
 func (c *catalog) members(ctx context.Context) (members []member, err error) {
-	rows, err := c.control.query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
+	rows, err := c.control.Query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
 			ARRAY(SELECT oid FROM pg_publication WHERE `+c.isOwn+`)
 		FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
 		WHERE `+c.isOwn)
@@ -42,7 +48,8 @@ func (c *catalog) members(ctx context.Context) (members []member, err error) {
 		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
 	}
 	for _, row := range rows {
-		members = append(members, member{row[0], uint32(number(row[1])), row[2], uint32(number(row[3])), row[4]})
+		members = append(members, member{row[0], uint32(pgsql.ParseInt(row[1])), row[2], uint32(pgsql.ParseInt(row[3])),
+			row[4]})
 	}
 	return members, nil
 }
@@ -116,19 +123,19 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 		return
 	}
 	try := func(timeout string) error {
-		_, err := a.control.script(ctx, fmt.Sprintf("SELECT set_config('lock_timeout', %s, true); ALTER PUBLICATION %s %s",
-			timeout, quoteName(publication), action))
+		_, err := a.control.Script(ctx, fmt.Sprintf("SELECT set_config('lock_timeout', %s, true); ALTER PUBLICATION %s %s",
+			timeout, pgsql.QuoteName(publication), action))
 		return err
 	}
-	timeout := lockTimeoutSQL(briefLockWait)
+	timeout := pgsession.LockTimeoutSQL(pgsession.BriefLockWait)
 	if a.waited {
 		timeout = "'1ms'"
 	}
 	err := try(timeout)
-	if sqlState(err) == lockNotAvailable {
+	if pgerror.SQLState(err) == pgerror.LockNotAvailable {
 		a.waited = true
 		// Autovacuum gives way only to a statement that has waited for deadlock_timeout.
-		if rows, failure := a.control.query(ctx, vacuumedSQL, fmt.Sprint(oid)); failure != nil {
+		if rows, failure := a.control.Query(ctx, vacuumedSQL, fmt.Sprint(oid)); failure != nil {
 			err = failure
 		} else if rows[0][0] == "t" {
 			err = try("'2s'")
@@ -137,7 +144,7 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	switch {
 	case err == nil:
 		a.changed = true
-	case isRefusal(err):
+	case pgerror.IsRefusal(err):
 		if publication == a.publication || publication == a.inserts.name {
 			a.refusals[oid] = err
 		}
@@ -150,9 +157,9 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 // unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
 func (c *catalog) unpublished(r introspect.Relation, refusal error) string {
 	publication, table := c.publicationOf(r), r.Name
-	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", quoteName(publication), r.MemberSQL)
+	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", pgsql.QuoteName(publication), r.MemberSQL)
 	switch {
-	case sqlState(refusal) == lockNotAvailable:
+	case pgerror.SQLState(refusal) == pgerror.LockNotAvailable:
 		return fmt.Sprintf("%s cannot be added to the publication while another transaction has locked it: let that "+
 			"transaction finish, and the source adds the table by itself", table)
 	case refusal != nil:
@@ -160,7 +167,7 @@ func (c *catalog) unpublished(r introspect.Relation, refusal error) string {
 			"run: %s", table, refusal, add)
 	}
 	return fmt.Sprintf("publication %s does not have all changes of %s: validating the source shows what its owner has "+
-		"to do, which for a missing table is: %s", quoteName(publication), table, add)
+		"to do, which for a missing table is: %s", pgsql.QuoteName(publication), table, add)
 }
 
 // readFilters reads the conditions of the row filters that are not known yet. It does not wait for a table that a
@@ -171,9 +178,9 @@ func (c *catalog) readFilters(ctx context.Context, relations []introspect.Relati
 		if r.Filter == 0 || r.Restriction.Filter != introspect.UnreadFilter {
 			continue
 		}
-		rows, err := c.control.script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
+		rows, err := c.control.Script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
 			SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d`, r.Filter))
-		if err != nil && !isRefusal(err) {
+		if err != nil && !pgerror.IsRefusal(err) {
 			return fmt.Errorf("read the row filter of %s: %w", r.Name, err)
 		}
 		if len(rows) > 0 && rows[0][0] != nil {

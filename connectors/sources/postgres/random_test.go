@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -73,7 +74,7 @@ func testRandomChanges(t *testing.T, server *testenv.Postgres) {
 			s.source.Tables[1].Request++
 			s.start()
 		case n < 10: // lets the source make progress, so that copies begin and end among the changes
-			at := parseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
+			at := pgsql.ParseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
 			testenv.Eventually(t, "the source catches up", func() bool { return len(s.ended) > 0 || s.position().LSN > at })
 		}
 	}

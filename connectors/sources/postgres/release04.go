@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // Release 0.4 compares shape.Identity and shape.Labels. It ignores shape.Versions, and does not store them again.
@@ -31,8 +32,8 @@ func (t *table) upgradeShape() string {
 	v.Types, v.Files = map[uint32]uint32{}, maps.Clone(v.Files)
 	for _, word := range s.Labels {
 		oid, _, _ := strings.Cut(word, ":")
-		if version, exists := o.Versions.Types[uint32(number(oid))]; exists {
-			v.Types[uint32(number(oid))] = version
+		if version, exists := o.Versions.Types[uint32(pgsql.ParseInt(oid))]; exists {
+			v.Types[uint32(pgsql.ParseInt(oid))] = version
 		}
 	}
 	if s.Parted {

@@ -15,6 +15,9 @@ import (
 	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgproto3"
+
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 const (
@@ -72,7 +75,7 @@ func (s *replication) buildFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend
 
 func (k *Kind) openReplication(ctx context.Context, connection string) (_ *replication, err error) {
 	s := newReplication()
-	s.conn, err = k.connect(ctx, connection, func(c *pgconn.Config) {
+	s.conn, err = k.dialer.Connect(ctx, connection, func(c *pgconn.Config) {
 		c.RuntimeParams["replication"] = "database"
 		// While it decodes changes that it does not send, Postgres answers only after half of this time.
 		c.RuntimeParams["wal_sender_timeout"] = strconv.FormatInt(k.config.Timeout.Milliseconds(), 10)
@@ -89,10 +92,10 @@ func (k *Kind) openReplication(ctx context.Context, connection string) (_ *repli
 func (s *replication) start(ctx context.Context, slot string, publications []string, from lsn) error {
 	names := make([]string, len(publications))
 	for i, name := range publications {
-		names[i] = quoteName(name)
+		names[i] = pgsql.QuoteName(name)
 	}
 	err := pglogrepl.StartReplication(ctx, s.conn, slot, from, pglogrepl.StartReplicationOptions{PluginArgs: []string{
-		"proto_version '1'", "messages 'true'", "publication_names " + quoteText(strings.Join(names, ",")),
+		"proto_version '1'", "messages 'true'", "publication_names " + pgsql.QuoteText(strings.Join(names, ",")),
 	}})
 	if err != nil {
 		return fmt.Errorf("start to read the slot %s: %w", slot, err)
@@ -111,7 +114,7 @@ func (e streamError) Unwrap() error { return e.cause }
 func (e streamError) isPermanent() bool {
 	const badData, tooLarge = "22", "54" // classes of codes
 	code := e.cause.Code
-	return strings.HasPrefix(code, badData) || strings.HasPrefix(code, tooLarge) || code == undefinedObject
+	return strings.HasPrefix(code, badData) || strings.HasPrefix(code, tooLarge) || code == pgerror.UndefinedObject
 }
 
 // receive fills batches until there is an error. It passes a batch on when it is full, or when it has the end of a

@@ -69,13 +69,3 @@ func TestConfirmationsGoOnWhileBusyAndSilenceIsNoticed(t *testing.T) {
 		}
 	})
 }
-
-func TestSnapshotsCompareTransactionsAcrossTheWraparound(t *testing.T) {
-	t.Parallel()
-	s := parseSnapshot("4294967290:4294967300:4294967290,4294967298")
-	for xid, want := range map[uint32]bool{4294967289: true, 4294967290: false, 2: false, 3: true, 4: false, 9: false} {
-		if s.sees(xid) != want || (snapshot{}).sees(xid) {
-			t.Errorf("transaction %d is seen: %t", xid, !want)
-		}
-	}
-}

@@ -82,7 +82,7 @@ func (r *run) reviewTable(t *table) {
 		}
 		r.reviewVersions(t)
 	}
-	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.snapshot.sees(t.detail.Truncated) {
+	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.snapshot.Sees(t.detail.Truncated) {
 		t.detail.Truncated = 0
 		t.describe(nil)
 	}
@@ -112,7 +112,7 @@ func (r *run) reviewVersions(t *table) {
 	d := &t.detail
 	changed := !d.Shape.Versions.Equal(t.seen.Versions)
 	for _, m := range d.Parts.FirstChanges {
-		changed = changed || t.seen.snapshot.sees(m.Xid)
+		changed = changed || t.seen.snapshot.Sees(m.Xid)
 	}
 	if changed {
 		r.suspect(t)

@@ -9,6 +9,10 @@ import (
 	"sync"
 
 	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 )
 
 // rowWatch tells quickly whether the rows of the catalogs that define some tables are still the same. Every change of
@@ -16,10 +20,11 @@ import (
 // the tables, and it has a connection of its own, because others wait for such locks. If the database has none to
 // spare, it shares the control connection of its run, and a check may have to wait. It has one user at a time.
 type rowWatch struct {
-	shared *control // of the run
+	shared  *pgsession.Control // of the run
+	release func()             // see Dialer.AddSpare; nil if the watch has never had its own connection
 
-	mu       sync.Mutex // held while control is used, because any goroutine may call closeRowWatch
-	control  *control
+	mu       sync.Mutex // held while control is used, because any goroutine may call useShared
+	control  *pgsession.Control
 	prepared bool // control has digestStatement
 
 	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
@@ -31,7 +36,7 @@ type rowWatch struct {
 
 // rowState is the state of the watched rows in a snapshot.
 type rowState struct {
-	snapshot snapshot
+	snapshot pgsql.Snapshot
 	changed  bool
 	// altering has the positions of the tables whose types or publication a transaction is altering that the snapshot
 	// does not see. Writers do not wait for it, and it may have committed already, in which case Postgres has decoded
@@ -46,26 +51,31 @@ func watchSettings() map[string]string {
 	}
 }
 
-func (k *Kind) openRowWatch(ctx context.Context, connection string, shared *control) (*rowWatch, error) {
+func (k *Kind) openRowWatch(ctx context.Context, connection string, shared *pgsession.Control) (*rowWatch, error) {
 	w := &rowWatch{shared: shared, control: shared}
-	conn, err := k.dial(ctx, connection, func(c *pgconn.Config) { maps.Copy(c.RuntimeParams, watchSettings()) })
-	if sqlState(err) == tooManyConnections {
+	conn, err := k.dialer.Dial(ctx, connection, func(c *pgconn.Config) { maps.Copy(c.RuntimeParams, watchSettings()) })
+	if pgerror.SQLState(err) == pgerror.TooManyConnections {
 		return w, nil
 	} else if err != nil {
 		return nil, err
 	}
-	w.control = &control{timeout: shared.timeout, version: shared.version, conn: conn}
-	k.watches.Store(w, connection)
+	w.control = pgsession.NewControl(conn, shared.Timeout)
+	w.release = k.dialer.AddSpare(connection, w.useShared)
 	return w, nil
 }
 
-// closeRowWatch closes the connection of a watch, if it has its own. The watch can go on with the shared one.
-func (k *Kind) closeRowWatch(w *rowWatch) {
-	if _, own := k.watches.LoadAndDelete(w); own {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		w.control.close()
-		w.control, w.prepared = w.shared, false
+// useShared closes the watch's own connection. The watch goes on with the shared one.
+func (w *rowWatch) useShared() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.control.Close()
+	w.control, w.prepared = w.shared, false
+}
+
+// close closes the watch's own connection, if it still has one.
+func (w *rowWatch) close() {
+	if w.release != nil {
+		w.release()
 	}
 }
 
@@ -172,11 +182,11 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 	for name, value := range watchSettings() { // a shared connection lacks them; the plan outlasts the transaction
 		start += "; SET LOCAL " + name + " = " + value
 	}
-	err = w.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+	err = w.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		if err := conn.Exec(ctx, start).Close(); err != nil {
 			return err
 		}
-		rows, err := query(ctx, conn, locateSQL, oidArray(tables), c.publication, c.inserts.name, w.vacated)
+		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), c.publication, c.inserts.name, w.vacated)
 		if err != nil {
 			return err
 		}
@@ -200,8 +210,8 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 // sets whose arrays are empty, because each scan takes time to start.
 func (w *rowWatch) statement(arrays []string) string {
 	var locked, unlocked []string
-	for i, set := range rowSets(w.control.version) {
-		sql := fmt.Sprintf(set.sql, quoteText(arrays[set.argument]))
+	for i, set := range rowSets(w.control.Version) {
+		sql := fmt.Sprintf(set.sql, pgsql.QuoteText(arrays[set.argument]))
 		switch {
 		case arrays[set.argument] == "{}" && i > 0: // a union needs a member, and the publication's array always has one
 		case set.locked:
@@ -217,8 +227,8 @@ func parseDependents(pairs string, tables []uint32) map[uint32][]int {
 	dependents := map[uint32][]int{}
 	for pair := range strings.FieldsSeq(pairs) {
 		table, object, _ := strings.Cut(pair, ":")
-		oid := uint32(number(object))
-		dependents[oid] = append(dependents[oid], slices.Index(tables, uint32(number(table))))
+		oid := uint32(pgsql.ParseInt(object))
+		dependents[oid] = append(dependents[oid], slices.Index(tables, uint32(pgsql.ParseInt(table))))
 	}
 	return dependents
 }
@@ -231,7 +241,7 @@ func (w *rowWatch) check(ctx context.Context) (state rowState, err error) {
 		return rowState{changed: true}, nil
 	}
 	var digest string
-	err = w.control.use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+	err = w.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		state, digest, err = w.read(ctx, conn)
 		return err
 	})
@@ -248,9 +258,9 @@ func (w *rowWatch) read(ctx context.Context, conn *pgconn.PgConn) (state rowStat
 		return state, "", result.Err
 	}
 	row := result.Rows[0]
-	state.snapshot = parseSnapshot(string(row[0]))
+	state.snapshot = pgsql.ParseSnapshot(string(row[0]))
 	for _, object := range slices.Compact(strings.Fields(string(row[2]))) {
-		state.altering = append(state.altering, w.dependents[uint32(number(object))]...)
+		state.altering = append(state.altering, w.dependents[uint32(pgsql.ParseInt(object))]...)
 	}
 	return state, string(row[1]), nil
 }

@@ -8,6 +8,9 @@ import (
 	"time"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/fault"
 	"leat/queries/source/store"
 )
@@ -23,7 +26,7 @@ type run struct {
 	running sync.WaitGroup
 
 	slot    string
-	control *control
+	control *pgsession.Control
 	stream  *replication
 	catalog *catalog
 
@@ -92,20 +95,20 @@ func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets)
 	}
 	r.ctx, r.fail = context.WithCancelCause(ctx)
 	defer r.fail(nil)
-	defer func() { err = advise(err) }()
+	defer func() { err = pgerror.Advise(err) }()
 	defer context.AfterFunc(r.Writer.Context(), func() { r.fail(context.Cause(r.Writer.Context())) })()
 	if r.stream, err = k.openReplication(r.ctx, r.Connection); err != nil {
 		return err
 	}
-	defer disconnect(r.stream.conn)
-	if r.control, err = k.openControl(r.ctx, r.Connection); err != nil {
+	defer pgsession.Disconnect(r.stream.conn)
+	if r.control, err = k.dialer.OpenControl(r.ctx, r.Connection); err != nil {
 		return err
 	}
-	defer r.control.close()
+	defer r.control.Close()
 	if r.verifier.watch, err = k.openRowWatch(r.ctx, r.Connection, r.control); err != nil {
 		return err
 	}
-	defer k.closeRowWatch(r.verifier.watch)
+	defer r.verifier.watch.close()
 	defer r.running.Wait()
 	defer r.fail(nil) // in case of a panic
 
@@ -122,9 +125,9 @@ func (r *run) explain(cause error) error {
 	switch e, ok := errors.AsType[streamError](cause); {
 	case ok && e.isPermanent():
 		return r.startOver(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.cause.Message))
-	case ok && (isRefusal(e) || e.cause.Code == undefinedFile) || errors.Is(cause, errMalformed):
-		return advised{fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
-			"again: %s", cause, dropSlotSQL(r.slot))}
+	case ok && (pgerror.IsRefusal(e) || e.cause.Code == pgerror.UndefinedFile) || errors.Is(cause, errMalformed):
+		return pgerror.Advised(fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
+			"again: %s", cause, dropSlotSQL(r.slot)))
 	}
 	return cause
 }
@@ -190,7 +193,7 @@ func (r *run) startStream() error {
 	if err := r.stream.start(ctx, r.slot, r.streamed(), last); err != nil {
 		return err
 	}
-	s, err := r.control.slot(r.ctx, r.slot) // nobody else can move it now
+	s, err := readSlot(r.ctx, r.control, r.slot) // nobody else can move it now
 	if err != nil {
 		return err
 	}
@@ -299,15 +302,15 @@ func (r *run) sampleClock(samples chan<- sample) error {
 	const pageBytes = 8192
 	var last sample
 	return r.every(r.config.Tick, func() error {
-		rows, err := r.control.query(r.ctx,
+		rows, err := r.control.Query(r.ctx,
 			`SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_flush_lsn()`)
 		if err != nil {
 			return fmt.Errorf("read the time of the database: %w", err)
 		}
-		s := sample{timeMs: number(rows[0][0]), flushed: parseLSN(rows[0][1])}
+		s := sample{timeMs: pgsql.ParseInt(rows[0][0]), flushed: pgsql.ParseLSN(rows[0][1])}
 		// Postgres flushes whole pages by itself. The stream cannot pass a record of which only a part is flushed.
 		if s.flushed == last.flushed && s.flushed%pageBytes == 0 {
-			if err := r.flushWAL(); err != nil {
+			if err := r.control.FlushWAL(r.ctx, r.slot); err != nil {
 				return err
 			}
 		}
@@ -340,34 +343,6 @@ func send[T any](ctx context.Context, to chan<- T, value T) bool {
 	case <-ctx.Done():
 		return false
 	}
-}
-
-// emit writes a logical message to the WAL, and returns its position. The stream has it after all transactions that are
-// visible now.
-func (r *run) emit(content string) (lsn, error) {
-	rows, err := r.control.query(r.ctx, `SELECT pg_logical_emit_message(true, $1, $2::text)`, r.slot, content)
-	if err != nil {
-		return 0, fmt.Errorf("write a logical message: %w", err)
-	}
-	return parseLSN(rows[0][0]), nil
-}
-
-func (r *run) currentSnapshot() (snapshot, error) {
-	rows, err := r.control.query(r.ctx, "SELECT pg_current_snapshot()")
-	if err != nil {
-		return snapshot{}, fmt.Errorf("read the current snapshot: %w", err)
-	}
-	return parseSnapshot(rows[0][0]), nil
-}
-
-// flushWAL makes the transactions that are visible now durable, including those with synchronous_commit off.
-func (r *run) flushWAL() error {
-	err := r.control.exec(r.ctx, `SELECT pg_logical_emit_message(true, $1, '')
-		WHERE pg_current_wal_flush_lsn() < pg_current_wal_insert_lsn()`, r.slot)
-	if err != nil {
-		return fmt.Errorf("write a logical message: %w", err)
-	}
-	return nil
 }
 
 // loadTables reads the stored states of the tables, and takes up the user's requests for those that are not followed.

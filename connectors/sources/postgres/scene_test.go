@@ -22,6 +22,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -102,7 +104,7 @@ func (s *scene) sessionOn(server *testenv.Postgres) *pgconn.PgConn {
 	s.Helper()
 	conn, err := pgconn.Connect(s.Context(), server.Address+"&search_path="+s.schema)
 	s.check(err)
-	s.Cleanup(func() { disconnect(conn) })
+	s.Cleanup(func() { pgsession.Disconnect(conn) })
 	return conn
 }
 
@@ -293,7 +295,7 @@ func sortedRows(rows map[string]string) string {
 // catchUp waits until the source has stored everything that is committed now.
 func (s *scene) catchUp() {
 	s.Helper()
-	at := parseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
+	at := pgsql.ParseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
 	s.await(func() string {
 		if p := s.position(); p.Partial || p.LSN <= at {
 			return fmt.Sprintf("the position is %+v, want %s", p, at)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -203,7 +204,7 @@ func testNamedPublication(t *testing.T, server *testenv.Postgres) {
 	if got := s.failure(); !strings.Contains(got, "does not exist") {
 		t.Fatal(got)
 	}
-	s.sql("CREATE PUBLICATION " + quoteName(name) + " FOR TABLE orders, parts; DELETE FROM orders WHERE id = 1")
+	s.sql("CREATE PUBLICATION " + pgsql.QuoteName(name) + " FOR TABLE orders, parts; DELETE FROM orders WHERE id = 1")
 	s.add("customers")
 	s.start()
 	reason := s.awaitState("customers", store.Stopped, "does not have all changes")

@@ -12,8 +12,14 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/queries/source/store"
 )
+
+// failoverVersion is the first major version of Postgres whose slots can be synchronized to standbys.
+const failoverVersion = 17
 
 // baseName begins the names of the slots of a source, in the cluster that created it and in those restored from it.
 func baseName(s cdc.Source) string {
@@ -48,50 +54,51 @@ type slot struct {
 // invalidSQL is an expression for slot.invalid of the slot s. Before version 17, the only reason is a lack of room.
 const invalidSQL = `coalesce(to_jsonb(s)->>'invalidation_reason', CASE s.wal_status WHEN 'lost' THEN 'wal_removed' END)`
 
-func (c *control) slot(ctx context.Context, name string) (slot, error) {
-	rows, err := c.query(ctx, `SELECT active_pid, confirmed_flush_lsn, `+invalidSQL+`, database <> current_database()
+func readSlot(ctx context.Context, c *pgsession.Control, name string) (slot, error) {
+	rows, err := c.Query(ctx, `SELECT active_pid, confirmed_flush_lsn, `+invalidSQL+`, database <> current_database()
 		FROM pg_replication_slots s WHERE slot_name = $1`, name)
 	if err != nil || len(rows) == 0 {
 		return slot{}, err
 	}
 	row := rows[0]
-	return slot{exists: true, holder: row[0], confirmed: parseLSN(row[1]), invalid: row[2], foreign: row[3] == "t"}, nil
+	return slot{exists: true, holder: row[0], confirmed: pgsql.ParseLSN(row[1]), invalid: row[2],
+		foreign: row[3] == "t"}, nil
 }
 
 // releaseSlot ends the connection that uses a slot, if there is one, and returns the slot afterwards.
-func (c *control) releaseSlot(ctx context.Context, name string) (slot, error) {
+func releaseSlot(ctx context.Context, c *pgsession.Control, name string) (slot, error) {
 	for attempt, began := 0, time.Now(); ; attempt++ {
-		s, err := c.slot(ctx, name)
+		s, err := readSlot(ctx, c, name)
 		if err != nil || s.holder == "" {
 			return s, err
 		}
-		err = c.exec(ctx, `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1`, name)
-		if err == nil && time.Since(began) > c.timeout {
+		err = c.Exec(ctx, `SELECT pg_terminate_backend(active_pid) FROM pg_replication_slots WHERE slot_name = $1`, name)
+		if err == nil && time.Since(began) > c.Timeout {
 			err = errors.New("it does not end")
 		}
 		if err != nil {
-			return s, advised{fmt.Errorf("process %s of Postgres uses the slot %s: %w; a superuser can end it with "+
-				"SELECT pg_terminate_backend(%[1]s)", s.holder, name, err)}
+			return s, pgerror.Advised(fmt.Errorf("process %s of Postgres uses the slot %s: %w; a superuser can end it with "+
+				"SELECT pg_terminate_backend(%[1]s)", s.holder, name, err))
 		}
-		if err := pause(ctx, attempt); err != nil {
+		if err := pgsession.Pause(ctx, attempt); err != nil {
 			return s, err
 		}
 	}
 }
 
 // dropSlot drops a slot if it exists, even if it is in use.
-func (c *control) dropSlot(ctx context.Context, name string) error {
+func dropSlot(ctx context.Context, c *pgsession.Control, name string) error {
 	const attempts = 5
 	for attempt := 1; ; attempt++ {
-		s, err := c.releaseSlot(ctx, name)
+		s, err := releaseSlot(ctx, c, name)
 		if err != nil || !s.exists {
 			return err
 		}
-		err = c.exec(ctx, `SELECT pg_drop_replication_slot($1)`, name)
-		if err == nil || sqlState(err) == undefinedObject {
+		err = c.Exec(ctx, `SELECT pg_drop_replication_slot($1)`, name)
+		if err == nil || pgerror.SQLState(err) == pgerror.UndefinedObject {
 			return nil
 		}
-		if sqlState(err) != objectInUse || attempt == attempts {
+		if pgerror.SQLState(err) != pgerror.ObjectInUse || attempt == attempts {
 			return fmt.Errorf("drop the slot %s: %w", name, err)
 		}
 	}
@@ -107,7 +114,7 @@ func (r *run) prepareSlot(publication uint32) error {
 	}
 	now := &origin{System: system.SystemID, Timeline: system.Timeline, Slot: r.slot, Publication: publication}
 	now.Inserts = r.catalog.inserts.oid
-	s, err := r.control.releaseSlot(r.ctx, r.slot)
+	s, err := releaseSlot(r.ctx, r.control, r.slot)
 	if err != nil {
 		return err
 	}
@@ -151,7 +158,7 @@ func (r *run) findGap(ctx context.Context, now *origin, end lsn, s slot) (reason
 		return otherHistory, nil
 	case was.Timeline < now.Timeline:
 		history, err := pglogrepl.TimelineHistory(ctx, r.stream.conn, now.Timeline)
-		if err != nil && !isRefusal(err) && sqlState(err) != undefinedFile {
+		if err != nil && !pgerror.IsRefusal(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {
 			return "", fmt.Errorf("read the history of timeline %d: %w", now.Timeline, err)
 		}
 		if timelineEnd(string(history.Content), was.Timeline) < r.position.LSN {
@@ -181,8 +188,8 @@ const slotAhead = "the slot is ahead of the stored changes, so it has been used 
 // timelineEnd returns where the next timeline has branched off, or 0 if the history does not have the timeline.
 func timelineEnd(history string, timeline int32) lsn {
 	for line := range strings.Lines(history) {
-		if fields := strings.Fields(line); len(fields) >= 2 && number(fields[0]) == int64(timeline) {
-			return parseLSN(fields[1])
+		if fields := strings.Fields(line); len(fields) >= 2 && pgsql.ParseInt(fields[0]) == int64(timeline) {
+			return pgsql.ParseLSN(fields[1])
 		}
 	}
 	return 0
@@ -209,12 +216,12 @@ func (r *run) startOver(reason string) error {
 	if err := r.abandonSlot(reason); err != nil {
 		return err
 	}
-	return advised{fmt.Errorf("%s: the source starts again and copies its tables", reason)}
+	return pgerror.Advised(fmt.Errorf("%s: the source starts again and copies its tables", reason))
 }
 
 // createSlot replaces the slot by a new one, and moves r.position to its beginning.
 func (r *run) createSlot(at *origin) error {
-	if err := r.control.dropSlot(r.ctx, r.slot); err != nil {
+	if err := dropSlot(r.ctx, r.control, r.slot); err != nil {
 		return err
 	}
 	options := pglogrepl.CreateReplicationSlotOptions{SnapshotAction: "NOEXPORT_SNAPSHOT"}
@@ -237,36 +244,13 @@ func (r *run) createSlot(at *origin) error {
 			if err != nil {
 				return fmt.Errorf("create the slot %s: %w", r.slot, err)
 			}
-			r.position = position{Origin: at, LSN: parseLSN(created.ConsistentPoint), Switchover: r.position.Switchover}
+			r.position = position{Origin: at, LSN: pgsql.ParseLSN(created.ConsistentPoint), Switchover: r.position.Switchover}
 			return nil
 		case <-time.After(r.config.Tick):
-			if err := r.reportBlockers("to create its slot", `unnest(pg_blocking_pids($1::int))`, process); err != nil {
+			if err := r.control.ReportBlockers(r.ctx, r.Report, "to create its slot", `unnest(pg_blocking_pids($1::int))`,
+				process); err != nil {
 				return err
 			}
 		}
 	}
-}
-
-// reportBlockers names the first of the transactions that the source waits for. processes is SQL for the IDs of their
-// processes, with the parameter $1. A prepared transaction has the ID 0.
-func (r *run) reportBlockers(purpose, processes, argument string) error {
-	rows, err := r.control.query(r.ctx, `
-		SELECT b.pid, a.usename, a.datname, date_trunc('second', a.xact_start),
-			(SELECT gid FROM pg_prepared_xacts ORDER BY prepared LIMIT 1)
-		FROM `+processes+` b(pid) LEFT JOIN pg_stat_activity a USING (pid) ORDER BY a.xact_start LIMIT 1`, argument)
-	if err != nil || len(rows) == 0 {
-		return err
-	}
-	process, user, database, began, prepared := rows[0][0], rows[0][1], rows[0][2], rows[0][3], rows[0][4]
-	if process == "0" {
-		r.Report(fmt.Sprintf("the source waits for a prepared transaction %s: commit it, or end it with "+
-			"ROLLBACK PREPARED %s", purpose, quoteText(prepared)))
-		return nil
-	}
-	if began != "" { // Postgres shows it only to some users
-		began = ", open since " + began
-	}
-	r.Report(fmt.Sprintf("the source waits for the transaction of process %s (user %s, database %s%s) %s: let it "+
-		"finish, or end it with SELECT pg_terminate_backend(%[1]s)", process, user, database, began, purpose))
-	return nil
 }

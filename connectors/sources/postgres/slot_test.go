@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/internal/testenv"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -134,7 +135,7 @@ func testOldConnection(t *testing.T, server *testenv.Postgres) {
 	s.pause()
 	old, err := New(s.config).openReplication(t.Context(), "db")
 	s.check(err)
-	defer disconnect(old.conn)
+	defer pgsession.Disconnect(old.conn)
 	s.check(old.start(t.Context(), slotName(s.source), []string{slotName(s.source)}, 0))
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.follow().wantOperations("orders", "copy 1, copy 2, delete 1")

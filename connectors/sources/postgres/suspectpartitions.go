@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -84,7 +85,7 @@ func (p *partitions) note(oid uint32, m firstChange) {
 func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reason string, err error) {
 	d := &t.detail
 	switch {
-	case d.Truncated != 0 && !o.snapshot.sees(d.Truncated): // all rows of that time have been deleted since
+	case d.Truncated != 0 && !o.snapshot.Sees(d.Truncated): // all rows of that time have been deleted since
 		return suspect, "", nil
 	case !d.Shape.Parted:
 		if kept, err := r.keptRows(t, o, o.OID); !kept {
@@ -94,7 +95,7 @@ func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reaso
 	}
 	was, now := d.Shape.Versions.Files, o.Versions.Files
 	for oid, m := range d.Parts.FirstChanges {
-		if o.snapshot.sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
+		if o.snapshot.Sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
 			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
 		}
 	}
@@ -229,8 +230,8 @@ func (r *run) hasRow(t *table, oid uint32, condition string) (found bool, err er
 // that was not enough, or if Postgres has refused the query.
 func (r *run) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
 	const canceled = "57014"
-	err = r.control.use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
-		limit := max(1, r.control.timeout.Milliseconds()/10)
+	err = r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		limit := max(1, r.control.Timeout.Milliseconds()/10)
 		results := conn.Exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d; %s", limit, sql))
 		for results.NextResult() {
 			for rows := results.ResultReader(); rows.NextRow(); {
@@ -239,7 +240,7 @@ func (r *run) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
 		}
 		return results.Close()
 	})
-	if isRefusal(err) || sqlState(err) == canceled {
+	if pgerror.IsRefusal(err) || pgerror.SQLState(err) == canceled {
 		r.Logger.Info("a table cannot be examined", "error", err)
 		return false, nil
 	} else if err != nil {

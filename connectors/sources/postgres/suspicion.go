@@ -46,7 +46,7 @@ func (r *run) resolveSuspicions() {
 	for _, t := range r.suspects {
 		if s := t.suspicion; err == nil && s.until == 0 {
 			if until == 0 {
-				until, err = r.emit("")
+				until, err = r.control.Emit(r.ctx, r.slot, "")
 			}
 			s.until = until
 		}
@@ -102,8 +102,8 @@ func (t *table) adopt(o observed) {
 		}
 	}
 	d.Parts.forgetBounds(*was, o)
-	maps.DeleteFunc(d.Parts.FirstChanges, func(_ uint32, m firstChange) bool { return o.snapshot.sees(m.Xid) })
-	if o.snapshot.sees(d.Truncated) {
+	maps.DeleteFunc(d.Parts.FirstChanges, func(_ uint32, m firstChange) bool { return o.snapshot.Sees(m.Xid) })
+	if o.snapshot.Sees(d.Truncated) {
 		d.Truncated = 0
 	}
 	d.Shape.Versions, d.Horizon = &now, o.horizon

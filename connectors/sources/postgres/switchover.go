@@ -12,6 +12,8 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/usertext"
 )
 
@@ -73,7 +75,7 @@ func (k *Kind) switchoverWarnings(ctx context.Context, s cdc.Source, last switch
 
 // serversOf returns host:port of each server in the address of a connection, or nil if that has only one.
 func (k *Kind) serversOf(connection string) []string {
-	config, err := k.settings(connection)
+	config, err := k.dialer.Settings(connection)
 	if err != nil { // the measurement fails for the same reason
 		return nil
 	}
@@ -114,7 +116,7 @@ WHERE slot_name = $1 AND pg_is_in_recovery() AND confirmed_flush_lsn <= $2::pg_l
 func (k *Kind) findLeftSlot(ctx context.Context, connection, server, name string, upTo lsn) leftSlot {
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout)
 	defer cancel()
-	conn, err := k.dial(ctx, connection, func(c *pgconn.Config) {
+	conn, err := k.dialer.Dial(ctx, connection, func(c *pgconn.Config) {
 		targets := slices.DeleteFunc(targetsOf(c), func(t *pgconn.FallbackConfig) bool { return serverOf(t) != server })
 		c.Host, c.Port, c.TLSConfig, c.Fallbacks = targets[0].Host, targets[0].Port, targets[0].TLSConfig, targets[1:]
 		c.ValidateConnect = nil
@@ -122,10 +124,10 @@ func (k *Kind) findLeftSlot(ctx context.Context, connection, server, name string
 	if err != nil { // an old primary is often down, which is no error of the source
 		return leftSlot{}
 	}
-	defer disconnect(conn)
-	rows, err := query(ctx, conn, leftSlotSQL, name, upTo.String())
+	defer pgsession.Disconnect(conn)
+	rows, err := pgsession.Query(ctx, conn, leftSlotSQL, name, upTo.String())
 	if err != nil || len(rows) == 0 {
 		return leftSlot{known: err == nil}
 	}
-	return leftSlot{known: true, exists: true, retainedBytes: number(rows[0][0])}
+	return leftSlot{known: true, exists: true, retainedBytes: pgsql.ParseInt(rows[0][0])}
 }

@@ -7,6 +7,7 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
 	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
@@ -122,8 +123,8 @@ func loadTable(spec cdc.Table, w *store.TableWriter) (*table, error) {
 	t := &table{Table: spec, writer: w, state: stored.State}
 	if stored.Detail != nil {
 		if err := json.Unmarshal(stored.Detail, &t.detail); err != nil {
-			return nil, advised{fmt.Errorf("read the stored state of table %s: %w; remove the table from the source, and "+
-				"add it again", spec.Name, err)}
+			return nil, pgerror.Advised(fmt.Errorf("read the stored state of table %s: %w; remove the table from the source, and "+
+				"add it again", spec.Name, err))
 		}
 	}
 	if t.detail.Parts.Idle {

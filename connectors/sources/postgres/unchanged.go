@@ -8,6 +8,9 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/queries/source/store"
 )
 
@@ -46,7 +49,7 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 	}
 	if t.state == store.Copying && (len(previous.Row) == 0 || previous.Offset < t.detail.Start) {
 		// The copy has not stored the row yet, and the chunk that has it includes this change.
-		if !moved && !t.detail.Read && !t.isPartlyCopied() && r.copy.snapshot.sees(r.transaction.xid) {
+		if !moved && !t.detail.Read && !t.isPartlyCopied() && r.copy.snapshot.Sees(r.transaction.xid) {
 			return nil, false, nil
 		}
 		ok, err = r.readUnchanged(t)
@@ -72,24 +75,24 @@ func (r *run) readUnchanged(t *table) (found bool, err error) {
 	c.urgent = c.pieces != nil
 	columns := make([]string, len(s.after.unchanged))
 	for i, column := range s.after.unchanged {
-		columns[i] = quoteName(c.shape.Columns[column].Name)
+		columns[i] = pgsql.QuoteName(c.shape.Columns[column].Name)
 	}
 	sql := fmt.Sprintf("SELECT pg_current_snapshot(), r.* FROM (SELECT) one LEFT JOIN (SELECT true, %s FROM %s WHERE %s) "+
 		"r ON true", strings.Join(columns, ", "), c.from, c.order.equal(s.keyTexts))
 	for attempt := 0; ; attempt++ {
 		var result *pgconn.Result
-		err := r.control.use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		err := r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 			result = conn.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
 			return result.Err
 		})
-		if isRefusal(err) {
+		if pgerror.IsRefusal(err) {
 			r.copyAgain(t, "the table has been altered or locked during its copy")
 			return false, nil
 		} else if err != nil {
 			return false, fmt.Errorf("read a row of %s: %w", t.Name, err)
 		}
-		if row := result.Rows[0]; parseSnapshot(string(row[0])).sees(r.transaction.xid) {
-			if attempt > patientAttempts {
+		if row := result.Rows[0]; pgsql.ParseSnapshot(string(row[0])).Sees(r.transaction.xid) {
+			if attempt > pgsession.PatientAttempts {
 				r.Report("")
 			}
 			for i, column := range s.after.unchanged {
@@ -98,10 +101,10 @@ func (r *run) readUnchanged(t *table) (found bool, err error) {
 			c.noteRead(s.key)
 			return row[1] != nil, nil
 		}
-		if attempt == patientAttempts {
+		if attempt == pgsession.PatientAttempts {
 			r.reportInvisible(r.transaction.xid)
 		}
-		if err := pause(r.ctx, attempt); err != nil {
+		if err := pgsession.Pause(r.ctx, attempt); err != nil {
 			return false, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/queries/source/store"
 )
 
@@ -35,7 +36,7 @@ const (
 type verifier struct {
 	watch *rowWatch // the running check owns it
 	// reviewed is the newest snapshot in which the catalogs are known to be as they have been reviewed.
-	reviewed snapshot
+	reviewed pgsql.Snapshot
 	outdated bool    // the rows have changed since, so there are no checks until the tables have been observed
 	sample   *sample // the newest one that is not older than reviewed; nil if there is none
 
@@ -57,7 +58,8 @@ type verifier struct {
 // backlog has the transactions from before the first observation of a run. A partition that has been attached and
 // detached among them has left no trace, so the cuts among them must not have the partitioned tables.
 type backlog struct {
-	snapshot snapshot // that sees them; the zero value once the stream has passed them, or if no table is partitioned
+	// that sees them; the zero value once the stream has passed them, or if no table is partitioned
+	snapshot pgsql.Snapshot
 	// entered is true once the stream has brought a new one. Until then no cut is noted, because the stored position may
 	// be among them, and the tables should not leave the cut if it is not.
 	entered bool
@@ -98,7 +100,7 @@ func (r *run) trustObservation(state rowState) {
 // trust takes note of a snapshot in which the catalogs are as they have been reviewed.
 func (r *run) trust(result checkResult) {
 	v := &r.verifier
-	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.snapshot.sees) }
+	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.snapshot.Sees) }
 	v.reviewed, v.awaited, r.position.Unverified = result.snapshot, unseen(v.awaited), unseen(r.position.Unverified)
 	v.altering = result.altering
 	r.withholdTables()
@@ -122,14 +124,14 @@ func (r *run) withholdTables() {
 }
 
 // expectBacklog is called with the snapshot of the first observation.
-func (r *run) expectBacklog(first snapshot) {
+func (r *run) expectBacklog(first pgsql.Snapshot) {
 	if slices.ContainsFunc(r.tables, func(t *table) bool { return t.state == store.Following && t.detail.Shape.Parted }) {
 		r.verifier.backlog.snapshot = first
 	}
 }
 
 func (r *run) endBacklog() {
-	if b := &r.verifier.backlog; b.snapshot.valid {
+	if b := &r.verifier.backlog; b.snapshot.Valid() {
 		*b = backlog{}
 		r.withholdTables()
 	}
@@ -138,12 +140,12 @@ func (r *run) endBacklog() {
 // noteCommit keeps the current transaction out of the cut until it is verified.
 func (r *run) noteCommit() {
 	v, x := &r.verifier, &r.transaction
-	if !v.reviewed.sees(x.xid) {
+	if !v.reviewed.Sees(x.xid) {
 		r.position.Unverified = append(r.position.Unverified, x.xid)
 	}
 	switch b := &v.backlog; {
 	case x.stored >= x.changes: // an earlier run has stored it
-	case !b.snapshot.sees(x.xid):
+	case !b.snapshot.Sees(x.xid):
 		r.endBacklog()
 	case !b.entered:
 		b.entered = true
@@ -193,7 +195,7 @@ func (r *run) noteCut() {
 		r.endMigration(t)
 	}
 	r.resolveSuspicions()
-	if b := &r.verifier.backlog; len(r.suspects) == 0 && (!b.snapshot.valid || b.entered) {
+	if b := &r.verifier.backlog; len(r.suspects) == 0 && (!b.snapshot.Valid() || b.entered) {
 		r.Writer.NoteCut(r.clockMs, uint64(r.committed))
 		r.verifier.noted = true
 		r.approveCut()
@@ -291,7 +293,7 @@ const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORD
 func (r *run) poll(observations chan<- observation) error {
 	roles, polls := "", 0
 	return r.every(r.config.Poll, func() error {
-		rows, err := r.control.query(r.ctx, rolesSQL)
+		rows, err := r.control.Query(r.ctx, rolesSQL)
 		if err != nil {
 			return fmt.Errorf("read the roles of the user: %w", err)
 		}

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/source/store"
@@ -158,7 +159,7 @@ func testClockAfterMigration(t *testing.T, server *testenv.Postgres) {
 	cuts := s.follow().watchCuts()
 	before := s.cutOf("orders").End
 	s.sql("ALTER TABLE orders ALTER total TYPE int USING total + 1")
-	afterMs := number(s.sql("SELECT ceil(extract(epoch FROM now()) * 1000)"))
+	afterMs := pgsql.ParseInt(s.sql("SELECT ceil(extract(epoch FROM now()) * 1000)"))
 	s.awaitTrue("the clock advances", func() bool { return s.cut().ClockMs > afterMs })
 	s.stop()
 	topic, _ := s.bus.Topic("shop.orders")

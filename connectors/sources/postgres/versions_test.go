@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgsql"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -226,7 +227,7 @@ func (s *scene) alter(cases []alteration, paused func()) {
 		}
 	})
 	s.start()
-	now := number(s.sql("SELECT ceil(extract(epoch FROM now()) * 1000)"))
+	now := pgsql.ParseInt(s.sql("SELECT ceil(extract(epoch FROM now()) * 1000)"))
 	s.awaitTrue("the cut has passed the changes", func() bool { return s.cut().ClockMs > now })
 	for whole := 0; whole < len(cases); { // each wait is for one more copy
 		s.awaitTrue("another table is in the cut", func() bool {

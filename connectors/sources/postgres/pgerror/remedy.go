@@ -1,4 +1,4 @@
-package postgres
+package pgerror
 
 import (
 	"context"
@@ -16,9 +16,12 @@ type advised struct{ error }
 
 func (e advised) Unwrap() error { return e.error }
 
-// advise adds a remedy to an error of the database or of the connection to it, unless the error has one. A fault is an
+// Advised marks an error whose text already has a remedy, so that Advise leaves it alone.
+func Advised(err error) error { return advised{err} }
+
+// Advise adds a remedy to an error of the database or of the connection to it, unless the error has one. A fault is an
 // error of Leat's own log, and is explained where it arises.
-func advise(err error) error {
+func Advise(err error) error {
 	if _, has := errors.AsType[advised](err); has || err == nil || fault.As(err) != nil ||
 		errors.Is(err, context.Canceled) {
 		return err
@@ -31,7 +34,7 @@ func advise(err error) error {
 func remedy(err error) string {
 	const again = "the source tries again by itself; if this lasts, "
 	_, isLocal := errors.AsType[*fs.PathError](err)
-	switch code, text := sqlState(err), err.Error(); {
+	switch code, text := SQLState(err), err.Error(); {
 	case isLocal:
 		return again + "check the disk of the node that runs it"
 	case code == "" || strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57"): // connection, operator
@@ -44,7 +47,7 @@ func remedy(err error) string {
 		return "as a superuser, run ALTER SYSTEM SET wal_level = logical, and restart the server"
 	case strings.Contains(text, "max_wal_senders"):
 		return "stop another replica, or raise max_wal_senders and restart the server"
-	case code == tooManyConnections:
+	case code == TooManyConnections:
 		return "end idle connections, or raise max_connections or the CONNECTION LIMIT of the user or the database"
 	case code == "53400":
 		return "drop a slot that is no longer used, or raise max_replication_slots and restart the server"
@@ -52,16 +55,16 @@ func remedy(err error) string {
 		return "give the server more disk space or memory; the source then continues by itself"
 	case code == "42501":
 		return "grant the missing right: " + howto.ValidateSource + " prints the statement"
-	case code == lockNotAvailable || strings.HasPrefix(code, "40"): // also a deadlock
+	case code == LockNotAvailable || strings.HasPrefix(code, "40"): // also a deadlock
 		return again + "end the transaction that holds the lock, which pg_locks shows"
 	}
 	return again + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
 }
 
-// unreadable returns the reason for a table that Postgres refuses to read.
-func unreadable(refusal error) string {
+// Unreadable returns the reason for a table that Postgres refuses to read.
+func Unreadable(refusal error) string {
 	help := "remove the cause, which the log of the server has with the statement"
-	switch code := sqlState(refusal); {
+	switch code := SQLState(refusal); {
 	case strings.HasPrefix(code, "22") || strings.HasPrefix(code, "54"): // bad data, too large
 		help = `correct or delete the row that has this value, or leave its column out with "exclude"`
 	case code == "42501":

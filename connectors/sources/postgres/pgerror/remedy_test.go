@@ -1,4 +1,4 @@
-package postgres
+package pgerror
 
 import (
 	"context"
@@ -35,7 +35,7 @@ func TestAdvise(t *testing.T) {
 		{context.Canceled, ""},
 		{fault.New(fault.Unavailable, "not_ready", "no leader"), ""},
 	} {
-		added := strings.TrimPrefix(advise(c.err).Error(), c.err.Error())
+		added := strings.TrimPrefix(Advise(c.err).Error(), c.err.Error())
 		if !strings.Contains(added, c.want) || c.want == "" && added != "" {
 			t.Errorf("%v gets %q, want %q", c.err, added, c.want)
 		}

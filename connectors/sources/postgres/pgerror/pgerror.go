@@ -1,0 +1,38 @@
+// Package pgerror classifies the errors of Postgres, and adds advice for the user to them.
+package pgerror
+
+import (
+	"errors"
+
+	"github.com/jackc/pgx/v5/pgconn"
+)
+
+// The error codes of Postgres that are handled.
+const (
+	UndefinedObject    = "42704"
+	TooManyConnections = "53300"
+	ObjectInUse        = "55006"
+	LockNotAvailable   = "55P03" // a statement has reached its lock_timeout
+	UndefinedFile      = "58P01"
+)
+
+func SQLState(err error) string {
+	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// IsRefusal reports whether Postgres has refused a statement because of that statement. Other errors are about the
+// connection or the server, and may pass by themselves.
+func IsRefusal(err error) bool {
+	e, ok := errors.AsType[*pgconn.PgError](err)
+	if !ok || e.SeverityUnlocalized != "ERROR" || len(e.Code) < 2 {
+		return false
+	}
+	switch e.Code[:2] {
+	case "08", "40", "53", "57", "58": // connection, deadlock, resources, operator, system
+		return false
+	}
+	return true
+}

@@ -1,0 +1,140 @@
+// Package pgsession opens sessions with the settings that a source depends on, and runs short statements in them.
+package pgsession
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgtext"
+)
+
+// transactionTimeoutVersion is the first major version of Postgres that has transaction_timeout.
+const transactionTimeoutVersion = 17
+
+// Dialer opens the connections of all sources on a node. It is safe for concurrent use.
+type Dialer struct {
+	// Lookup returns a copy of the configuration of a named connection, which the caller may change.
+	Lookup func(connection string) (*pgx.ConnConfig, bool)
+	// Timeout limits each attempt to connect, and each use of a Control.
+	Timeout time.Duration
+
+	spares sync.Map // the name of the connection for each *spare
+}
+
+// spare is an open connection that its owner can do without.
+type spare struct{ close func() }
+
+// AddSpare registers a connection that its owner can do without. Connect calls closeConn if the database refuses
+// further connections. The owner closes the connection by calling release. In either case, closeConn is called only
+// once.
+func (d *Dialer) AddSpare(connection string, closeConn func()) (release func()) {
+	s := &spare{closeConn}
+	d.spares.Store(s, connection)
+	return func() { d.closeSpare(s) }
+}
+
+func (d *Dialer) closeSpare(s *spare) {
+	if _, open := d.spares.LoadAndDelete(s); open {
+		s.close()
+	}
+}
+
+// Settings returns the configuration for a connection, with the settings of the session that a source depends on. They
+// override the defaults of the server, the database and the role.
+func (d *Dialer) Settings(connection string) (*pgconn.Config, error) {
+	given, ok := d.Lookup(connection)
+	if !ok {
+		return nil, pgerror.Advised(fmt.Errorf("this node has no connection %q to Postgres: name it in --postgres",
+			connection))
+	}
+	config, session := &given.Config, pgtext.Settings()
+	maps.Copy(session, map[string]string{
+		"statement_timeout": "0", "lock_timeout": "0", "idle_session_timeout": "0",
+		"idle_in_transaction_session_timeout": "0", "jit": "off",
+		"default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
+		// The logical messages of a source have to reach the disk, but they need not wait for a standby.
+		"synchronous_commit": "local",
+	})
+	for name, value := range session {
+		maps.DeleteFunc(config.RuntimeParams, func(other, _ string) bool { return strings.EqualFold(other, name) })
+		config.RuntimeParams[name] = value
+	}
+	if config.RuntimeParams["application_name"] == "" {
+		config.RuntimeParams["application_name"] = "leat"
+	}
+	config.ValidateConnect = isPrimary
+	return config, nil
+}
+
+// isPrimary refuses a connection to a standby, so that the next host of the address is tried.
+func isPrimary(_ context.Context, conn *pgconn.PgConn) error {
+	if conn.ParameterStatus("in_hot_standby") == "on" {
+		return errors.New("the server is a standby, and a source needs the primary; an address may list several hosts")
+	}
+	return nil
+}
+
+// Connect opens a connection. adjust may change its configuration, or be nil. If the database takes no more
+// connections, connect frees those that the sources can do without, and tries again for a moment: a closed connection
+// counts until its process has ended.
+func (d *Dialer) Connect(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
+	const retries = 9 // half a second
+	for attempt := 0; ; attempt++ {
+		conn, err := d.Dial(ctx, connection, adjust)
+		if pgerror.SQLState(err) != pgerror.TooManyConnections || attempt == retries {
+			return conn, err
+		}
+		for s, name := range d.spares.Range {
+			if name == connection {
+				d.closeSpare(s.(*spare))
+			}
+		}
+		if Pause(ctx, attempt) != nil {
+			return nil, err
+		}
+	}
+}
+
+// Dial is one attempt of Connect.
+func (d *Dialer) Dial(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
+	config, err := d.Settings(connection)
+	if err != nil {
+		return nil, err
+	}
+	if adjust != nil {
+		adjust(config)
+	}
+	ctx, cancel := context.WithTimeout(ctx, d.Timeout)
+	defer cancel()
+	conn, err := pgconn.ConnectConfig(ctx, config)
+	if err != nil {
+		return nil, introspect.ConnectError(err)
+	}
+	sql := pgtext.EncodingSQL(conn.ParameterStatus("server_encoding"))
+	if introspect.MajorVersion(conn) >= transactionTimeoutVersion {
+		sql = "SET transaction_timeout = 0; " + sql
+	}
+	if sql != "" {
+		if err := conn.Exec(ctx, sql).Close(); err != nil {
+			Disconnect(conn)
+			return nil, err
+		}
+	}
+	return conn, nil
+}
+
+func Disconnect(conn *pgconn.PgConn) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	_ = conn.Close(ctx) // the socket is closed in any case
+}

@@ -1,0 +1,39 @@
+package pgsql
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Snapshot says which transactions a statement has seen. Postgres streams a commit before it makes it visible, and a
+// synchronous standby can put any time between the two. The zero value sees nothing.
+//
+// Transaction IDs have 32 bits, as in the stream, so they can be compared only with recent ones.
+type Snapshot struct {
+	valid   bool
+	end     uint32 // xmax
+	running []uint32
+}
+
+// ParseSnapshot reads the result of pg_current_snapshot, such as 10:20:10,14.
+func ParseSnapshot(text string) (s Snapshot) {
+	for i, field := range strings.FieldsFunc(text, func(r rune) bool { return r == ':' || r == ',' }) {
+		xid, _ := strconv.ParseUint(field, 10, 64)
+		switch {
+		case i == 1:
+			s.valid, s.end = true, uint32(xid)
+		case i > 1:
+			s.running = append(s.running, uint32(xid))
+		}
+	}
+	return s
+}
+
+// Sees reports whether the changes of a committed transaction were visible.
+func (s Snapshot) Sees(xid uint32) bool {
+	return s.valid && int32(xid-s.end) < 0 && !slices.Contains(s.running, xid)
+}
+
+// Valid reports whether s is not the zero value.
+func (s Snapshot) Valid() bool { return s.valid }
