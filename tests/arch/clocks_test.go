@@ -12,16 +12,17 @@ const timeless = "log codecs dataflow operators queries connectors cluster/state
 
 // clocked has the packages in those folders that may read the machine's clock, with the reason.
 var clocked = map[string]string{
-	"log/bus":                               "a call waits for a partition that is being moved",
-	"queries/adhoc/filerun":                 "it waits for more lines from a pipe",
-	"queries/engine/localstore":             "writing and closing wait for the disk for a limited time",
-	"queries/adhoc/snapshot":                "a statement has deadlines",
-	"queries/adhoc/statements":              "a statement has deadlines, and a time at which it began",
-	"queries/workload":                      "statements run in time slices",
-	"queries/definitions":                   "a run waits for a source to get its new columns",
-	"queries/sql/pgcatalog":                 "the offset of a time zone depends on the date",
-	"connectors/sources/postgres":           "connections have deadlines, and Postgres expects regular messages",
-	"connectors/sources/postgres/pgsession": "it waits between attempts",
+	"log/bus":                                 "a call waits for a partition that is being moved",
+	"queries/adhoc/filerun":                   "it waits for more lines from a pipe",
+	"queries/engine/localstore":               "writing and closing wait for the disk for a limited time",
+	"queries/adhoc/snapshot":                  "a statement has deadlines",
+	"queries/adhoc/statements":                "a statement has deadlines, and a time at which it began",
+	"queries/workload":                        "statements run in time slices",
+	"queries/definitions":                     "a run waits for a source to get its new columns",
+	"queries/sql/pgcatalog":                   "the offset of a time zone depends on the date",
+	"connectors/sources/postgres":             "connections have deadlines, and Postgres expects regular messages",
+	"connectors/sources/postgres/replication": "Postgres expects regular messages, and a silent connection counts as lost",
+	"connectors/sources/postgres/pgsession":   "it waits between attempts",
 }
 
 var clockCalls = []string{"Now", "Since", "Until", "After", "AfterFunc", "Tick", "NewTicker", "NewTimer", "Sleep"}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"leat/connectors/sources/postgres/replication"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -30,7 +31,7 @@ type transaction struct {
 
 // scratch has the memory that is reused for each change.
 type scratch struct {
-	before, after     tuple
+	before, after     replication.Tuple
 	keyTexts, members [][]byte
 	key, oldKey, row  []byte
 	oldRow            []byte
@@ -41,15 +42,13 @@ type scratch struct {
 
 func (r *run) applyBatch(batch []byte) (err error) {
 	for len(batch) > 0 && err == nil {
-		var message []byte
-		switch message, batch = nextMessage(batch); {
-		case len(message) > dataHeaderBytes && message[0] == pglogrepl.XLogDataByteID:
-			err = r.apply(message[dataHeaderBytes:])
-		case len(message) == keepaliveBytes && message[0] == pglogrepl.PrimaryKeepaliveMessageByteID:
-			d := decoder{rest: message[1:]}
-			err = r.keepalive(lsn(d.integer(8)), message[keepaliveBytes-1] != 0)
+		var m replication.Message
+		switch m, batch, err = replication.Next(batch); {
+		case err != nil:
+		case m.Data != nil:
+			err = r.apply(m.Data)
 		default:
-			err = errMalformed
+			err = r.keepalive(m.WALEnd, m.ReplyRequested)
 		}
 	}
 	return err
@@ -73,33 +72,31 @@ func (r *run) keepalive(at lsn, asked bool) error {
 
 // apply applies a message of pgoutput.
 func (r *run) apply(message []byte) error {
-	d := decoder{rest: message[1:]}
 	switch pglogrepl.MessageType(message[0]) {
 	case pglogrepl.MessageTypeBegin:
-		c := commit{LSN: lsn(d.integer(8)), TimeUs: int64(d.integer(8)) + postgresEpochUs}
-		r.transaction, r.scratch.operation = transaction{commit: c, open: true, xid: uint32(d.integer(4))}, ""
+		b, err := replication.ParseBegin(message)
+		r.transaction, r.scratch.operation = transaction{commit: commit{b.CommitLSN, b.TimeUs}, open: true, xid: b.Xid}, ""
+		return err
 	case pglogrepl.MessageTypeCommit:
-		d.bytes(1 + 8) // flags, and what the beginning has said
-		end := lsn(d.integer(8))
-		if !d.failed {
-			return r.commit(end)
+		end, err := replication.ParseCommit(message)
+		if err != nil {
+			return err
 		}
+		return r.commit(end)
 	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete,
 		pglogrepl.MessageTypeTruncate:
 		return r.change(message)
 	case pglogrepl.MessageTypeMessage:
-		if transactional := d.byte() != 0; transactional {
-			return r.change(message)
+		if transactional, err := replication.IsTransactional(message); !transactional {
+			return err
 		}
+		return r.change(message)
 	case pglogrepl.MessageTypeRelation:
 		m, err := pglogrepl.Parse(message)
 		if err != nil {
-			return fmt.Errorf("%w: %w", errMalformed, err)
+			return fmt.Errorf("%w: %w", replication.ErrMalformed, err)
 		}
 		r.describeRelation(m.(*pglogrepl.RelationMessage))
-	}
-	if d.failed {
-		return errMalformed
 	}
 	return nil
 }
@@ -148,7 +145,7 @@ func (r *run) change(message []byte) (err error) {
 	if kind == pglogrepl.MessageTypeTruncate || kind == pglogrepl.MessageTypeMessage {
 		err = r.rareChange(message)
 	} else {
-		err = r.changeRow(kind, message[1:])
+		err = r.changeRow(kind, message)
 	}
 	r.position.Changes = x.changes
 	if err != nil || r.Writer.Unmarked() < markBytes {
@@ -179,7 +176,7 @@ func (r *run) firstChange() error {
 func (r *run) rareChange(message []byte) error {
 	parsed, err := pglogrepl.Parse(message)
 	if err != nil {
-		return fmt.Errorf("%w: %w", errMalformed, err)
+		return fmt.Errorf("%w: %w", replication.ErrMalformed, err)
 	}
 	switch m := parsed.(type) {
 	case *pglogrepl.LogicalDecodingMessage:
@@ -216,23 +213,25 @@ func (r *run) truncate(oid uint32) error {
 }
 
 // changeRow applies an insert, update or delete.
-func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
-	d, s := decoder{rest: body}, &r.scratch
-	t, err := r.tableFor(uint32(d.integer(4)))
+func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
+	s := &r.scratch
+	t, err := r.tableFor(replication.RelationID(message))
 	if t == nil {
 		return err
 	}
-	d.rows(&s.before, &s.after)
-	if t.omission.hidden != nil {
-		s.before.hide(t.omission.hidden)
-		s.after.hide(t.omission.hidden)
+	if err := replication.ParseRows(message, &s.before, &s.after); err != nil {
+		return err
 	}
-	hasBefore, hasAfter := len(s.before.texts) == len(t.layout.types), len(s.after.texts) == len(t.layout.types)
-	if d.failed || kind == pglogrepl.MessageTypeDelete && !hasBefore || kind != pglogrepl.MessageTypeDelete && !hasAfter {
-		return errMalformed
+	if t.omission.hidden != nil {
+		s.before.Hide(t.omission.hidden)
+		s.after.Hide(t.omission.hidden)
+	}
+	hasBefore, hasAfter := len(s.before.Texts) == len(t.layout.types), len(s.after.Texts) == len(t.layout.types)
+	if kind == pglogrepl.MessageTypeDelete && !hasBefore || kind != pglogrepl.MessageTypeDelete && !hasAfter {
+		return replication.ErrMalformed
 	}
 	if hasBefore && hasAfter {
-		s.after.fillFrom(&s.before)
+		s.after.FillFrom(&s.before)
 	}
 	if len(t.seen.Enums) > 0 && hasAfter {
 		if err := r.checkLabels(t); err != nil || t.state == store.Stopped {
@@ -246,7 +245,7 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 		r.miss(t, "the stream had a change without the key of its row")
 		return nil
 	}
-	if kind == pglogrepl.MessageTypeInsert && len(s.after.unchanged) > 0 { // Postgres has made it of an update
+	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 { // Postgres has made it of an update
 		r.miss(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
 		return nil
 	}
@@ -270,8 +269,8 @@ func (r *run) changeRow(kind pglogrepl.MessageType, body []byte) error {
 }
 
 // setKey sets s.keyTexts and one of the keys of s to the key of a row. It reports whether the row has its key.
-func (s *scratch) setKey(key *[]byte, l *layout, row *tuple) (ok bool) {
-	if s.keyTexts, ok = l.keyTexts(s.keyTexts[:0], row.texts); ok {
+func (s *scratch) setKey(key *[]byte, l *layout, row *replication.Tuple) (ok bool) {
+	if s.keyTexts, ok = l.keyTexts(s.keyTexts[:0], row.Texts); ok {
 		*key = l.appendKey((*key)[:0], s.keyTexts)
 	}
 	return ok
@@ -281,12 +280,12 @@ func (s *scratch) setKey(key *[]byte, l *layout, row *tuple) (ok bool) {
 func (r *run) buildRow(t *table, moved bool) (ok bool, err error) {
 	s := &r.scratch
 	var converted [][]byte
-	if len(s.after.unchanged) > 0 {
+	if len(s.after.Unchanged) > 0 {
 		if converted, ok, err = r.findUnchanged(t, moved); !ok {
 			return false, err
 		}
 	}
-	s.row = t.layout.appendRow(s.row[:0], s.after.texts, converted)
+	s.row = t.layout.appendRow(s.row[:0], s.after.Texts, converted)
 	size := len(s.key) + len(s.row)
 	if size > r.MaxRecordBytes && t.state != store.Waiting {
 		r.stop(t, tooLarge(s.key, size, r.MaxRecordBytes))

@@ -123,7 +123,7 @@ type backfills struct {
 // backfillDue returns a channel that is ready if it is time for backfillNext, and otherwise nil.
 func (r *run) backfillDue() <-chan struct{} {
 	if len(r.changing) == 0 || !slices.ContainsFunc(r.changing, r.canBackfill) ||
-		len(r.stream.received) > 0 && time.Now().Before(r.backfillAfter) {
+		len(r.stream.Batches()) > 0 && time.Now().Before(r.backfillAfter) {
 		return nil
 	}
 	ready := make(chan struct{})

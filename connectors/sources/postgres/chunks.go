@@ -21,6 +21,8 @@ import (
 const (
 	// pieceBytes is the size from which the rows of a chunk are passed on. A change waits at most for one such piece.
 	pieceBytes = 256 << 10
+	// readBufferBytes is the size of the buffer for the socket.
+	readBufferBytes = 64 << 10
 )
 
 // piece has some rows of a chunk, as records.
@@ -195,7 +197,7 @@ func (c *chunkReader) readOnConnection() (gaveWay bool, err error) {
 		// The rows have to come from the index, in one process.
 		config.RuntimeParams["enable_sort"], config.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
 		config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
-			return pgproto3.NewFrontend(bufio.NewReaderSize(r, batchBytes), w)
+			return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBufferBytes), w)
 		}
 	})
 	if err != nil {

@@ -67,16 +67,16 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 		r.miss(t, t.modified())
 		return nil
 	}
-	if removes && len(s.before.texts) == 0 || len(s.before.unchanged)+len(s.after.unchanged) > 0 {
+	if removes && len(s.before.Texts) == 0 || len(s.before.Unchanged)+len(s.after.Unchanged) > 0 {
 		r.miss(t, oldRowIncomplete)
 		return nil
 	}
 	s.row = s.row[:0]
 	if adds {
-		s.row = t.layout.appendRow(s.row, s.after.texts, nil)
+		s.row = t.layout.appendRow(s.row, s.after.Texts, nil)
 	}
 	if removes {
-		if s.oldRow = t.layout.appendRow(s.oldRow[:0], s.before.texts, nil); bytes.Equal(s.oldRow, s.row) {
+		if s.oldRow = t.layout.appendRow(s.oldRow[:0], s.before.Texts, nil); bytes.Equal(s.oldRow, s.row) {
 			return nil
 		}
 		if ok, err := r.removeRow(t, store.DigestOf(s.oldRow)); !ok || err != nil {

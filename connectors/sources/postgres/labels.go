@@ -38,7 +38,7 @@ func (r *run) knowsLabels(t *table) bool {
 		t.describe(nil)
 		return true
 	}
-	for i, text := range r.scratch.after.texts {
+	for i, text := range r.scratch.after.Texts {
 		// A label that is not valid UTF-8 cannot be compared, because the catalogs are read as JSON.
 		if e := t.seen.Enums[s.Columns[i].Number]; e != nil && text != nil && !e.All(text, accept) && utf8.Valid(text) {
 			return false

@@ -9,6 +9,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/replication"
 	"leat/internal/usertext"
 	"leat/queries/source"
 )
@@ -63,7 +64,7 @@ func (k *Kind) Measure(ctx context.Context, s cdc.Source, stored json.RawMessage
 	if h.Slot == "" && p.Origin != nil && p.Origin.Slot == slotName(s) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("the slot %s does not exist any more: "+repairedByRun, slotName(s)))
 	}
-	if h.Slot != "" && c.Version >= failoverVersion {
+	if h.Slot != "" && c.Version >= replication.FailoverVersion {
 		warnings, err := standbyWarnings(ctx, c, h.Slot)
 		h.Warnings = append(h.Warnings, warnings...)
 		return h, err

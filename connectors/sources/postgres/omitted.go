@@ -119,23 +119,3 @@ func (o *omission) orderOf(sent []*pglogrepl.RelationMessageColumn) (best []sent
 	}
 	return best
 }
-
-// hide removes some columns from a row. hidden is that of omission.
-func (t *tuple) hide(hidden []bool) {
-	if len(t.texts) != len(hidden) {
-		return
-	}
-	texts, unchanged, rest := t.texts[:0], t.unchanged[:0], t.unchanged
-	for i, text := range t.texts {
-		if len(rest) > 0 && rest[0] == i {
-			rest = rest[1:]
-			if !hidden[i] {
-				unchanged = append(unchanged, len(texts))
-			}
-		}
-		if !hidden[i] {
-			texts = append(texts, text)
-		}
-	}
-	t.texts, t.unchanged = texts, unchanged
-}

@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/replication"
 	"leat/queries/source/store"
 )
 
@@ -36,7 +37,7 @@ func (r *run) describeRelation(m *pglogrepl.RelationMessage) {
 func (r *run) tableFor(oid uint32) (*table, error) {
 	rel := r.relations[oid]
 	if rel == nil {
-		return nil, errMalformed
+		return nil, replication.ErrMalformed
 	}
 	if rel.epoch != r.epoch {
 		t, err := r.match(rel)

@@ -11,6 +11,7 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/replication"
 	"leat/internal/fault"
 	"leat/queries/source/store"
 )
@@ -27,7 +28,7 @@ type run struct {
 
 	slot    string
 	control *pgsession.Control
-	stream  *replication
+	stream  *replication.Stream
 	catalog *catalog
 
 	// position is that of the changes that the Writer has been given.
@@ -97,10 +98,10 @@ func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets)
 	defer r.fail(nil)
 	defer func() { err = pgerror.Advise(err) }()
 	defer context.AfterFunc(r.Writer.Context(), func() { r.fail(context.Cause(r.Writer.Context())) })()
-	if r.stream, err = k.openReplication(r.ctx, r.Connection); err != nil {
+	if r.stream, err = replication.Open(r.ctx, k.dialer, r.Connection); err != nil {
 		return err
 	}
-	defer pgsession.Disconnect(r.stream.conn)
+	defer r.stream.Close()
 	if r.control, err = k.dialer.OpenControl(r.ctx, r.Connection); err != nil {
 		return err
 	}
@@ -122,10 +123,11 @@ func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets)
 // explain returns the error of a run that has ended with a cause. It gives up a slot that cannot be read any further,
 // because that would stop all tables and retain the WAL for ever.
 func (r *run) explain(cause error) error {
-	switch e, ok := errors.AsType[streamError](cause); {
-	case ok && e.isPermanent():
-		return r.startOver(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.cause.Message))
-	case ok && (pgerror.IsRefusal(e) || e.cause.Code == pgerror.UndefinedFile) || errors.Is(cause, errMalformed):
+	switch e, ok := errors.AsType[replication.StreamError](cause); {
+	case ok && e.IsPermanent():
+		return r.startOver(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.Cause.Message))
+	case ok && (pgerror.IsRefusal(e) || e.Cause.Code == pgerror.UndefinedFile) ||
+		errors.Is(cause, replication.ErrMalformed):
 		return pgerror.Advised(fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
 			"again: %s", cause, dropSlotSQL(r.slot)))
 	}
@@ -190,7 +192,7 @@ func (r *run) startStream() error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()
 	last := r.position.Last.LSN
-	if err := r.stream.start(ctx, r.slot, r.streamed(), last); err != nil {
+	if err := r.stream.Start(ctx, r.slot, r.streamed(), last); err != nil {
 		return err
 	}
 	s, err := readSlot(r.ctx, r.control, r.slot) // nobody else can move it now
@@ -201,10 +203,16 @@ func (r *run) startStream() error {
 		return r.startOver(slotAhead)
 	}
 	r.resuming, r.expectsLast = true, s.confirmed <= last
-	r.background(func() error { return r.stream.receive(r.ctx) })
-	r.background(func() error { return r.stream.confirm(r.ctx, r.config, r.Writer.Stored) })
+	r.background(func() error { return r.stream.Receive(r.ctx) })
+	r.background(func() error { return r.stream.Confirm(r.ctx, r.config.Tick, r.config.Timeout, r.storedLSN) })
 	r.Report("")
 	return r.reach(s.confirmed)
+}
+
+// storedLSN returns the position that the Writer has stored last, if there is one. Any goroutine may call it.
+func (r *run) storedLSN() (lsn, bool) {
+	p, ok := r.Writer.Stored().(position)
+	return p.LSN, ok
 }
 
 // follow applies what the other goroutines have read, until there is an error.
@@ -220,7 +228,7 @@ func (r *run) follow() (err error) {
 		}
 		var pieces <-chan *piece
 		var overdue <-chan time.Time
-		received := r.stream.received
+		received := r.stream.Batches()
 		if c := r.copy; c != nil {
 			pieces = c.pieces
 			if c.urgent {
@@ -239,7 +247,7 @@ func (r *run) follow() (err error) {
 			r.copy.urgent = false
 		case batch := <-received:
 			err = r.applyBatch(batch)
-			r.stream.free <- batch
+			r.stream.Recycle(batch)
 		case p := <-pieces:
 			err = r.storePiece(p)
 		case <-r.backfillDue():
@@ -268,7 +276,7 @@ func (r *run) reach(at lsn) error {
 	}
 	if !r.expectsLast && r.reached >= r.position.LSN {
 		r.resuming = false
-		r.stream.confirming.Store(true)
+		r.stream.EnableConfirming()
 	}
 	return nil
 }

@@ -8,18 +8,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/jackc/pglogrepl"
-
 	"leat/connectors/sources/cdc"
-	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/queries/source/store"
 )
-
-// failoverVersion is the first major version of Postgres whose slots can be synchronized to standbys.
-const failoverVersion = 17
 
 // baseName begins the names of the slots of a source, in the cluster that created it and in those restored from it.
 func baseName(s cdc.Source) string {
@@ -108,9 +102,9 @@ func dropSlot(ctx context.Context, c *pgsession.Control, name string) error {
 func (r *run) prepareSlot(publication uint32) error {
 	ctx, cancel := context.WithTimeout(r.ctx, r.config.Timeout)
 	defer cancel()
-	system, err := pglogrepl.IdentifySystem(ctx, r.stream.conn)
+	system, err := r.stream.IdentifySystem(ctx)
 	if err != nil {
-		return fmt.Errorf("identify the server: %w", err)
+		return err
 	}
 	now := &origin{System: system.SystemID, Timeline: system.Timeline, Slot: r.slot, Publication: publication}
 	now.Inserts = r.catalog.inserts.oid
@@ -157,11 +151,11 @@ func (r *run) findGap(ctx context.Context, now *origin, end lsn, s slot) (reason
 	case was.Timeline > now.Timeline || r.position.LSN > end:
 		return otherHistory, nil
 	case was.Timeline < now.Timeline:
-		history, err := pglogrepl.TimelineHistory(ctx, r.stream.conn, now.Timeline)
-		if err != nil && !pgerror.IsRefusal(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {
-			return "", fmt.Errorf("read the history of timeline %d: %w", now.Timeline, err)
+		branch, err := r.stream.TimelineEnd(ctx, now.Timeline, was.Timeline)
+		if err != nil {
+			return "", err
 		}
-		if timelineEnd(string(history.Content), was.Timeline) < r.position.LSN {
+		if branch < r.position.LSN {
 			return otherHistory, nil
 		}
 	}
@@ -184,16 +178,6 @@ func (r *run) findGap(ctx context.Context, now *origin, end lsn, s slot) (reason
 }
 
 const slotAhead = "the slot is ahead of the stored changes, so it has been used by someone else"
-
-// timelineEnd returns where the next timeline has branched off, or 0 if the history does not have the timeline.
-func timelineEnd(history string, timeline int32) lsn {
-	for line := range strings.Lines(history) {
-		if fields := strings.Fields(line); len(fields) >= 2 && pgsql.ParseInt(fields[0]) == int64(timeline) {
-			return pgsql.ParseLSN(fields[1])
-		}
-	}
-	return 0
-}
 
 // abandonSlot stores that the source needs a new slot, and that all tables have to be copied again.
 func (r *run) abandonSlot(reason string) error {
@@ -224,27 +208,23 @@ func (r *run) createSlot(at *origin) error {
 	if err := dropSlot(r.ctx, r.control, r.slot); err != nil {
 		return err
 	}
-	options := pglogrepl.CreateReplicationSlotOptions{SnapshotAction: "NOEXPORT_SNAPSHOT"}
-	if introspect.MajorVersion(r.stream.conn) >= failoverVersion {
-		options.SnapshotAction = "(SNAPSHOT 'nothing', FAILOVER)"
-	}
 	var (
-		created pglogrepl.CreateReplicationSlotResult
-		err     error
+		start lsn
+		err   error
 	)
-	process, done := strconv.Itoa(int(r.stream.conn.PID())), make(chan struct{})
+	process, done := strconv.Itoa(int(r.stream.PID())), make(chan struct{})
 	r.background(func() error {
 		defer close(done)
-		created, err = pglogrepl.CreateReplicationSlot(r.ctx, r.stream.conn, r.slot, "pgoutput", options)
+		start, err = r.stream.CreateSlot(r.ctx, r.slot)
 		return nil
 	})
 	for {
 		select {
 		case <-done:
 			if err != nil {
-				return fmt.Errorf("create the slot %s: %w", r.slot, err)
+				return err
 			}
-			r.position = position{Origin: at, LSN: pgsql.ParseLSN(created.ConsistentPoint), Switchover: r.position.Switchover}
+			r.position = position{Origin: at, LSN: start, Switchover: r.position.Switchover}
 			return nil
 		case <-time.After(r.config.Tick):
 			if err := r.control.ReportBlockers(r.ctx, r.Report, "to create its slot", `unnest(pg_blocking_pids($1::int))`,

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"leat/connectors/sources/postgres/introspect"
-	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/replication"
 	"leat/internal/testenv"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -58,7 +58,7 @@ func testIdle(t *testing.T, server *testenv.Postgres) {
 	if h.Slot != slotName(s.source) || h.LeftBytes != nil || h.Warnings != nil {
 		t.Fatalf("the health is %+v", h)
 	}
-	if introspect.MajorVersion(s.conn) >= failoverVersion && s.slot("failover") != "t" {
+	if introspect.MajorVersion(s.conn) >= replication.FailoverVersion && s.slot("failover") != "t" {
 		t.Fatal("standbys would not get the slot")
 	}
 	s.check(New(s.config).Drop(t.Context(), s.source))
@@ -133,10 +133,10 @@ func testUnsendableChange(t *testing.T, server *testenv.Postgres) {
 func testOldConnection(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders").follow()
 	s.pause()
-	old, err := New(s.config).openReplication(t.Context(), "db")
+	old, err := replication.Open(t.Context(), New(s.config).dialer, "db")
 	s.check(err)
-	defer pgsession.Disconnect(old.conn)
-	s.check(old.start(t.Context(), slotName(s.source), []string{slotName(s.source)}, 0))
+	defer old.Close()
+	s.check(old.Start(t.Context(), slotName(s.source), []string{slotName(s.source)}, 0))
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.follow().wantOperations("orders", "copy 1, copy 2, delete 1")
 }
@@ -192,7 +192,7 @@ func testBlockedSlot(t *testing.T, server *testenv.Postgres) {
 
 func testMissingStandby(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders")
-	if introspect.MajorVersion(s.conn) < failoverVersion {
+	if introspect.MajorVersion(s.conn) < replication.FailoverVersion {
 		t.Skip("SKIPPED, synchronized standbys need Postgres 17 or later: name its programs in LEAT_TEST_POSTGRES")
 	}
 	s.follow()

@@ -17,15 +17,6 @@ import (
 // An update does not have the long values that it leaves unchanged (TOAST). They come from the old row if the stream
 // has them there, else from the previous record of the key, and during a copy sometimes from the table itself.
 
-// fillFrom takes unchanged values from the old row. That has all columns if the replica identity is FULL, and otherwise
-// the key.
-func (t *tuple) fillFrom(before *tuple) {
-	t.unchanged = slices.DeleteFunc(t.unchanged, func(i int) bool {
-		t.texts[i] = before.texts[i]
-		return t.texts[i] != nil
-	})
-}
-
 // findUnchanged completes the row r.scratch.after. It either sets its texts, or returns the argument converted for
 // layout.appendRow. ok is false if the row cannot be stored.
 func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, err error) {
@@ -60,7 +51,7 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 		return nil, false, nil
 	}
 	for i := range s.members {
-		if !slices.Contains(s.after.unchanged, i) {
+		if !slices.Contains(s.after.Unchanged, i) {
 			s.members[i] = nil
 		}
 	}
@@ -73,8 +64,8 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 func (r *run) readUnchanged(t *table) (found bool, err error) {
 	s, c := &r.scratch, r.copy
 	c.urgent = c.pieces != nil
-	columns := make([]string, len(s.after.unchanged))
-	for i, column := range s.after.unchanged {
+	columns := make([]string, len(s.after.Unchanged))
+	for i, column := range s.after.Unchanged {
 		columns[i] = pgsql.QuoteName(c.shape.Columns[column].Name)
 	}
 	sql := fmt.Sprintf("SELECT pg_current_snapshot(), r.* FROM (SELECT) one LEFT JOIN (SELECT true, %s FROM %s WHERE %s) "+
@@ -95,8 +86,8 @@ func (r *run) readUnchanged(t *table) (found bool, err error) {
 			if attempt > pgsession.PatientAttempts {
 				r.Report("")
 			}
-			for i, column := range s.after.unchanged {
-				s.after.texts[column] = row[2+i]
+			for i, column := range s.after.Unchanged {
+				s.after.Texts[column] = row[2+i]
 			}
 			c.noteRead(s.key)
 			return row[1] != nil, nil

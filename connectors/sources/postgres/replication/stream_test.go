@@ -1,4 +1,4 @@
-package postgres
+package replication
 
 import (
 	"context"
@@ -22,7 +22,8 @@ func TestConfirmationsGoOnWhileBusyAndSilenceIsNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		client, server := net.Pipe()
 		defer server.Close()
-		s, config := newReplication(), New(Config{}).config
+		const timeout = time.Minute
+		s := newStream()
 		settings, err := pgconn.ParseConfig("postgres://leat@127.0.0.1/postgres?sslmode=disable")
 		if err != nil {
 			t.Fatal(err)
@@ -42,8 +43,8 @@ func TestConfirmationsGoOnWhileBusyAndSilenceIsNoticed(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		ended := make(chan error, 2)
-		go func() { ended <- s.receive(ctx) }()
-		go func() { ended <- s.confirm(ctx, config, func() any { return position{LSN: 7} }) }()
+		go func() { ended <- s.Receive(ctx) }()
+		go func() { ended <- s.Confirm(ctx, time.Second, timeout, func() (pglogrepl.LSN, bool) { return 7, true }) }()
 
 		keepalive := make([]byte, keepaliveBytes)
 		keepalive[0], keepalive[keepaliveBytes-1] = pglogrepl.PrimaryKeepaliveMessageByteID, 1
@@ -57,14 +58,14 @@ func TestConfirmationsGoOnWhileBusyAndSilenceIsNoticed(t *testing.T) {
 				t.Fatalf("%d replies to %d requests, with the position %d", updates.Load(), i+1, confirmed.Load())
 			}
 		}
-		s.confirming.Store(true)
-		time.Sleep(5 * config.Timeout)
+		s.EnableConfirming()
+		time.Sleep(5 * timeout)
 		if len(ended) > 0 || confirmed.Load() != 7 || updates.Load() < 250 {
 			t.Fatalf("%d goroutines have ended, %d updates, position %d", len(ended), updates.Load(), confirmed.Load())
 		}
-		s.free <- <-s.received
+		s.Recycle(<-s.Batches())
 		began := time.Now()
-		if err := <-ended; !strings.Contains(err.Error(), "sent nothing") || time.Since(began) > config.Timeout+time.Second {
+		if err := <-ended; !strings.Contains(err.Error(), "sent nothing") || time.Since(began) > timeout+time.Second {
 			t.Fatalf("after %s: %v", time.Since(began), err)
 		}
 	})

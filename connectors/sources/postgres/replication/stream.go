@@ -1,4 +1,6 @@
-package postgres
+// Package replication is a client for the logical replication protocol of Postgres. It receives the messages of the
+// plugin pgoutput, decodes them without allocating, and confirms the position that the caller has stored.
+package replication
 
 import (
 	"bufio"
@@ -17,6 +19,7 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 
 	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 )
 
@@ -29,9 +32,9 @@ const (
 	confirmInterval = 100 * time.Millisecond
 )
 
-// replication is the connection that streams the changes. One goroutine receives and another one sends, so that
+// Stream is the connection that streams the changes. One goroutine receives and another one sends, so that
 // Postgres hears from the source however long that is busy with a message.
-type replication struct {
+type Stream struct {
 	conn   *pgconn.PgConn
 	socket socketReader
 	input  *bufio.Reader
@@ -56,9 +59,9 @@ func (s *socketReader) Read(p []byte) (int, error) {
 	return s.from.Read(p)
 }
 
-// newReplication returns a replication without its connection, which has to get its frontend from buildFrontend.
-func newReplication() *replication {
-	s := &replication{
+// newStream returns a Stream without its connection, which has to get its frontend from buildFrontend.
+func newStream() *Stream {
+	s := &Stream{
 		received: make(chan []byte, batches), free: make(chan []byte, batches), asked: make(chan struct{}, 1),
 	}
 	for range batches {
@@ -67,18 +70,19 @@ func newReplication() *replication {
 	return s
 }
 
-func (s *replication) buildFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend {
+func (s *Stream) buildFrontend(r io.Reader, w io.Writer) *pgproto3.Frontend {
 	s.socket.from = r
 	s.input = bufio.NewReaderSize(&s.socket, batchBytes)
 	return pgproto3.NewFrontend(s.input, w)
 }
 
-func (k *Kind) openReplication(ctx context.Context, connection string) (_ *replication, err error) {
-	s := newReplication()
-	s.conn, err = k.dialer.Connect(ctx, connection, func(c *pgconn.Config) {
+// Open connects for replication. The caller has to close the Stream.
+func Open(ctx context.Context, d *pgsession.Dialer, connection string) (_ *Stream, err error) {
+	s := newStream()
+	s.conn, err = d.Connect(ctx, connection, func(c *pgconn.Config) {
 		c.RuntimeParams["replication"] = "database"
 		// While it decodes changes that it does not send, Postgres answers only after half of this time.
-		c.RuntimeParams["wal_sender_timeout"] = strconv.FormatInt(k.config.Timeout.Milliseconds(), 10)
+		c.RuntimeParams["wal_sender_timeout"] = strconv.FormatInt(d.Timeout.Milliseconds(), 10)
 		c.BuildFrontend = s.buildFrontend
 	})
 	if err != nil {
@@ -87,9 +91,21 @@ func (k *Kind) openReplication(ctx context.Context, connection string) (_ *repli
 	return s, nil
 }
 
-// start asks for the transactions whose commit records begin at from or later. Postgres silently starts at the slot's
+// Close closes the connection.
+func (s *Stream) Close() { pgsession.Disconnect(s.conn) }
+
+// Batches returns the channel of received batches. Next splits a batch into its messages.
+func (s *Stream) Batches() <-chan []byte { return s.received }
+
+// Recycle gives the memory of a batch back. It has to be called once for each batch.
+func (s *Stream) Recycle(batch []byte) { s.free <- batch }
+
+// EnableConfirming lets Confirm send the stored position from now on.
+func (s *Stream) EnableConfirming() { s.confirming.Store(true) }
+
+// Start asks for the transactions whose commit records begin at from or later. Postgres silently starts at the slot's
 // confirmed position if that is later.
-func (s *replication) start(ctx context.Context, slot string, publications []string, from lsn) error {
+func (s *Stream) Start(ctx context.Context, slot string, publications []string, from pglogrepl.LSN) error {
 	names := make([]string, len(publications))
 	for i, name := range publications {
 		names[i] = pgsql.QuoteName(name)
@@ -103,23 +119,23 @@ func (s *replication) start(ctx context.Context, slot string, publications []str
 	return nil
 }
 
-// streamError is an error with which Postgres has ended the stream.
-type streamError struct{ cause *pgconn.PgError }
+// StreamError is an error with which Postgres has ended the stream.
+type StreamError struct{ Cause *pgconn.PgError }
 
-func (e streamError) Error() string { return "read the changes: " + e.cause.Error() }
-func (e streamError) Unwrap() error { return e.cause }
+func (e StreamError) Error() string { return "read the changes: " + e.Cause.Error() }
+func (e StreamError) Unwrap() error { return e.Cause }
 
-// isPermanent reports whether every attempt to read the slot would fail at the same change. Postgres decodes a change
+// IsPermanent reports whether every attempt to read the slot would fail at the same change. Postgres decodes a change
 // with the rows and the catalogs of its time, so correcting them afterwards does not help.
-func (e streamError) isPermanent() bool {
+func (e StreamError) IsPermanent() bool {
 	const badData, tooLarge = "22", "54" // classes of codes
-	code := e.cause.Code
+	code := e.Cause.Code
 	return strings.HasPrefix(code, badData) || strings.HasPrefix(code, tooLarge) || code == pgerror.UndefinedObject
 }
 
-// receive fills batches until there is an error. It passes a batch on when it is full, or when it has the end of a
+// Receive fills batches until there is an error. It passes a batch on when it is full, or when it has the end of a
 // transaction or a keepalive and nothing else has arrived.
-func (s *replication) receive(ctx context.Context) error {
+func (s *Stream) Receive(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Conn().SetDeadline(time.Now()) })()
 	frontend := s.conn.Frontend()
 	for {
@@ -142,7 +158,7 @@ func (s *replication) receive(ctx context.Context) error {
 				batch = append(binary.BigEndian.AppendUint32(batch, uint32(len(m.Data))), m.Data...)
 				due = s.inspect(m.Data) || due
 			case *pgproto3.ErrorResponse:
-				return streamError{pgconn.ErrorResponseToPgError(m)}
+				return StreamError{pgconn.ErrorResponseToPgError(m)}
 			case *pgproto3.CopyDone, *pgproto3.CommandComplete:
 				return errors.New("the server has ended the stream of changes, as it does when it shuts down")
 			}
@@ -152,7 +168,7 @@ func (s *replication) receive(ctx context.Context) error {
 }
 
 // inspect reports whether a message should be applied without waiting for further ones.
-func (s *replication) inspect(message []byte) (due bool) {
+func (s *Stream) inspect(message []byte) (due bool) {
 	if len(message) == keepaliveBytes && message[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		if message[keepaliveBytes-1] != 0 {
 			select {
@@ -165,13 +181,13 @@ func (s *replication) inspect(message []byte) (due bool) {
 	return len(message) > dataHeaderBytes && pglogrepl.MessageType(message[dataHeaderBytes]) == pglogrepl.MessageTypeCommit
 }
 
-// confirm tells Postgres the stored position until there is an error. Once in each tick it also asks for a keepalive,
+// Confirm tells Postgres the stored position until there is an error. Once in each tick it also asks for a keepalive,
 // so a connection that stays silent is dead.
-func (s *replication) confirm(ctx context.Context, c Config, stored func() any) error {
-	ticker := time.NewTicker(min(confirmInterval, c.Tick))
+func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, stored func() (pglogrepl.LSN, bool)) error {
+	ticker := time.NewTicker(min(confirmInterval, tick))
 	defer ticker.Stop()
 	var (
-		sent          lsn // Postgres ignores 0
+		sent          pglogrepl.LSN // Postgres ignores 0
 		steps         uint64
 		heard, pinged time.Time
 	)
@@ -187,19 +203,19 @@ func (s *replication) confirm(ctx context.Context, c Config, stored func() any) 
 		now := time.Now()
 		if n := s.socket.steps.Load(); n != steps || n%2 == 0 {
 			steps, heard = n, now
-		} else if now.Sub(heard) > c.Timeout {
-			return fmt.Errorf("the server has sent nothing for %s, so the connection is taken to be lost", c.Timeout)
+		} else if now.Sub(heard) > timeout {
+			return fmt.Errorf("the server has sent nothing for %s, so the connection is taken to be lost", timeout)
 		}
-		update := pglogrepl.StandbyStatusUpdate{WALWritePosition: sent, ReplyRequested: now.Sub(pinged) >= c.Tick}
-		if p, ok := stored().(position); ok && s.confirming.Load() {
-			update.WALWritePosition = p.LSN
+		update := pglogrepl.StandbyStatusUpdate{WALWritePosition: sent, ReplyRequested: now.Sub(pinged) >= tick}
+		if at, ok := stored(); ok && s.confirming.Load() {
+			update.WALWritePosition = at
 		}
 		if update.ReplyRequested {
 			pinged = now
 		} else if !asked && update.WALWritePosition == sent {
 			continue
 		}
-		_ = s.conn.Conn().SetWriteDeadline(now.Add(c.Timeout)) // the write reports a closed connection
+		_ = s.conn.Conn().SetWriteDeadline(now.Add(timeout)) // the write reports a closed connection
 		if ctx.Err() != nil {
 			return nil // the write would not be interrupted any more
 		}

@@ -1,0 +1,42 @@
+package replication
+
+import "slices"
+
+// Tuple is a row in a message. It refers to the memory of that message.
+type Tuple struct {
+	Texts [][]byte // nil for NULL, and for the columns in Unchanged
+	// Unchanged has the positions of the columns that Postgres has not sent, because their values are stored out of line
+	// (TOAST) and an update has left them alone.
+	Unchanged []int
+}
+
+func (t *Tuple) reset() { t.Texts, t.Unchanged = t.Texts[:0], t.Unchanged[:0] }
+
+// FillFrom takes unchanged values from the old row. That has all columns if the replica identity is FULL, and otherwise
+// the key.
+func (t *Tuple) FillFrom(before *Tuple) {
+	t.Unchanged = slices.DeleteFunc(t.Unchanged, func(i int) bool {
+		t.Texts[i] = before.Texts[i]
+		return t.Texts[i] != nil
+	})
+}
+
+// Hide removes some columns from a row. hidden is that of omission.
+func (t *Tuple) Hide(hidden []bool) {
+	if len(t.Texts) != len(hidden) {
+		return
+	}
+	texts, unchanged, rest := t.Texts[:0], t.Unchanged[:0], t.Unchanged
+	for i, text := range t.Texts {
+		if len(rest) > 0 && rest[0] == i {
+			rest = rest[1:]
+			if !hidden[i] {
+				unchanged = append(unchanged, len(texts))
+			}
+		}
+		if !hidden[i] {
+			texts = append(texts, text)
+		}
+	}
+	t.Texts, t.Unchanged = texts, unchanged
+}
