@@ -10,6 +10,7 @@ import (
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -94,7 +95,7 @@ func testHugeTransaction(t *testing.T, server *testenv.Postgres) {
 	if got := len(s.records("notes")); got != rows || s.bus.BiggestTxn() > 2<<20 {
 		t.Fatalf("%d records, in writes of up to %d bytes", got, s.bus.BiggestTxn())
 	}
-	if got := s.sql("SELECT tablename FROM pg_publication_tables WHERE pubname = '" + slotName(s.source) +
+	if got := s.sql("SELECT tablename FROM pg_publication_tables WHERE pubname = '" + slots.Name(s.source) +
 		"' ORDER BY 1"); got != "customers\nnotes" {
 		t.Fatalf("the publication has %q", got)
 	}

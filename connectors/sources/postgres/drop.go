@@ -5,6 +5,7 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 )
 
 // Drop implements cdc.Database. It leaves a publication that the user has named.
@@ -14,25 +15,20 @@ func (k *Kind) Drop(ctx context.Context, s cdc.Source) error {
 		return err
 	}
 	defer c.Close()
-	if err := dropSlot(ctx, c, slotName(s)); err != nil {
+	if err := slots.Drop(ctx, c, slots.Name(s)); err != nil {
 		return err
 	}
-	return dropPublications(ctx, c, ownPublicationsSQL(slotName(s), s.Options[publicationOption]))
+	return dropPublications(ctx, c, ownPublicationsSQL(slots.Name(s), s.Options[publicationOption]))
 }
 
 // DropSQL implements cdc.Database.
 func (*Kind) DropSQL(s cdc.Source) string {
-	return dropSQL(slotName(s), s.Options[publicationOption])
+	return dropSQL(s, slots.Name(s))
 }
 
-// dropSQL returns statements that drop a slot and the publications of its source, if they exist. named is the
-// publication that the spec names, or "".
-func dropSQL(slot, named string) string {
-	return dropSlotSQL(slot) + " DO " + pgsql.QuoteText("DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication "+
+// dropSQL returns statements that drop a slot and the publications of its source, if they exist.
+func dropSQL(s cdc.Source, slot string) string {
+	named := s.Options[publicationOption]
+	return slots.DropSQL(slot) + " DO " + pgsql.QuoteText("DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication "+
 		"WHERE "+ownPublicationsSQL(slot, named)+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
-}
-
-func dropSlotSQL(name string) string {
-	return "SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE slot_name = " +
-		pgsql.QuoteText(name) + ";"
 }

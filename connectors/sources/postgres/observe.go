@@ -15,6 +15,7 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/howto"
 )
 
@@ -43,13 +44,14 @@ type catalog struct {
 func newCatalog(c *pgsession.Control, s cdc.Source, logger *slog.Logger) *catalog {
 	named := s.Options[publicationOption]
 	return &catalog{
-		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slotName(s), named),
+		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slots.Name(s),
+			named),
 		publication: publicationName(s), source: s.Name,
 	}
 }
 
 func publicationName(s cdc.Source) string {
-	return cmp.Or(s.Options[publicationOption], slotName(s))
+	return cmp.Or(s.Options[publicationOption], slots.Name(s))
 }
 
 // observation is what the catalogs said about some tables at one moment.

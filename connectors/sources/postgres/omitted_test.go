@@ -11,6 +11,7 @@ import (
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -104,12 +105,12 @@ func testChangedSelection(t *testing.T, server *testenv.Postgres) {
 	from := len(s.records("users"))
 	s.sql(strings.ReplaceAll(`UPDATE users SET n = 1; DELETE FROM users WHERE id = 2;
 		CREATE ROLE $ LOGIN REPLICATION; GRANT USAGE ON SCHEMA $ TO $; GRANT SELECT (id) ON users TO $;
-		ALTER PUBLICATION `+slotName(s.source)+` OWNER TO $`, "$", s.schema))
+		ALTER PUBLICATION `+slots.Name(s.source)+` OWNER TO $`, "$", s.schema))
 	s.address = strings.Replace(s.address, "leat@", s.schema+"@", 1)
 	s.source.Tables[0].Columns = []string{"n", "id"}
 	s.start()
 	reason := s.awaitState("users", store.Stopped, "GRANT SELECT (n) ON")
-	s.sql(reason[strings.Index(reason, "GRANT"):] + "ALTER PUBLICATION " + slotName(s.source) + " ADD TABLE users")
+	s.sql(reason[strings.Index(reason, "GRANT"):] + "ALTER PUBLICATION " + slots.Name(s.source) + " ADD TABLE users")
 	s.awaitRows("users", "SELECT id, n FROM users")
 	s.sql("ALTER TABLE users ADD pin text DEFAULT 'swordfish'; INSERT INTO users VALUES (3, 'swordfish')")
 	s.awaitRows("users", "SELECT id, n FROM users")

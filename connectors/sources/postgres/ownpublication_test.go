@@ -12,6 +12,7 @@ import (
 
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -149,7 +150,7 @@ func testNotes(t *testing.T, server *testenv.Postgres) {
 	s.sql(advice[0] + migration + advice[1])
 	s.awaitEqual()
 
-	s.sql("ALTER PUBLICATION " + slotName(s.source) + " DROP TABLE orders; ALTER TABLE orders SET UNLOGGED")
+	s.sql("ALTER PUBLICATION " + slots.Name(s.source) + " DROP TABLE orders; ALTER TABLE orders SET UNLOGGED")
 	s.awaitState("orders", store.Stopped, "unlogged")
 	s.sql("DELETE FROM orders WHERE id = 11; ALTER TABLE orders SET LOGGED")
 	s.awaitEqual()

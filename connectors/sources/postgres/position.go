@@ -7,6 +7,7 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/slots"
 )
 
 // lsn is a position in the WAL.
@@ -30,7 +31,7 @@ type position struct {
 	// Publication is the OID of the publication that the source has used or created last, until a new slot has an Origin.
 	Publication uint32 `json:"publication,omitempty"`
 	// Switchover is the last change of the primary that the source has noticed.
-	Switchover switchover `json:"switchover,omitzero"`
+	Switchover slots.Switchover `json:"switchover,omitzero"`
 }
 
 // publication returns the OID of the publication that the source with a slot has used or created last, or 0.

@@ -10,6 +10,7 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/slots"
 )
 
 // Config has what a Kind needs.
@@ -38,9 +39,10 @@ type Config struct {
 
 // Kind follows databases of Postgres. It is safe for concurrent use.
 type Kind struct {
-	config Config
-	dialer *pgsession.Dialer
-	askers sync.Map // an *asker for the token and the connection of each source
+	config  Config
+	dialer  *pgsession.Dialer
+	monitor slots.Monitor
+	askers  sync.Map // an *asker for the token and the connection of each source
 }
 
 var _ cdc.Database = (*Kind)(nil)
@@ -50,7 +52,9 @@ func New(c Config) *Kind {
 	c.Tick, c.Poll = cmp.Or(c.Tick, time.Second), cmp.Or(c.Poll, 5*time.Second)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
 	c.ChunkBytes, c.MuchWALBytes = cmp.Or(c.ChunkBytes, 16<<20), cmp.Or(c.MuchWALBytes, 1<<30)
-	return &Kind{config: c, dialer: &pgsession.Dialer{Lookup: c.Connect, Timeout: c.Timeout}}
+	dialer := &pgsession.Dialer{Lookup: c.Connect, Timeout: c.Timeout}
+	monitor := slots.Monitor{Dialer: dialer, MuchWALBytes: c.MuchWALBytes, CleanupSQL: dropSQL}
+	return &Kind{config: c, dialer: dialer, monitor: monitor}
 }
 
 // Name implements cdc.Database.

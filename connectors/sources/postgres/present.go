@@ -11,6 +11,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 )
 
 // presentSQL returns a position that the stream reaches with its next transaction, asker.quietXmax if it has written a
@@ -82,7 +83,8 @@ func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p 
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.config.Timeout)
 	defer cancel()
-	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, pgsql.QuoteText(baseName(s)), a.quietXmax)).ReadAll()
+	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, pgsql.QuoteText(slots.BaseName(s)),
+		a.quietXmax)).ReadAll()
 	if err != nil {
 		a.disconnect()
 		return p, fmt.Errorf("write a logical message: %w", err)

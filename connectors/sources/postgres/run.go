@@ -12,6 +12,7 @@ import (
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/connectors/sources/postgres/replication"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/fault"
 	"leat/queries/source/store"
 )
@@ -91,7 +92,7 @@ func (r *run) reconnect() error {
 // run is Run on one set of connections.
 func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets) (err error) {
 	r := &run{
-		Run: given, kind: k, config: k.config, slot: slotName(given.Source), relations: map[uint32]*relation{}, epoch: 1,
+		Run: given, kind: k, config: k.config, slot: slots.Name(given.Source), relations: map[uint32]*relation{}, epoch: 1,
 		partitionCache: partitionCache{right: partitions},
 	}
 	r.ctx, r.fail = context.WithCancelCause(ctx)
@@ -129,7 +130,7 @@ func (r *run) explain(cause error) error {
 	case ok && (pgerror.IsRefusal(e) || e.Cause.Code == pgerror.UndefinedFile) ||
 		errors.Is(cause, replication.ErrMalformed):
 		return pgerror.Advised(fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
-			"again: %s", cause, dropSlotSQL(r.slot)))
+			"again: %s", cause, slots.DropSQL(r.slot)))
 	}
 	return cause
 }
@@ -195,18 +196,18 @@ func (r *run) startStream() error {
 	if err := r.stream.Start(ctx, r.slot, r.streamed(), last); err != nil {
 		return err
 	}
-	s, err := readSlot(r.ctx, r.control, r.slot) // nobody else can move it now
+	s, err := slots.Read(r.ctx, r.control, r.slot) // nobody else can move it now
 	if err != nil {
 		return err
 	}
-	if s.confirmed > r.position.LSN {
+	if s.Confirmed > r.position.LSN {
 		return r.startOver(slotAhead)
 	}
-	r.resuming, r.expectsLast = true, s.confirmed <= last
+	r.resuming, r.expectsLast = true, s.Confirmed <= last
 	r.background(func() error { return r.stream.Receive(r.ctx) })
 	r.background(func() error { return r.stream.Confirm(r.ctx, r.config.Tick, r.config.Timeout, r.storedLSN) })
 	r.Report("")
-	return r.reach(s.confirmed)
+	return r.reach(s.Confirmed)
 }
 
 // storedLSN returns the position that the Writer has stored last, if there is one. Any goroutine may call it.

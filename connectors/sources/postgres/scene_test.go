@@ -24,6 +24,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -360,7 +361,7 @@ func (s *scene) wantReason(name, want string) {
 // slot returns an expression about the source's row of pg_replication_slots.
 func (s *scene) slot(expression string) string {
 	s.Helper()
-	return s.sql("SELECT " + expression + " FROM pg_replication_slots WHERE slot_name = '" + slotName(s.source) + "'")
+	return s.sql("SELECT " + expression + " FROM pg_replication_slots WHERE slot_name = '" + slots.Name(s.source) + "'")
 }
 
 func (s *scene) awaitSlot(condition string) {

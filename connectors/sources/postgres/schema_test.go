@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -79,8 +80,8 @@ func testSilentChanges(t *testing.T, server *testenv.Postgres) {
 		{"ALTER TABLE orders DROP remark", "columns"},
 		{"ALTER TABLE orders ALTER total TYPE numeric(6,2) USING total * 2", "rewritten"},
 		{"ALTER TABLE orders DROP CONSTRAINT orders_pkey, ADD PRIMARY KEY (total, id)", "key"},
-		{"ALTER PUBLICATION " + slotName(s.source) + " DROP TABLE orders; DELETE FROM orders WHERE id = 1", "publication"},
-		{"ALTER PUBLICATION " + slotName(s.source) + " SET (publish = 'insert'); UPDATE orders SET id = 5", "publication"},
+		{"ALTER PUBLICATION " + slots.Name(s.source) + " DROP TABLE orders; DELETE FROM orders WHERE id = 1", "publication"},
+		{"ALTER PUBLICATION " + slots.Name(s.source) + " SET (publish = 'insert'); UPDATE orders SET id = 5", "publication"},
 		{`CREATE TABLE new (LIKE orders INCLUDING ALL); INSERT INTO new VALUES (9, 9);
 			ALTER TABLE orders RENAME TO old; ALTER TABLE new RENAME TO orders`, "replaced"},
 		{"UPDATE old SET total = 0; UPDATE orders SET total = 1", ""},

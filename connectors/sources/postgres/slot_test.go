@@ -12,6 +12,7 @@ import (
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/replication"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source"
 	"leat/queries/source/store"
@@ -55,7 +56,7 @@ func testIdle(t *testing.T, server *testenv.Postgres) {
 	s.awaitSlot("confirmed_flush_lsn >= '" + s.sql("SELECT pg_current_wal_flush_lsn()") + "'")
 	h := s.measure()
 	s.awaitTrue("the clock advances", func() bool { return s.cut().ClockMs > h.ClockMs })
-	if h.Slot != slotName(s.source) || h.LeftBytes != nil || h.Warnings != nil {
+	if h.Slot != slots.Name(s.source) || h.LeftBytes != nil || h.Warnings != nil {
 		t.Fatalf("the health is %+v", h)
 	}
 	if introspect.MajorVersion(s.conn) >= replication.FailoverVersion && s.slot("failover") != "t" {
@@ -101,7 +102,7 @@ func testSlotGaps(t *testing.T, server *testenv.Postgres) {
 	s.wantWarning("does not exist")
 	s.follow().wantReason("orders", "slot has been dropped")
 
-	s.sql("DROP PUBLICATION " + slotName(s.source) + "; UPDATE orders SET id = 4")
+	s.sql("DROP PUBLICATION " + slots.Name(s.source) + "; UPDATE orders SET id = 4")
 	s.failure()
 	s.follow().wantReason("orders", "publication")
 }
@@ -111,7 +112,7 @@ func testUnsendableChange(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders, "orders").follow()
 	s.pause()
 	s.sql(strings.ReplaceAll("ALTER PUBLICATION $ RENAME TO $_; UPDATE orders SET total = 0; "+
-		"ALTER PUBLICATION $_ RENAME TO $", "$", slotName(s.source)))
+		"ALTER PUBLICATION $_ RENAME TO $", "$", slots.Name(s.source)))
 	if introspect.MajorVersion(s.conn) < generatedVersion { // later versions skip the change
 		s.start()
 		s.failure()
@@ -136,7 +137,7 @@ func testOldConnection(t *testing.T, server *testenv.Postgres) {
 	old, err := replication.Open(t.Context(), New(s.config).dialer, "db")
 	s.check(err)
 	defer old.Close()
-	s.check(old.Start(t.Context(), slotName(s.source), []string{slotName(s.source)}, 0))
+	s.check(old.Start(t.Context(), slots.Name(s.source), []string{slots.Name(s.source)}, 0))
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.follow().wantOperations("orders", "copy 1, copy 2, delete 1")
 }
@@ -157,7 +158,7 @@ func testRestoredCluster(t *testing.T, server *testenv.Postgres) {
 	s.wantOperations("orders", "copy 1, copy 2, delete 1, update 2")
 
 	s.pause()
-	warning := restored.wantWarning("unused slot " + slotName(s.source) + " ")
+	warning := restored.wantWarning("unused slot " + slots.Name(s.source) + " ")
 	s.sql(warning[strings.Index(warning, "SELECT"):])
 	restored.wantWarning("")
 	restored.awaitEqual()

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 )
 
@@ -30,20 +31,20 @@ func testSwitchover(t *testing.T, _ *testenv.Postgres) {
 	s.pause()
 	s.address = strings.Replace(s.address, "@", "@"+oldAddress.Host+",", 1)
 	s.wantWarning(reminder) // the server is down
-	longAgo := switchover{TimeMs: time.Now().Add(-switchoverReminder - time.Minute).UnixMilli(), LSN: 1 << 60}
-	if warnings := New(s.config).switchoverWarnings(t.Context(), s.source, longAgo); warnings != nil {
+	longAgo := slots.Switchover{TimeMs: time.Now().Add(-slots.SwitchoverReminder - time.Minute).UnixMilli(), LSN: 1 << 60}
+	if warnings := New(s.config).monitor.SwitchoverWarnings(t.Context(), s.source, longAgo); warnings != nil {
 		t.Errorf("a day later, the warnings are %q", warnings)
 	}
 
 	old.Start(t)
-	if warnings := New(s.config).switchoverWarnings(t.Context(), s.source, longAgo); len(warnings) != 1 {
+	if warnings := New(s.config).monitor.SwitchoverWarnings(t.Context(), s.source, longAgo); len(warnings) != 1 {
 		t.Errorf("the old primary is back a day later, and the warnings are %q", warnings)
 	}
 	longAgo.LSN = 1
-	if warnings := New(s.config).switchoverWarnings(t.Context(), s.source, longAgo); warnings != nil {
+	if warnings := New(s.config).monitor.SwitchoverWarnings(t.Context(), s.source, longAgo); warnings != nil {
 		t.Errorf("the slot has advanced since the switchover, and the warnings are %q", warnings)
 	}
-	warning := s.wantWarning("the standby " + oldAddress.Host + " still has the slot " + slotName(s.source))
+	warning := s.wantWarning("the standby " + oldAddress.Host + " still has the slot " + slots.Name(s.source))
 	s.in(s.sessionOn(old), warning[strings.Index(warning, "SELECT"):])
 	s.wantWarning("")
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/source/store"
@@ -120,7 +121,7 @@ func testCutsAfterMigrations(t *testing.T, server *testenv.Postgres) {
 			s.awaitRows("steps", "TABLE steps")
 			s.awaitRows(c.table, c.query)
 			h := s.newHistory(c.table, c.query)
-			names := strings.NewReplacer("$publication", slotName(s.source), "$schema", s.schema)
+			names := strings.NewReplacer("$publication", slots.Name(s.source), "$schema", s.schema)
 			for _, migration := range c.migrations {
 				s.sql(h.step("BEGIN; " + names.Replace(migration) + "; COMMIT"))
 				h.noteState()
@@ -271,7 +272,7 @@ func testOpenMigrations(t *testing.T, server *testenv.Postgres) {
 		{"DROP TABLE items", true},
 		{"ALTER TYPE mood RENAME VALUE 'sad' TO 'blue'", false},
 		{"SAVEPOINT s; ALTER TYPE pair ADD ATTRIBUTE n int; RELEASE s", false},
-		{"ALTER PUBLICATION " + slotName(s.source) + " DROP TABLE items", false},
+		{"ALTER PUBLICATION " + slots.Name(s.source) + " DROP TABLE items", false},
 	} {
 		s.in(migrator, "BEGIN; "+c.sql)
 		s.sql(fmt.Sprintf("INSERT INTO steps VALUES (%d)", i))

@@ -1,4 +1,4 @@
-package postgres
+package slots
 
 import (
 	"context"
@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/jackc/pglogrepl"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/cdc"
@@ -21,61 +22,51 @@ import (
 // that slot any more, so it retains WAL until the disk is full. The new primary knows nothing of it.
 
 const (
-	// switchoverReminder is how long the status warns about an old primary that the source cannot examine.
-	switchoverReminder = 24 * time.Hour
+	// SwitchoverReminder is how long the status warns about an old primary that the source cannot examine.
+	SwitchoverReminder = 24 * time.Hour
 	// standbyTimeout limits the time for which a server that is down delays a measurement.
 	standbyTimeout = 2 * time.Second
 )
 
-// switchover is a change of the primary, planned or not. The zero value means that there has been none.
-type switchover struct {
-	TimeMs int64 `json:"time_ms"` // when the source noticed it, by the clock of its node
-	LSN    lsn   `json:"lsn"`     // position.LSN at that time; the slot on the old primary has not passed it
+// Switchover is a change of the primary, planned or not. The zero value means that there has been none.
+type Switchover struct {
+	TimeMs int64         `json:"time_ms"` // when the source noticed it, by the clock of its node
+	LSN    pglogrepl.LSN `json:"lsn"`     // position.LSN at that time; the slot on the old primary has not passed it
 }
 
-// noteSwitchover remembers that the database is on a later timeline than the stored position.
-func (r *run) noteSwitchover(now *origin) {
-	was := r.position.Origin
-	if was.Slot != now.Slot || was.System != now.System || was.Timeline >= now.Timeline {
-		return
-	}
-	r.position.Switchover = switchover{TimeMs: time.Now().UnixMilli(), LSN: r.position.LSN}
-	r.Logger.Warn("the database has a new primary; drop the slot on the old one, or it retains WAL there", "slot", r.slot)
-}
-
-// switchoverWarnings warns about the slots that a switchover has left on the servers in the address of the connection.
+// SwitchoverWarnings warns about the slots that a switchover has left on the servers in the address of the connection.
 // If the old primary may be another server, it only reminds of the slot for some time.
-func (k *Kind) switchoverWarnings(ctx context.Context, s cdc.Source, last switchover) (warnings []string) {
+func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Switchover) (warnings []string) {
 	if last.TimeMs == 0 {
 		return nil
 	}
-	servers, name := k.serversOf(s.Connection), slotName(s)
+	servers, name := m.serversOf(s.Connection), Name(s)
 	slots := make([]leftSlot, len(servers))
 	var asking sync.WaitGroup
 	for i, server := range servers {
-		asking.Go(func() { slots[i] = k.findLeftSlot(ctx, s.Connection, server, name, last.LSN) })
+		asking.Go(func() { slots[i] = m.findLeftSlot(ctx, s.Connection, server, name, last.LSN) })
 	}
 	asking.Wait()
 	for i, slot := range slots {
 		if slot.exists {
 			warnings = append(warnings, fmt.Sprintf("the standby %s still has the slot %s from the time when it was the "+
 				"primary. The slot retains %s of WAL, and will fill the disk. Run on that standby only: %s", servers[i], name,
-				usertext.Size(slot.retainedBytes), dropSlotSQL(name)))
+				usertext.Size(slot.retainedBytes), DropSQL(name)))
 		}
 	}
 	examined := len(slots) > 0 && !slices.ContainsFunc(slots, func(slot leftSlot) bool { return !slot.known })
 	at := time.UnixMilli(last.TimeMs)
-	if warnings != nil || examined || time.Since(at) > switchoverReminder {
+	if warnings != nil || examined || time.Since(at) > SwitchoverReminder {
 		return warnings
 	}
 	return []string{fmt.Sprintf("the database has had a new primary since %s. If the old primary runs again, its slot %s "+
 		"retains WAL until the disk is full. Run on the old primary only: %s This warning ends after a day",
-		at.UTC().Format(time.RFC3339), name, dropSlotSQL(name))}
+		at.UTC().Format(time.RFC3339), name, DropSQL(name))}
 }
 
 // serversOf returns host:port of each server in the address of a connection, or nil if that has only one.
-func (k *Kind) serversOf(connection string) []string {
-	config, err := k.dialer.Settings(connection)
+func (m Monitor) serversOf(connection string) []string {
+	config, err := m.Dialer.Settings(connection)
 	if err != nil { // the measurement fails for the same reason
 		return nil
 	}
@@ -113,10 +104,10 @@ SELECT greatest(pg_last_wal_replay_lsn() - restart_lsn, 0) FROM pg_replication_s
 WHERE slot_name = $1 AND pg_is_in_recovery() AND confirmed_flush_lsn <= $2::pg_lsn
 	AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true' AND ` + invalidSQL + ` IS NULL`
 
-func (k *Kind) findLeftSlot(ctx context.Context, connection, server, name string, upTo lsn) leftSlot {
+func (m Monitor) findLeftSlot(ctx context.Context, connection, server, name string, upTo pglogrepl.LSN) leftSlot {
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout)
 	defer cancel()
-	conn, err := k.dialer.Dial(ctx, connection, func(c *pgconn.Config) {
+	conn, err := m.Dialer.Dial(ctx, connection, func(c *pgconn.Config) {
 		targets := slices.DeleteFunc(targetsOf(c), func(t *pgconn.FallbackConfig) bool { return serverOf(t) != server })
 		c.Host, c.Port, c.TLSConfig, c.Fallbacks = targets[0].Host, targets[0].Port, targets[0].TLSConfig, targets[1:]
 		c.ValidateConnect = nil
