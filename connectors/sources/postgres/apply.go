@@ -9,6 +9,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"leat/connectors/sources/postgres/pgtext"
 	"leat/connectors/sources/postgres/replication"
 	"leat/log"
 	"leat/queries/source/store"
@@ -226,7 +227,7 @@ func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
 		s.before.Hide(t.omission.hidden)
 		s.after.Hide(t.omission.hidden)
 	}
-	hasBefore, hasAfter := len(s.before.Texts) == len(t.layout.types), len(s.after.Texts) == len(t.layout.types)
+	hasBefore, hasAfter := len(s.before.Texts) == t.layout.Columns(), len(s.after.Texts) == t.layout.Columns()
 	if kind == pglogrepl.MessageTypeDelete && !hasBefore || kind != pglogrepl.MessageTypeDelete && !hasAfter {
 		return replication.ErrMalformed
 	}
@@ -238,7 +239,7 @@ func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
 			return err
 		}
 	}
-	if len(t.layout.key) == 0 {
+	if t.layout.KeyColumns() == 0 {
 		return r.changeKeyless(t, kind)
 	}
 	if hasBefore && !s.setKey(&s.oldKey, t.layout, &s.before) || hasAfter && !s.setKey(&s.key, t.layout, &s.after) {
@@ -269,9 +270,9 @@ func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
 }
 
 // setKey sets s.keyTexts and one of the keys of s to the key of a row. It reports whether the row has its key.
-func (s *scratch) setKey(key *[]byte, l *layout, row *replication.Tuple) (ok bool) {
-	if s.keyTexts, ok = l.keyTexts(s.keyTexts[:0], row.Texts); ok {
-		*key = l.appendKey((*key)[:0], s.keyTexts)
+func (s *scratch) setKey(key *[]byte, l *pgtext.Layout, row *replication.Tuple) (ok bool) {
+	if s.keyTexts, ok = l.KeyTexts(s.keyTexts[:0], row.Texts); ok {
+		*key = l.AppendKey((*key)[:0], s.keyTexts)
 	}
 	return ok
 }
@@ -285,10 +286,10 @@ func (r *run) buildRow(t *table, moved bool) (ok bool, err error) {
 			return false, err
 		}
 	}
-	s.row = t.layout.appendRow(s.row[:0], s.after.Texts, converted)
+	s.row = t.layout.AppendRow(s.row[:0], s.after.Texts, converted)
 	size := len(s.key) + len(s.row)
 	if size > r.MaxRecordBytes && t.state != store.Waiting {
-		r.stop(t, tooLarge(s.key, size, r.MaxRecordBytes))
+		r.stop(t, pgtext.TooLarge(s.key, size, r.MaxRecordBytes))
 	}
 	return size <= r.MaxRecordBytes, nil
 }

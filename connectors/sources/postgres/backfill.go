@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgtext"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -28,11 +29,11 @@ type recordRange struct {
 	Numbers []int16    `json:"numbers"`
 
 	// These are set by prepare.
-	current *layout  // of the table
-	own     *layout  // it can only split rows
-	from    []int    // for each column of current: its position in own, or -1
-	missing [][]byte // the same: its value if from is -1
-	values  [][]byte // scratch memory
+	current *pgtext.Layout // of the table
+	own     *pgtext.Layout // it can only split rows
+	from    []int          // for each column of current: its position in own, or -1
+	missing [][]byte       // the same: its value if from is -1
+	values  [][]byte       // scratch memory
 }
 
 // changedNames returns the names that stand for a column in one list, and for another column or none in the other.
@@ -79,7 +80,7 @@ func (f *backfill) endRange(columns []introspect.Column, end log.Offset) {
 func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]byte, ok bool) {
 	f := t.detail.Backfill
 	if f == nil || len(f.Earlier) == 0 || offset >= f.Earlier[len(f.Earlier)-1].End {
-		return t.layout.splitRow(dst, row)
+		return t.layout.SplitRow(dst, row)
 	}
 	g := &f.Earlier[0]
 	for i := 1; offset >= g.End; i++ {
@@ -88,7 +89,7 @@ func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]
 	if g.current != t.layout {
 		g.prepare(t)
 	}
-	if g.values, ok = g.own.splitRow(g.values[:0], row); !ok {
+	if g.values, ok = g.own.SplitRow(g.values[:0], row); !ok {
 		return dst, false
 	}
 	for i, from := range g.from {
@@ -173,9 +174,9 @@ func (r *run) backfillSome(t *table) (err error) {
 				r.copyAgain(t, columnsChanged)
 				return
 			}
-			s.row = t.layout.appendRow(s.row[:0], nothing, s.members)
+			s.row = t.layout.AppendRow(s.row[:0], nothing, s.members)
 			if size := len(record.Key) + len(s.row); size > r.MaxRecordBytes {
-				r.stop(t, tooLarge(record.Key, size, r.MaxRecordBytes))
+				r.stop(t, pgtext.TooLarge(record.Key, size, r.MaxRecordBytes))
 				return
 			}
 			t.writer.Put(headers, record.Key, s.row)

@@ -16,6 +16,7 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/pgtext"
 )
 
 const (
@@ -64,8 +65,8 @@ type chunkReader struct {
 	from   string
 	within string // the condition for the rows of a partial copy, or ""
 	order  keyOrder
-	filter uint32  // see introspect.Relation
-	layout *layout // nil if the reader only has to wait for the writers of the table
+	filter uint32         // see introspect.Relation
+	layout *pgtext.Layout // nil if the reader only has to wait for the writers of the table
 	pieces chan<- *piece
 
 	awaitsAll bool // it also has to wait for the writers of all other tables
@@ -302,19 +303,19 @@ func (c *chunkReader) checkDefinition(row [][]byte) (filter string, err error) {
 func (c *chunkReader) Write(line []byte) (int, error) {
 	ok := c.split(line)
 	if ok {
-		c.keyTexts, ok = c.layout.keyTexts(c.keyTexts[:0], c.texts)
+		c.keyTexts, ok = c.layout.KeyTexts(c.keyTexts[:0], c.texts)
 	}
 	if !ok {
 		return 0, rowError("Postgres has sent a row without its key: check the definition of the table")
 	}
 	p := c.piece
 	from := len(p.bytes)
-	p.bytes = c.layout.appendKey(p.bytes, c.keyTexts)
+	p.bytes = c.layout.AppendKey(p.bytes, c.keyTexts)
 	keyEnd := len(p.bytes)
-	p.bytes = c.layout.appendRow(p.bytes, c.texts, nil)
+	p.bytes = c.layout.AppendRow(p.bytes, c.texts, nil)
 	size := len(p.bytes) - from
 	if size > c.run.MaxRecordBytes && len(c.keyTexts) > 0 { // see addRow for a row without a key
-		return 0, rowError(tooLarge(p.bytes[from:keyEnd], size, c.run.MaxRecordBytes))
+		return 0, rowError(pgtext.TooLarge(p.bytes[from:keyEnd], size, c.run.MaxRecordBytes))
 	}
 	p.ends = append(p.ends, recordEnd{keyEnd, len(p.bytes)})
 	c.rows, c.bytes = c.rows+1, c.bytes+size
@@ -350,7 +351,7 @@ func (c *chunkReader) split(line []byte) bool {
 		}
 		c.texts = append(c.texts, text)
 	}
-	return len(c.texts) == len(c.layout.types)
+	return len(c.texts) == c.layout.Columns()
 }
 
 // unescape returns the value of a field with backslashes, or nil for NULL.

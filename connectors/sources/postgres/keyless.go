@@ -73,10 +73,10 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	}
 	s.row = s.row[:0]
 	if adds {
-		s.row = t.layout.appendRow(s.row, s.after.Texts, nil)
+		s.row = t.layout.AppendRow(s.row, s.after.Texts, nil)
 	}
 	if removes {
-		if s.oldRow = t.layout.appendRow(s.oldRow[:0], s.before.Texts, nil); bytes.Equal(s.oldRow, s.row) {
+		if s.oldRow = t.layout.AppendRow(s.oldRow[:0], s.before.Texts, nil); bytes.Equal(s.oldRow, s.row) {
 			return nil
 		}
 		if ok, err := r.removeRow(t, store.DigestOf(s.oldRow)); !ok || err != nil {

@@ -49,13 +49,13 @@ func (r *run) beginComparison(t *table, g region) (*comparison, error) {
 	var row []byte
 	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", t.detail.Shape.columnList(), t.seen.Name,
 		anyOf(g.bounds), comparedRows+1), func(texts [][]byte) {
-		keyTexts, _ := l.keyTexts(nil, texts)
-		if len(keyTexts) < len(l.key) {
+		keyTexts, _ := l.KeyTexts(nil, texts)
+		if len(keyTexts) < l.KeyColumns() {
 			c.rows[""] = [sha256.Size]byte{} // no record has this key
 			return
 		}
-		row = l.appendRow(row[:0], texts, nil)
-		c.rows[string(l.appendKey(nil, keyTexts))] = sha256.Sum256(row)
+		row = l.AppendRow(row[:0], texts, nil)
+		c.rows[string(l.AppendKey(nil, keyTexts))] = sha256.Sum256(row)
 	})
 	if !ok || len(c.rows) > comparedRows {
 		return nil, err

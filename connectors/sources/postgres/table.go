@@ -8,6 +8,7 @@ import (
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgtext"
 	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
@@ -24,7 +25,7 @@ type table struct {
 
 	state  store.State
 	detail detail
-	layout *layout // for detail.Shape; nil if the table has never had one
+	layout *pgtext.Layout // for detail.Shape; nil if the table has never had one
 
 	seen      observed   // the last observation in this run
 	suspicion *suspicion // nil if there is none
@@ -91,6 +92,14 @@ func shapeOf(o observed) shape {
 		InsertOnly: o.InsertOnly, Modifications: o.Modifications,
 		Versions: new(o.Versions), Omitted: o.Omitted, Restriction: o.Restriction, Numbers: o.Numbers,
 	}
+}
+
+func newLayout(s shape) *pgtext.Layout {
+	names, types := make([]string, len(s.Columns)), make([]pgtext.Type, len(s.Columns))
+	for i, c := range s.Columns {
+		names[i], types[i] = c.Name, c.Text
+	}
+	return pgtext.NewLayout(names, types, s.Key)
 }
 
 // difference says why the rows of a table with the other shape may be different although the stream has no changes for
