@@ -10,6 +10,7 @@ import (
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
@@ -143,7 +144,7 @@ func testGeneratedColumns(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, `CREATE TABLE g (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED, n int);
 		ALTER TABLE g REPLICA IDENTITY FULL; INSERT INTO g (id) VALUES (1)`, "g")
 	query := "SELECT id, n FROM g"
-	if introspect.MajorVersion(s.conn) >= generatedVersion {
+	if introspect.MajorVersion(s.conn) >= publications.GeneratedVersion {
 		query = "TABLE g"
 	}
 	s.start()

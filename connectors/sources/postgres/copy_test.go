@@ -16,6 +16,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/publications"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -197,7 +198,7 @@ func testRowSecurity(t *testing.T, server *testenv.Postgres) {
 		ALTER TABLE orders ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON orders USING (id = 1);
 		CREATE PUBLICATION $ FOR TABLE orders, customers`, "$", s.schema))
 	s.address = strings.Replace(s.address, "leat@", s.schema+"@", 1)
-	s.source.Options = map[string]string{publicationOption: s.schema}
+	s.source.Options = map[string]string{publications.Option: s.schema}
 	s.start()
 	reason := s.awaitState("orders", store.Stopped, "row security")
 	s.awaitRows("customers", "TABLE customers")

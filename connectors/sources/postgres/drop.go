@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"leat/connectors/sources/cdc"
-	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 )
 
@@ -18,7 +18,7 @@ func (k *Kind) Drop(ctx context.Context, s cdc.Source) error {
 	if err := slots.Drop(ctx, c, slots.Name(s)); err != nil {
 		return err
 	}
-	return dropPublications(ctx, c, ownPublicationsSQL(slots.Name(s), s.Options[publicationOption]))
+	return publications.Drop(ctx, c, s, slots.Name(s))
 }
 
 // DropSQL implements cdc.Database.
@@ -28,7 +28,5 @@ func (*Kind) DropSQL(s cdc.Source) string {
 
 // dropSQL returns statements that drop a slot and the publications of its source, if they exist.
 func dropSQL(s cdc.Source, slot string) string {
-	named := s.Options[publicationOption]
-	return slots.DropSQL(slot) + " DO " + pgsql.QuoteText("DECLARE p name; BEGIN FOR p IN SELECT pubname FROM pg_publication "+
-		"WHERE "+ownPublicationsSQL(slot, named)+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
+	return slots.DropSQL(slot) + " " + publications.DropSQL(s, slot)
 }

@@ -2,17 +2,14 @@ package postgres
 
 import (
 	"context"
-	"crypto/rand"
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 )
 
 // Postgres refuses to update or delete the rows of a table without a replica identity if a publication has these
@@ -22,65 +19,23 @@ import (
 // is older than the second publication, the first copy that needs it therefore waits for all open transactions before
 // it writes its message. When that has arrived, the run connects again and names both.
 
-// insertsPublication is the second publication. The zero value means that there is none.
-type insertsPublication struct {
-	name string
-	oid  uint32
-}
-
-// prepareInserts finds the second publication, or creates it if a table may need it. Its name is one of
-// ownPublicationsSQL, and has the OID of the first publication. So it is replaced together with that, and a name is
-// never used twice.
-func (r *run) prepareInserts() error {
-	c := r.catalog
-	if c.named {
-		return nil
-	}
-	prefix := successorPrefix(r.slot) + strconv.FormatUint(uint64(c.own), 36) + "_"
-	for name := prefix + strings.ToLower(rand.Text()[:4]); ; {
-		rows, err := r.control.Query(r.ctx,
-			"SELECT pubname, oid FROM pg_publication WHERE starts_with(pubname, $1) ORDER BY oid", prefix)
-		if err != nil {
-			return fmt.Errorf("look for the publication of the insert-only tables: %w", err)
-		}
-		if len(rows) > 0 {
-			c.inserts = insertsPublication{rows[0][0], uint32(pgsql.ParseInt(rows[0][1]))}
-			return nil
-		}
-		if !slices.ContainsFunc(r.tables, func(t *table) bool { return t.InsertOnly }) {
-			return nil
-		}
-		if err := r.control.Exec(r.ctx, "CREATE PUBLICATION "+pgsql.QuoteName(name)+" WITH "+c.options(insertsOnly)); err != nil {
-			return fmt.Errorf("create the publication %s: %w", name, err)
-		}
-	}
-}
-
-// publicationOf returns the name of the publication that has to have a table.
-func (c *catalog) publicationOf(r introspect.Relation) string {
-	if r.InsertOnly && c.inserts.oid != 0 {
-		return c.inserts.name
-	}
-	return c.publication
-}
-
 // streamed returns the publications that the stream has to name at r.position.
 func (r *run) streamed() []string {
 	if r.position.Origin.Inserts == 0 {
-		return []string{r.catalog.publication}
+		return []string{r.publications.Name()}
 	}
-	return []string{r.catalog.publication, r.catalog.inserts.name}
+	return []string{r.publications.Name(), r.publications.Inserts().Name}
 }
 
 // lacksInserts reports whether a table is in the second publication, and the stream does not name that.
 func (r *run) lacksInserts(t *table) bool {
-	return t.seen.InsertOnly && r.position.Origin.Inserts != r.catalog.inserts.oid
+	return t.seen.InsertOnly && r.position.Origin.Inserts != r.publications.Inserts().OID
 }
 
 // addInserts ends the run at the message of a copy, so that the next one also reads the second publication.
 func (r *run) addInserts() error {
 	both := *r.position.Origin
-	both.Inserts = r.catalog.inserts.oid
+	both.Inserts = r.publications.Inserts().OID
 	r.position.Origin, r.position.Changes = &both, r.transaction.changes
 	return r.reconnect()
 }
@@ -113,9 +68,6 @@ func (c *chunkReader) awaitAll() error {
 	}
 }
 
-// insertsState is the part of an observation for the second publication.
-type insertsState struct{ dropped, altered bool }
-
 // modificationsSQL returns Relation.Modifications for each table in $1, in the same order.
 const modificationsSQL = `
 SELECT (WITH RECURSIVE tree AS (SELECT t.oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
@@ -125,14 +77,15 @@ FROM unnest($1::oid[]) WITH ORDINALITY t(oid, n) ORDER BY t.n`
 // readInserts completes the relations of insert-only tables, in the transaction that has described them.
 func (c *catalog) readInserts(
 	ctx context.Context, conn *pgconn.PgConn, relations []introspect.Relation, selections []introspect.Selection,
-) (state insertsState, err error) {
-	if c.inserts.oid != 0 {
+) (state publications.State, err error) {
+	inserts := c.publications.Inserts()
+	if inserts.OID != 0 {
 		rows, err := pgsession.Query(ctx, conn, `SELECT pubinsert AND pubtruncate AND pubviaroot AND NOT pubupdate AND NOT pubdelete
-			FROM pg_publication WHERE oid = $1 AND pubname = $2`, fmt.Sprint(c.inserts.oid), c.inserts.name)
+			FROM pg_publication WHERE oid = $1 AND pubname = $2`, fmt.Sprint(inserts.OID), inserts.Name)
 		if err != nil {
 			return state, err
 		}
-		state = insertsState{dropped: len(rows) == 0, altered: len(rows) > 0 && rows[0][0] != "t"}
+		state.InsertsDropped, state.InsertsAltered = len(rows) == 0, len(rows) > 0 && rows[0][0] != "t"
 	}
 	var (
 		places []int
@@ -149,8 +102,8 @@ func (c *catalog) readInserts(
 	if places == nil {
 		return state, nil
 	}
-	if c.inserts.oid != 0 {
-		again, err := introspect.Describe(ctx, conn, names, c.inserts.name, chosen...)
+	if inserts.OID != 0 {
+		again, err := introspect.Describe(ctx, conn, names, inserts.Name, chosen...)
 		if err != nil {
 			return state, err
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
@@ -18,7 +19,7 @@ const historyTable = "CREATE TABLE history (n int); INSERT INTO history VALUES (
 
 // ownPublications returns the number of publications that the source has created.
 func (s *scene) ownPublications() string {
-	return s.sql("SELECT count(*) FROM pg_publication WHERE " + ownPublicationsSQL(slots.Name(s.source), ""))
+	return s.sql("SELECT count(*) FROM pg_publication WHERE " + publications.OwnSQL(slots.Name(s.source), ""))
 }
 
 // inSession runs statements in a session that ends afterwards, so that Postgres counts them in its statistics at once.

@@ -1,10 +1,8 @@
 package postgres
 
 import (
-	"cmp"
 	"context"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strings"
 	"sync"
@@ -13,53 +11,30 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
-	"leat/connectors/sources/postgres/slots"
+	"leat/connectors/sources/postgres/publications"
 	"leat/internal/howto"
 )
 
 // catalog reads the definitions of the tables of a run, and keeps the source's own publication in step with them. It is
 // safe for concurrent use.
 type catalog struct {
-	control  *pgsession.Control
-	currency *currency
-	logger   *slog.Logger
-	source   string // its name
-	tables   int    // of the source
-	named    bool   // the spec names the publication
-	isOwn    string // see ownPublicationsSQL
-	// publication is the name of the one that is read, and own is its OID unless it is named. Neither changes after
-	// preparePublication.
-	publication string
-	own         uint32
-	inserts     insertsPublication // it does not change after prepareInserts
+	control      *pgsession.Control
+	currency     *currency
+	publications *publications.Set
+	source       string // its name
 
 	mu      sync.Mutex // held during an observation
 	serial  uint64
 	locator locator
-	former  []member // as repairPublication has last read them
-}
-
-func newCatalog(c *pgsession.Control, s cdc.Source, logger *slog.Logger) *catalog {
-	named := s.Options[publicationOption]
-	return &catalog{
-		control: c, logger: logger, tables: len(s.Tables), named: named != "", isOwn: ownPublicationsSQL(slots.Name(s),
-			named),
-		publication: publicationName(s), source: s.Name,
-	}
-}
-
-func publicationName(s cdc.Source) string {
-	return cmp.Or(s.Options[publicationOption], slots.Name(s))
 }
 
 // observation is what the catalogs said about some tables at one moment.
 type observation struct {
-	tables      []observed
-	publication uint32 // its OID, 0 if it does not exist
-	altered     bool   // it does not have the options that a source gives its own
-	inserts     insertsState
+	tables       []observed
+	publications publications.State
 }
 
 // observed is the part of an observation for one table.
@@ -88,7 +63,11 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 		tables = c.locator.tables
 	}
 	refusals := map[uint32]error{}
-	changed, err := c.repairPublication(ctx, seen, refusals)
+	described := make([]publications.Table, len(seen.tables))
+	for i, o := range seen.tables {
+		described[i] = publications.Table{Relation: o.Relation, Followable: o.problem == ""}
+	}
+	changed, err := c.publications.Repair(ctx, seen.publications, described, refusals)
 	if err == nil && changed {
 		seen, err = c.read(ctx, tables)
 	}
@@ -97,7 +76,7 @@ func (c *catalog) observe(ctx context.Context, tables []*table) (seen observatio
 	}
 	for i := range seen.tables {
 		if o := &seen.tables[i]; o.problem == "" && !o.Published {
-			o.problem = c.unpublished(o.Relation, refusals[o.OID])
+			o.problem = c.publications.Unpublished(o.Relation, refusals[o.OID])
 		}
 	}
 	return seen, nil
@@ -142,17 +121,17 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 		for _, t := range tables {
 			selections = append(selections, t.omission.selection)
 		}
-		if relations, err = introspect.Describe(ctx, conn, names, c.publication, selections...); err != nil {
+		if relations, err = introspect.Describe(ctx, conn, names, c.publications.Name(), selections...); err != nil {
 			return err
 		}
-		if seen.inserts, err = c.readInserts(ctx, conn, relations, selections); err != nil {
+		if seen.publications, err = c.readInserts(ctx, conn, relations, selections); err != nil {
 			return err
 		}
 		for _, r := range relations {
 			oids = append(oids, r.OID)
 		}
 		// The additional element gives a row to a source without tables.
-		rows, err = pgsession.Query(ctx, conn, observationSQL, c.publication, pgsql.OIDArray(append(oids, 0)))
+		rows, err = pgsession.Query(ctx, conn, observationSQL, c.publications.Name(), pgsql.OIDArray(append(oids, 0)))
 		if err != nil {
 			return err
 		}
@@ -169,7 +148,7 @@ func (c *catalog) read(ctx context.Context, tables []*table) (seen observation, 
 	}
 	c.serial++
 	visible, horizon := pgsql.ParseSnapshot(rows[0][0]), uint64(pgsql.ParseInt(rows[0][1]))
-	seen.publication, seen.altered = uint32(pgsql.ParseInt(rows[0][2])), rows[0][3] == "t"
+	seen.publications.OID, seen.publications.Altered = uint32(pgsql.ParseInt(rows[0][2])), rows[0][3] == "t"
 	for i, r := range relations {
 		s := &tables[i].omission.selection
 		if r.OID != 0 {
@@ -199,4 +178,24 @@ func (c *catalog) problemOf(r introspect.Relation) string {
 		return p.Message + ": " + p.SQL
 	}
 	return ""
+}
+
+// readFilters reads the conditions of the row filters that are not known yet. It does not wait for a table that a
+// migration has locked, but leaves them to a later observation.
+func (c *catalog) readFilters(ctx context.Context, relations []introspect.Relation) error {
+	for i := range relations {
+		r := &relations[i]
+		if r.Filter == 0 || r.Restriction.Filter != introspect.UnreadFilter {
+			continue
+		}
+		rows, err := c.control.Script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
+			SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d`, r.Filter))
+		if err != nil && !pgerror.IsRefusal(err) {
+			return fmt.Errorf("read the row filter of %s: %w", r.Name, err)
+		}
+		if len(rows) > 0 && rows[0][0] != nil {
+			r.Restriction.Filter = string(rows[0][0])
+		}
+	}
+	return nil
 }

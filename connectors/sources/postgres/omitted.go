@@ -119,3 +119,11 @@ func (o *omission) orderOf(sent []*pglogrepl.RelationMessageColumn) (best []sent
 	}
 	return best
 }
+
+// reviewRestriction stores the column list and the row filter that the publication has last had for a table.
+func (t *table) reviewRestriction() {
+	if s := &t.detail.Shape; t.seen.OID != 0 && !s.Restriction.Equal(t.seen.Restriction) {
+		s.Restriction = t.seen.Restriction
+		t.describe(nil)
+	}
+}

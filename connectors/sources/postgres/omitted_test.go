@@ -11,6 +11,7 @@ import (
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
@@ -133,7 +134,7 @@ func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
 	}
 	s.sql("CREATE PUBLICATION " + s.schema + ` FOR TABLE users (id, bio, n) WHERE (id % 2 = 0),
 		parts WHERE (id < 5 OR id > 11), log WHERE (n = 1 OR n = 5) WITH (publish_via_partition_root)`)
-	s.source.Options, s.config.ChunkBytes = map[string]string{publicationOption: s.schema}, 100
+	s.source.Options, s.config.ChunkBytes = map[string]string{publications.Option: s.schema}, 100
 	s.start()
 	for _, sql := range []string{"SELECT", `UPDATE users SET n = 1; UPDATE users SET id = id + 101 WHERE id IN (1, 2);
 		INSERT INTO parts VALUES (6, 0), (12, 0); UPDATE log SET n = n + 2`} {

@@ -10,6 +10,7 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 )
 
@@ -61,7 +62,7 @@ func New(c Config) *Kind {
 func (*Kind) Name() string { return "postgres" }
 
 // Options implements cdc.Database.
-func (*Kind) Options() []string { return []string{publicationOption} }
+func (*Kind) Options() []string { return []string{publications.Option} }
 
 // Connections implements cdc.Database.
 func (k *Kind) Connections() []string { return k.config.Names }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/publications"
 	"leat/internal/testenv"
 	"leat/queries/source/store"
 )
@@ -132,7 +133,7 @@ func testDiscover(t *testing.T, server *testenv.Postgres) {
 		}
 	}
 	discover("[orders parts]", "no primary key", "only its owner", "looks like a copy")
-	s.source.Options = map[string]string{publicationOption: s.schema}
+	s.source.Options = map[string]string{publications.Option: s.schema}
 	discover("[orders]", "no primary key", "publish_via_partition_root", "ADD TABLE "+s.schema+".theirs",
 		"looks like a copy")
 }

@@ -19,7 +19,7 @@ func (r *run) inspect(t *table) error {
 // review changes the states of tables according to an observation. An observation is ahead of the stream, so a table
 // leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
 func (r *run) review(seen observation) error {
-	if seen.publication != r.position.Origin.Publication || seen.inserts.dropped {
+	if seen.publications.OID != r.position.Origin.Publication || seen.publications.InsertsDropped {
 		return r.startOver("the publication has been dropped")
 	}
 	for _, o := range seen.tables {

@@ -186,7 +186,8 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 		if err := conn.Exec(ctx, start).Close(); err != nil {
 			return err
 		}
-		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), c.publication, c.inserts.name, w.vacated)
+		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), c.publications.Name(),
+			c.publications.Inserts().Name, w.vacated)
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/replication"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/fault"
@@ -27,10 +29,11 @@ type run struct {
 	fail    context.CancelCauseFunc
 	running sync.WaitGroup
 
-	slot    string
-	control *pgsession.Control
-	stream  *replication.Stream
-	catalog *catalog
+	slot         string
+	control      *pgsession.Control
+	stream       *replication.Stream
+	catalog      *catalog
+	publications *publications.Set
 
 	// position is that of the changes that the Writer has been given.
 	position position
@@ -160,20 +163,18 @@ func (r *run) prepare() (err error) {
 	if err := r.loadTables(); err != nil {
 		return err
 	}
-	r.catalog = newCatalog(r.control, r.Source, r.Logger)
+	r.publications = publications.New(r.control, r.Source, r.slot, r.Logger)
+	r.catalog = &catalog{control: r.control, publications: r.publications, source: r.Name}
 	r.catalog.locator = newLocator(r.tables)
 	r.catalog.currency = r.newCurrency()
-	if err := r.preparePublication(); err != nil {
-		return err
-	}
-	if err := r.prepareInserts(); err != nil {
+	if err := r.preparePublications(); err != nil {
 		return err
 	}
 	seen, state, err := r.observeAll()
 	if err != nil {
 		return err
 	}
-	if err := r.prepareSlot(seen.publication); err != nil {
+	if err := r.prepareSlot(seen.publications.OID); err != nil {
 		return err
 	}
 	if err := r.review(seen); err != nil {
@@ -185,6 +186,25 @@ func (r *run) prepare() (err error) {
 		return err
 	}
 	return r.startStream()
+}
+
+// preparePublications finds or creates the publications, and stores the OID of a new main one.
+func (r *run) preparePublications() error {
+	known := r.position.publication(r.slot)
+	oid, err := r.publications.Prepare(r.ctx, known)
+	if err != nil {
+		return err
+	}
+	if oid != known {
+		r.position.Publication = oid
+		if err := r.Writer.Mark(r.position); err != nil {
+			return err
+		}
+		if err := r.Writer.Flush(); err != nil {
+			return err
+		}
+	}
+	return r.publications.PrepareInserts(r.ctx, slices.ContainsFunc(r.tables, func(t *table) bool { return t.InsertOnly }))
 }
 
 // startStream starts at the last stored transaction, if the slot still has it. A database that has been restored from

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/log"
@@ -200,7 +201,7 @@ func testStoppedTables(t *testing.T, server *testenv.Postgres) {
 func testNamedPublication(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, orders+customers+parts, "orders").follow()
 	name := `It's "` + s.schema + `"`
-	s.source.Options = map[string]string{publicationOption: name}
+	s.source.Options = map[string]string{publications.Option: name}
 	s.start()
 	if got := s.failure(); !strings.Contains(got, "does not exist") {
 		t.Fatal(got)

@@ -20,7 +20,7 @@ func (r *run) prepareSlot(publication uint32) error {
 		return err
 	}
 	now := &origin{System: system.SystemID, Timeline: system.Timeline, Slot: r.slot, Publication: publication}
-	now.Inserts = r.catalog.inserts.oid
+	now.Inserts = r.publications.Inserts().OID
 	s, err := slots.Release(r.ctx, r.control, r.slot)
 	if err != nil {
 		return err

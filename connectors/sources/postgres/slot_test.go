@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/replication"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
@@ -113,7 +114,7 @@ func testUnsendableChange(t *testing.T, server *testenv.Postgres) {
 	s.pause()
 	s.sql(strings.ReplaceAll("ALTER PUBLICATION $ RENAME TO $_; UPDATE orders SET total = 0; "+
 		"ALTER PUBLICATION $_ RENAME TO $", "$", slots.Name(s.source)))
-	if introspect.MajorVersion(s.conn) < generatedVersion { // later versions skip the change
+	if introspect.MajorVersion(s.conn) < publications.GeneratedVersion { // later versions skip the change
 		s.start()
 		s.failure()
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/slots"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -200,7 +201,7 @@ func testLostRole(t *testing.T, server *testenv.Postgres) {
 		GRANT USAGE ON SCHEMA $ TO $; GRANT SELECT ON orders TO $_readers; CREATE PUBLICATION $ FOR TABLE orders`,
 		"$", s.schema))
 	s.address = strings.Replace(s.address, "leat@", s.schema+"@", 1)
-	s.source.Options = map[string]string{publicationOption: s.schema}
+	s.source.Options = map[string]string{publications.Option: s.schema}
 	s.follow()
 	s.sql("REVOKE " + s.schema + "_readers FROM " + s.schema)
 	s.awaitState("orders", store.Stopped, "GRANT SELECT")

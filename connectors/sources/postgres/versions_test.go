@@ -14,6 +14,7 @@ import (
 
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -75,7 +76,7 @@ func tableAlterations() []alteration {
 		{setup: indexed, sql: "ALTER TABLE @ REPLICA IDENTITY FULL; DROP INDEX @_key;" + renumber + identify, copied: "2 3"},
 		{
 			setup: "CREATE TABLE @ (id int PRIMARY KEY, n int GENERATED ALWAYS AS (id) STORED); INSERT INTO @ VALUES (1)",
-			sql:   "ALTER TABLE @ ALTER n SET EXPRESSION AS (-id)", copied: "1", since: generatedVersion,
+			sql:   "ALTER TABLE @ ALTER n SET EXPRESSION AS (-id)", copied: "1", since: publications.GeneratedVersion,
 		},
 	}
 }
@@ -175,7 +176,7 @@ func testLoadedPartition(t *testing.T, server *testenv.Postgres) {
 // Postgres lets a table become unlogged or leave its schema if the publication does not name it.
 func testVersionsInSchema(t *testing.T, server *testenv.Postgres) {
 	s := newScene(t, server, "")
-	s.source.Options = map[string]string{publicationOption: s.schema}
+	s.source.Options = map[string]string{publications.Option: s.schema}
 	const unlogged = "ALTER TABLE @ SET UNLOGGED; UPDATE @ SET n = 3\nALTER TABLE @ SET LOGGED"
 	cases := []alteration{
 		{setup: toasted, sql: "VACUUM FULL @"},

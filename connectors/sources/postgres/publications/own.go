@@ -1,4 +1,4 @@
-package postgres
+package publications
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"leat/connectors/sources/postgres/pgerror"
-	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 )
 
@@ -30,9 +29,9 @@ func successorPrefix(slot string) string {
 	return slot[:start] + slot[max(start, len(slot)-most):] + "__"
 }
 
-// ownPublicationsSQL returns a condition for the rows of pg_publication that the source with a slot has created, or
+// OwnSQL returns a condition for the rows of pg_publication that the source with a slot has created, or
 // that a restore has created from them. It omits the publication named, which the user has chosen in the spec.
-func ownPublicationsSQL(slot, named string) string {
+func OwnSQL(slot, named string) string {
 	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", pgsql.QuoteText(slot),
 		pgsql.QuoteText(successorPrefix(slot)))
 	if named != "" {
@@ -41,87 +40,65 @@ func ownPublicationsSQL(slot, named string) string {
 	return condition
 }
 
-// preparePublication makes sure that the user's publication exists, or finds or creates the source's own.
-func (r *run) preparePublication() error {
-	c := r.catalog
-	if c.named {
-		return c.prepareNamed(r.ctx)
+// Prepare makes sure that the user's publication exists, or finds or creates the source's own. known is the OID of the
+// publication that the source has used or created last, or 0. The caller has to store the result in its place.
+func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
+	if p.named {
+		return known, p.prepareNamed(ctx)
 	}
-	known := r.position.publication(r.slot)
-	rows, err := c.control.Query(r.ctx, "SELECT oid, pubname FROM pg_publication WHERE "+c.isOwn)
+	rows, err := p.control.Query(ctx, "SELECT oid, pubname FROM pg_publication WHERE "+p.isOwn)
 	if err != nil {
-		return fmt.Errorf("look for the publication: %w", err)
+		return 0, fmt.Errorf("look for the publication: %w", err)
 	}
 	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(pgsql.ParseInt(row[0])) == known })
 	if i < 0 && known != 0 {
-		c.publication = successorPrefix(r.slot) + strings.ToLower(rand.Text()[:8])
+		p.publication = successorPrefix(p.slot) + strings.ToLower(rand.Text()[:8])
 	} else if i < 0 {
 		// Without a stored OID, an earlier run may have ended directly after it had created the first publication.
-		i = slices.IndexFunc(rows, func(row []string) bool { return row[1] == r.slot })
+		i = slices.IndexFunc(rows, func(row []string) bool { return row[1] == p.slot })
 	}
 	if i >= 0 {
-		c.own, c.publication = uint32(pgsql.ParseInt(rows[i][0])), rows[i][1]
-	} else if err := c.createPublication(r.ctx); err != nil {
-		return err
+		p.own, p.publication = uint32(pgsql.ParseInt(rows[i][0])), rows[i][1]
+	} else if err := p.createPublication(ctx); err != nil {
+		return 0, err
 	}
-	if c.own == known {
-		return nil
-	}
-	r.position.Publication = c.own
-	if err := r.Writer.Mark(r.position); err != nil {
-		return err
-	}
-	return r.Writer.Flush()
+	return p.own, nil
 }
 
 // prepareNamed looks for the user's publication, and drops those from the time when the spec did not name one.
-func (c *catalog) prepareNamed(ctx context.Context) error {
-	if err := dropPublications(ctx, c.control, c.isOwn); err != nil {
+func (p *Set) prepareNamed(ctx context.Context) error {
+	if err := dropWhere(ctx, p.control, p.isOwn); err != nil {
 		return err
 	}
-	rows, err := c.control.Query(ctx, `SELECT FROM pg_publication WHERE pubname = $1`, c.publication)
+	rows, err := p.control.Query(ctx, `SELECT FROM pg_publication WHERE pubname = $1`, p.publication)
 	if err != nil {
 		return fmt.Errorf("look for the publication: %w", err)
 	}
 	if len(rows) == 0 {
 		return pgerror.Advised(fmt.Errorf(`publication %s does not exist: create it with the SQL that validating the source `+
-			`shows, or remove "publication" from the spec to follow all columns and rows`, pgsql.QuoteName(c.publication)))
+			`shows, or remove "publication" from the spec to follow all columns and rows`, pgsql.QuoteName(p.publication)))
 	}
 	return nil
 }
 
 // createPublication creates c.publication without tables, and sets c.own.
-func (c *catalog) createPublication(ctx context.Context) error {
-	rows, err := c.control.Script(ctx, fmt.Sprintf(
+func (p *Set) createPublication(ctx context.Context) error {
+	rows, err := p.control.Script(ctx, fmt.Sprintf(
 		"CREATE PUBLICATION %s WITH %s; SELECT oid FROM pg_publication WHERE pubname = %s",
-		pgsql.QuoteName(c.publication), c.options(allOperations), pgsql.QuoteText(c.publication)))
+		pgsql.QuoteName(p.publication), p.options(allOperations), pgsql.QuoteText(p.publication)))
 	if err != nil {
-		return fmt.Errorf("create the publication %s: %w", c.publication, err)
+		return fmt.Errorf("create the publication %s: %w", p.publication, err)
 	}
-	c.own = uint32(pgsql.ParseInt(string(rows[0][0])))
-	return nil
-}
-
-// dropPublications drops the publications that meet a condition of ownPublicationsSQL.
-func dropPublications(ctx context.Context, c *pgsession.Control, condition string) error {
-	rows, err := c.Query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
-	if err != nil {
-		return fmt.Errorf("look for the publications of the source: %w", err)
-	}
-	for _, row := range rows {
-		if err := c.Exec(ctx, "DROP PUBLICATION IF EXISTS "+pgsql.QuoteName(row[0])); err != nil {
-			return fmt.Errorf("drop the publication %s: %w", row[0], err)
-		}
-	}
+	p.own = uint32(pgsql.ParseInt(string(rows[0][0])))
 	return nil
 }
 
 // yieldToRestore drops the source's publications if all of their tables have been dropped together with their schemas.
 // That is how a database is emptied for a dump that has no DROP statements, and that dump creates the publications
 // again. members are the tables that the publications have now.
-func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
-	former := c.former
-	c.former = members
+func (p *Set) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
+	former := p.former
+	p.former = members
 	if len(members) > 0 || len(former) == 0 {
 		return false, nil
 	}
@@ -129,10 +106,10 @@ func (c *catalog) yieldToRestore(ctx context.Context, members []member) (dropped
 	for i, m := range former {
 		schemas[i] = m.schema
 	}
-	left, err := c.control.Query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`, pgsql.OIDArray(schemas))
+	left, err := p.control.Query(ctx, `SELECT FROM pg_namespace WHERE oid = ANY ($1::oid[])`, pgsql.OIDArray(schemas))
 	if err != nil || len(left) > 0 {
 		return false, err
 	}
 	// A publication that is newer may be one that the restore has just created.
-	return true, dropPublications(ctx, c.control, c.isOwn+" AND oid = ANY ("+pgsql.QuoteText(former[0].allOwn)+")")
+	return true, dropWhere(ctx, p.control, p.isOwn+" AND oid = ANY ("+pgsql.QuoteText(former[0].allOwn)+")")
 }

@@ -1,4 +1,4 @@
-package postgres
+package publications
 
 import (
 	"context"
@@ -10,27 +10,7 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// publicationOption is the member of a spec that names an existing publication. The source never changes that one.
-const publicationOption = "publication"
-
-// generatedVersion is the first major version of Postgres whose publications can have generated columns.
-const generatedVersion = 18
-
-// The operations of the source's first and second publication.
-const (
-	allOperations = "insert, update, delete, truncate"
-	insertsOnly   = "insert, truncate"
-)
-
-func (c *catalog) options(operations string) string {
-	options := "publish = '" + operations + "', publish_via_partition_root = true"
-	if c.control.Version >= generatedVersion {
-		options += ", publish_generated_columns = stored"
-	}
-	return "(" + options + ")"
-}
-
-// member is a table in one of the publications of ownPublicationsSQL.
+// member is a table in one of the publications of OwnSQL.
 type member struct {
 	publication string
 	oid         uint32
@@ -39,13 +19,13 @@ type member struct {
 	allOwn      string // an array of the OIDs of all those publications, including the empty ones
 }
 
-func (c *catalog) members(ctx context.Context) (members []member, err error) {
-	rows, err := c.control.Query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
-			ARRAY(SELECT oid FROM pg_publication WHERE `+c.isOwn+`)
+func (p *Set) members(ctx context.Context) (members []member, err error) {
+	rows, err := p.control.Query(ctx, `SELECT pubname, prrelid, prrelid::regclass, relnamespace,
+			ARRAY(SELECT oid FROM pg_publication WHERE `+p.isOwn+`)
 		FROM pg_publication p JOIN pg_publication_rel ON prpubid = p.oid JOIN pg_class c ON c.oid = prrelid
-		WHERE `+c.isOwn)
+		WHERE `+p.isOwn)
 	if err != nil {
-		return nil, fmt.Errorf("read the publication %s: %w", c.publication, err)
+		return nil, fmt.Errorf("read the publication %s: %w", p.publication, err)
 	}
 	for _, row := range rows {
 		members = append(members, member{row[0], uint32(pgsql.ParseInt(row[1])), row[2], uint32(pgsql.ParseInt(row[3])),
@@ -54,48 +34,62 @@ func (c *catalog) members(ctx context.Context) (members []member, err error) {
 	return members, nil
 }
 
-// repairPublication makes the source's own publication have those of the observed tables that can be followed. The
+// State is what the catalogs say about the publications themselves.
+type State struct {
+	OID     uint32 // of the main publication; 0 if it does not exist
+	Altered bool   // it does not have the options that a source gives its own
+	// InsertsDropped and InsertsAltered say the same about the publication for insert-only tables.
+	InsertsDropped, InsertsAltered bool
+}
+
+// Table is a table as the catalogs have described it together with a State.
+type Table struct {
+	introspect.Relation
+	Followable bool // it has no problem, except perhaps that it is not published
+}
+
+// Repair makes the source's own publication have those of the observed tables that can be followed. The
 // others must not stay in it, because Postgres refuses to update a published table that has lost its key. If all tables
 // of the source were observed, any further ones are removed too. refusals gets the errors for tables, by their OIDs.
 //
 // The publication never has a column list, because Postgres refuses to drop a listed column or to change its type.
-func (c *catalog) repairPublication(
-	ctx context.Context, seen observation, refusals map[uint32]error,
+func (p *Set) Repair(
+	ctx context.Context, seen State, tables []Table, refusals map[uint32]error,
 ) (changed bool, err error) {
-	if c.named || seen.publication != c.own || seen.inserts.dropped { // otherwise a restore may be about to add the tables
+	if p.named || seen.OID != p.own || seen.InsertsDropped { // otherwise a restore may be about to add the tables
 		return false, nil
 	}
-	members, err := c.members(ctx)
+	members, err := p.members(ctx)
 	if err != nil {
 		return false, err
 	}
-	if dropped, err := c.yieldToRestore(ctx, members); dropped || err != nil {
+	if dropped, err := p.yieldToRestore(ctx, members); dropped || err != nil {
 		return dropped, err
 	}
-	a := alterations{catalog: c, refusals: refusals}
-	if seen.altered {
-		a.alter(ctx, c.publication, 0, "SET "+c.options(allOperations))
+	a := alterations{Set: p, refusals: refusals}
+	if seen.Altered {
+		a.alter(ctx, p.publication, 0, "SET "+p.options(allOperations))
 	}
-	if seen.inserts.altered {
-		a.alter(ctx, c.inserts.name, 0, "SET "+c.options(insertsOnly))
+	if seen.InsertsAltered {
+		a.alter(ctx, p.inserts.Name, 0, "SET "+p.options(insertsOnly))
 	}
 	stays := map[uint32]string{} // the publication in which a table stays, or ""
-	for _, o := range seen.tables {
+	for _, o := range tables {
 		stays[o.OID] = ""
-		if o.problem == "" && o.Published && !o.Restricted {
-			stays[o.OID] = c.publicationOf(o.Relation)
+		if o.Followable && o.Published && !o.Restricted {
+			stays[o.OID] = p.publicationOf(o.Relation)
 		}
 	}
 	for _, m := range members {
 		stay, known := stays[m.oid]
-		current := m.publication == c.publication || m.publication == c.inserts.name
-		if !current || stay != m.publication && (known || len(seen.tables) == c.tables) {
+		current := m.publication == p.publication || m.publication == p.inserts.Name
+		if !current || stay != m.publication && (known || len(tables) == p.tables) {
 			a.alter(ctx, m.publication, m.oid, "DROP TABLE ONLY "+m.name)
 		}
 	}
-	for _, o := range seen.tables {
-		if o.problem == "" && stays[o.OID] == "" {
-			a.alter(ctx, c.publicationOf(o.Relation), o.OID, "ADD TABLE ONLY "+o.Name)
+	for _, o := range tables {
+		if o.Followable && stays[o.OID] == "" {
+			a.alter(ctx, p.publicationOf(o.Relation), o.OID, "ADD TABLE ONLY "+o.Name)
 		}
 	}
 	return a.changed, a.err
@@ -104,7 +98,7 @@ func (c *catalog) repairPublication(
 // alterations are the statements of one repair. Each is a transaction of its own, so that the source never holds the
 // lock of one table while it waits for another.
 type alterations struct {
-	*catalog
+	*Set
 	refusals map[uint32]error // of the source's current publication, by the OIDs of the tables
 	changed  bool
 	waited   bool  // a lock was not granted; a migration may have locked all tables, so the others are only tried
@@ -145,7 +139,7 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	case err == nil:
 		a.changed = true
 	case pgerror.IsRefusal(err):
-		if publication == a.publication || publication == a.inserts.name {
+		if publication == a.publication || publication == a.inserts.Name {
 			a.refusals[oid] = err
 		}
 		a.logger.Debug("the publication cannot be altered", "action", action, "error", err)
@@ -154,9 +148,9 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	}
 }
 
-// unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
-func (c *catalog) unpublished(r introspect.Relation, refusal error) string {
-	publication, table := c.publicationOf(r), r.Name
+// Unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
+func (p *Set) Unpublished(r introspect.Relation, refusal error) string {
+	publication, table := p.publicationOf(r), r.Name
 	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", pgsql.QuoteName(publication), r.MemberSQL)
 	switch {
 	case pgerror.SQLState(refusal) == pgerror.LockNotAvailable:
@@ -168,32 +162,4 @@ func (c *catalog) unpublished(r introspect.Relation, refusal error) string {
 	}
 	return fmt.Sprintf("publication %s does not have all changes of %s: validating the source shows what its owner has "+
 		"to do, which for a missing table is: %s", pgsql.QuoteName(publication), table, add)
-}
-
-// readFilters reads the conditions of the row filters that are not known yet. It does not wait for a table that a
-// migration has locked, but leaves them to a later observation.
-func (c *catalog) readFilters(ctx context.Context, relations []introspect.Relation) error {
-	for i := range relations {
-		r := &relations[i]
-		if r.Filter == 0 || r.Restriction.Filter != introspect.UnreadFilter {
-			continue
-		}
-		rows, err := c.control.Script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
-			SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d`, r.Filter))
-		if err != nil && !pgerror.IsRefusal(err) {
-			return fmt.Errorf("read the row filter of %s: %w", r.Name, err)
-		}
-		if len(rows) > 0 && rows[0][0] != nil {
-			r.Restriction.Filter = string(rows[0][0])
-		}
-	}
-	return nil
-}
-
-// reviewRestriction stores the column list and the row filter that the publication has last had for a table.
-func (t *table) reviewRestriction() {
-	if s := &t.detail.Shape; t.seen.OID != 0 && !s.Restriction.Equal(t.seen.Restriction) {
-		s.Restriction = t.seen.Restriction
-		t.describe(nil)
-	}
 }

@@ -1,0 +1,65 @@
+// Package publications creates the publications of a source, and keeps their tables and options up to date. It never
+// changes a publication that the user has named in the spec.
+package publications
+
+import (
+	"cmp"
+	"log/slog"
+
+	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/pgsession"
+)
+
+// Option is the member of a spec that names an existing publication. The source never changes that one.
+const Option = "publication"
+
+// GeneratedVersion is the first major version of Postgres whose publications can have generated columns.
+const GeneratedVersion = 18
+
+// The operations of the source's first and second publication.
+const (
+	allOperations = "insert, update, delete, truncate"
+	insertsOnly   = "insert, truncate"
+)
+
+// Set has the publications of one source. Name and Inserts are constant once Prepare and PrepareInserts have returned,
+// and any goroutine may then call them. The other methods are not safe for concurrent use.
+type Set struct {
+	control *pgsession.Control
+	logger  *slog.Logger
+	slot    string
+	tables  int    // number of tables of the source
+	named   bool   // the spec names the publication
+	isOwn   string // see OwnSQL
+
+	publication string // the name of the main publication
+	own         uint32 // its OID, unless it is named
+	inserts     Publication
+	former      []member // as Repair has last read them
+}
+
+// New returns the publications of the source that has a slot. It runs no statement.
+func New(c *pgsession.Control, s cdc.Source, slot string, logger *slog.Logger) *Set {
+	named := s.Options[Option]
+	return &Set{
+		control: c, logger: logger, slot: slot, tables: len(s.Tables), named: named != "", isOwn: OwnSQL(slot, named),
+		publication: FirstName(s, slot),
+	}
+}
+
+// FirstName returns the publication that the spec names, or else the name of the source's first own publication.
+func FirstName(s cdc.Source, slot string) string { return cmp.Or(s.Options[Option], slot) }
+
+// Name returns the name of the main publication.
+func (p *Set) Name() string { return p.publication }
+
+// Inserts returns the publication for insert-only tables.
+func (p *Set) Inserts() Publication { return p.inserts }
+
+func (p *Set) options(operations string) string {
+	options := "publish = '" + operations + "', publish_via_partition_root = true"
+	if p.control.Version >= GeneratedVersion {
+		options += ", publish_generated_columns = stored"
+	}
+	return "(" + options + ")"
+}
