@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/log"
@@ -66,7 +67,7 @@ func (p *partitions) checkNames(s shape) bool {
 }
 
 // forgetBounds drops the bounds that are outdated in an observation.
-func (p *partitions) forgetBounds(was introspect.Versions, o observed) {
+func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
 	sameSet := maps.EqualFunc(was.Files, o.Versions.Files, isSame)
 	maps.DeleteFunc(p.Bounds, func(oid uint32, _ string) bool {
 		return !isSame(was.Files[oid], o.Versions.Files[oid]) || !sameSet && o.Storage[oid].Default
@@ -74,7 +75,7 @@ func (p *partitions) forgetBounds(was introspect.Versions, o observed) {
 }
 
 // loadBounds stores the bounds that a table lacks. The observation has the partitions of its shape.
-func (r *run) loadBounds(t *table, o observed) error {
+func (r *run) loadBounds(t *table, o catalog.Observed) error {
 	d := &t.detail
 	if !d.Shape.Parted || len(d.Shape.Key) == 0 {
 		return nil
@@ -109,7 +110,7 @@ SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('%[1]s')`
 
 // readBounds returns the bounds that some partitions had in an observation, with "" for a useless one. It leaves
 // out those that cannot be read at present.
-func (r *run) readBounds(o observed, oids []uint32) (map[uint32]string, error) {
+func (r *run) readBounds(o catalog.Observed, oids []uint32) (map[uint32]string, error) {
 	bounds := map[uint32]string{}
 	for some := range slices.Chunk(oids, boundsPerQuery) {
 		read := map[uint32]string{}

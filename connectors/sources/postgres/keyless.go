@@ -43,7 +43,7 @@ const (
 // reviewKeyless looks at what is particular to a table without a key in its last observation.
 func (r *run) reviewKeyless(t *table) {
 	switch o, s := &t.seen, &t.detail.Shape; {
-	case o.problem != "" || len(o.Key) > 0:
+	case o.Problem != "" || len(o.Key) > 0:
 	case s.isKeyless() && s.InsertOnly != o.InsertOnly && (t.state == store.Following || t.state == store.Copying):
 		r.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
 	case o.InsertOnly && s.InsertOnly && t.state == store.Following:

@@ -16,7 +16,7 @@ func (r *run) checkLabels(t *table) error {
 	if t.state == store.Waiting || r.knowsLabels(t) {
 		return nil
 	}
-	if !t.seen.snapshot.Sees(r.transaction.xid) {
+	if !t.seen.Snapshot.Sees(r.transaction.xid) {
 		if err := r.inspect(t); err != nil || !t.storesAll() || r.knowsLabels(t) {
 			return err
 		}

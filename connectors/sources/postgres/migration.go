@@ -46,11 +46,11 @@ type drop struct {
 
 // trackColumns begins or renews the migration of a table that has just been observed, if its columns have changed.
 func (r *run) trackColumns(t *table) error {
-	if t.state != store.Following || t.seen.problem != "" || t.detail.Shape.OID != t.seen.OID {
+	if t.state != store.Following || t.seen.Problem != "" || t.detail.Shape.OID != t.seen.OID {
 		return nil
 	}
 	ok, err := r.canMigrate(t)
-	if t.detail.Unseen != 0 && t.seen.snapshot.Sees(t.detail.Unseen) {
+	if t.detail.Unseen != 0 && t.seen.Snapshot.Sees(t.detail.Unseen) {
 		t.detail.Unseen = 0
 		t.describe(nil)
 	}
@@ -239,11 +239,11 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 		missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, text))
 	}
 	// The values are newer than the observation, so a rewrite may have cleared them in between.
-	again, err := r.catalog.observe(r.ctx, []*table{t})
+	again, err := r.catalog.Observe(r.ctx, t.index)
 	if err != nil {
 		return nil, false, err
 	}
-	return missing, again.tables[0].OID == s.OID && sameFiles(s.Versions.Files, again.tables[0].Versions.Files), nil
+	return missing, again.Tables[0].OID == s.OID && sameFiles(s.Versions.Files, again.Tables[0].Versions.Files), nil
 }
 
 // watchLabel makes a label of an enum part of the shape, so that review notices if it is renamed. It returns true.
@@ -290,7 +290,7 @@ func (r *run) awaitAlteration(t *table, rel *relation) error {
 // they cannot be identified.
 func (r *run) migrateTo(t *table, rel *relation) bool {
 	xid := r.transaction.xid
-	seen := t.seen.snapshot.Sees(xid)
+	seen := t.seen.Snapshot.Sees(xid)
 	if !seen {
 		t.detail.Unseen = xid
 		t.describe(nil)

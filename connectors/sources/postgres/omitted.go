@@ -20,10 +20,8 @@ const rememberedOrders = 16
 
 // omission is the part of a table that leaves columns out.
 type omission struct {
-	// selection belongs to the catalog, and is guarded by its mutex.
-	selection introspect.Selection
-	orders    [][]sentColumn // that the table has had since its copy began, the oldest first
-	hidden    []bool         // for each column of the stream's changes; nil if none is left out
+	orders [][]sentColumn // that the table has had since its copy began, the oldest first
+	hidden []bool         // for each column of the stream's changes; nil if none is left out
 }
 
 // sentColumn is a column that the stream has.
@@ -35,12 +33,13 @@ type sentColumn struct {
 
 func (t *table) selectsColumns() bool { return len(t.Columns)+len(t.Exclude) > 0 }
 
-// loadOmission continues with what the stored shape says about the columns.
-func (t *table) loadOmission() {
+// selection returns the columns and rows that the spec selects, with what the stored shape says about them.
+func (t *table) selection() introspect.Selection {
 	s := t.detail.Shape
-	t.omission.selection = introspect.Selection{Columns: t.Columns, Exclude: t.Exclude, Table: s.OID, Omitted: s.Omitted}
-	t.omission.selection.InsertOnly, t.omission.selection.Restriction = t.InsertOnly, s.Restriction
-	t.omission.remember(s)
+	return introspect.Selection{
+		Columns: t.Columns, Exclude: t.Exclude, InsertOnly: t.InsertOnly,
+		Table: s.OID, Omitted: s.Omitted, Restriction: s.Restriction,
+	}
 }
 
 func (o *omission) remember(s shape) {

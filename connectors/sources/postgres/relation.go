@@ -63,7 +63,7 @@ func (r *run) match(rel *relation) (*table, error) {
 		return nil, nil
 	}
 	// The description does not show everything that can have happened, such as a rewrite with the same columns.
-	if rel.epoch == 0 && !t.seen.snapshot.Sees(r.transaction.xid) {
+	if rel.epoch == 0 && !t.seen.Snapshot.Sees(r.transaction.xid) {
 		if err := r.awaitAlteration(t, rel); err != nil {
 			return nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsql"
 )
@@ -16,7 +17,7 @@ import (
 func (t *table) upgradeShape() string {
 	s, o := &t.detail.Shape, &t.seen
 	gone := func(label string) bool {
-		_, found := slices.BinarySearch(o.labels, label)
+		_, found := slices.BinarySearch(o.Labels, label)
 		return !found
 	}
 	switch {
@@ -53,12 +54,12 @@ func (t *table) upgradeShape() string {
 
 // keepIdentity updates what release 0.4 compares, in case such a node takes over, and reports whether that has changed.
 // That release would take a partial copy for a whole one. So it gets no identity then, and begins another copy.
-func (t *table) keepIdentity(o observed) (changed bool) {
+func (t *table) keepIdentity(o catalog.Observed) (changed bool) {
 	s, identity := &t.detail.Shape, o.Identity
 	if t.hasQueuedCopy() || t.isPartlyCopied() {
 		identity = introspect.Identity{}
 	}
-	changed = s.Identity != identity || !slices.Equal(s.Labels, o.labels)
-	s.Identity, s.Labels = identity, o.labels
+	changed = s.Identity != identity || !slices.Equal(s.Labels, o.Labels)
+	s.Identity, s.Labels = identity, o.Labels
 	return changed
 }

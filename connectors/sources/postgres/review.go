@@ -3,13 +3,14 @@ package postgres
 import (
 	"slices"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/queries/source/store"
 )
 
 // inspect observes one table now, and acts on the result.
 func (r *run) inspect(t *table) error {
-	seen, err := r.catalog.observe(r.ctx, []*table{t})
+	seen, err := r.catalog.Observe(r.ctx, t.index)
 	if err != nil {
 		return err
 	}
@@ -18,12 +19,12 @@ func (r *run) inspect(t *table) error {
 
 // review changes the states of tables according to an observation. An observation is ahead of the stream, so a table
 // leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
-func (r *run) review(seen observation) error {
-	if seen.publications.OID != r.position.Origin.Publication || seen.publications.InsertsDropped {
+func (r *run) review(seen catalog.Observation) error {
+	if seen.Publications.OID != r.position.Origin.Publication || seen.Publications.InsertsDropped {
 		return r.startOver("the publication has been dropped")
 	}
-	for _, o := range seen.tables {
-		if t := o.table; o.serial > t.seen.serial {
+	for _, o := range seen.Tables {
+		if t := r.tables[o.Index]; o.Serial > t.seen.Serial {
 			t.seen = o
 			r.reviewAttachments(t)
 			r.reviewName(t)
@@ -49,7 +50,7 @@ func (r *run) review(seen observation) error {
 
 func (r *run) reviewTable(t *table) {
 	now := t.observedShape()
-	switch problem := t.seen.problem; {
+	switch problem := t.seen.Problem; {
 	case t.detail.NeedsRequest:
 	case problem != "":
 		if t.state != store.Stopped || t.writer.Table().Reason != problem {
@@ -82,7 +83,7 @@ func (r *run) reviewTable(t *table) {
 		}
 		r.reviewVersions(t)
 	}
-	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.snapshot.Sees(t.detail.Truncated) {
+	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.Snapshot.Sees(t.detail.Truncated) {
 		t.detail.Truncated = 0
 		t.describe(nil)
 	}
@@ -112,14 +113,14 @@ func (r *run) reviewVersions(t *table) {
 	d := &t.detail
 	changed := !d.Shape.Versions.Equal(t.seen.Versions)
 	for _, m := range d.Parts.FirstChanges {
-		changed = changed || t.seen.snapshot.Sees(m.Xid)
+		changed = changed || t.seen.Snapshot.Sees(m.Xid)
 	}
 	if changed {
 		r.suspect(t)
 		return
 	}
 	// An older horizon is valid too, so it is only stored whenever the topic has doubled.
-	d.Horizon = t.seen.horizon
+	d.Horizon = t.seen.Horizon
 	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
 		t.horizonEnd = t.writer.Next()
 		t.describe(nil)

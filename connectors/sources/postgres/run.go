@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
@@ -32,7 +33,7 @@ type run struct {
 	slot         string
 	control      *pgsession.Control
 	stream       *replication.Stream
-	catalog      *catalog
+	catalog      *catalog.Observer
 	publications *publications.Set
 
 	// position is that of the changes that the Writer has been given.
@@ -110,10 +111,10 @@ func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets)
 		return err
 	}
 	defer r.control.Close()
-	if r.verifier.watch, err = k.openRowWatch(r.ctx, r.Connection, r.control); err != nil {
+	if r.verifier.watch, err = catalog.OpenWatch(r.ctx, k.dialer, r.Connection, r.control); err != nil {
 		return err
 	}
-	defer r.verifier.watch.close()
+	defer r.verifier.watch.Close()
 	defer r.running.Wait()
 	defer r.fail(nil) // in case of a panic
 
@@ -164,9 +165,10 @@ func (r *run) prepare() (err error) {
 		return err
 	}
 	r.publications = publications.New(r.control, r.Source, r.slot, r.Logger)
-	r.catalog = &catalog{control: r.control, publications: r.publications, source: r.Name}
-	r.catalog.locator = newLocator(r.tables)
-	r.catalog.currency = r.newCurrency()
+	r.catalog = catalog.NewObserver(r.kind.dialer, r.control, r.Source, r.publications)
+	for _, t := range r.tables {
+		r.catalog.Add(cdc.TraceOf(t.Name, t.writer.Table()), t.selection())
+	}
 	if err := r.preparePublications(); err != nil {
 		return err
 	}
@@ -174,14 +176,14 @@ func (r *run) prepare() (err error) {
 	if err != nil {
 		return err
 	}
-	if err := r.prepareSlot(seen.publications.OID); err != nil {
+	if err := r.prepareSlot(seen.Publications.OID); err != nil {
 		return err
 	}
 	if err := r.review(seen); err != nil {
 		return err
 	}
 	r.trustObservation(state)
-	r.expectBacklog(state.snapshot)
+	r.expectBacklog(state.Snapshot)
 	if err := r.Writer.Mark(r.position); err != nil {
 		return err
 	}
@@ -238,7 +240,7 @@ func (r *run) storedLSN() (lsn, bool) {
 
 // follow applies what the other goroutines have read, until there is an error.
 func (r *run) follow() (err error) {
-	samples, observations := make(chan sample), make(chan observation)
+	samples, observations := make(chan sample), make(chan catalog.Observation)
 	r.verifier.results = make(chan checkResult, 1)
 	r.background(func() error { return r.sampleClock(samples) })
 	r.background(func() error { return r.poll(observations) })
@@ -378,7 +380,7 @@ func send[T any](ctx context.Context, to chan<- T, value T) bool {
 // A table that is followed stays in the cut until it is its turn to be copied.
 func (r *run) loadTables() error {
 	for i, w := range r.Writer.Tables() {
-		t, err := loadTable(r.Tables[i], w)
+		t, err := loadTable(i, r.Tables[i], w)
 		if err != nil {
 			return err
 		}

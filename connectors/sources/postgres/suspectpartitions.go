@@ -8,6 +8,7 @@ import (
 
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/log"
@@ -65,7 +66,7 @@ func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
 	for _, oid := range oids {
 		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
 			// The ID is that of a transaction that the observation has seen.
-			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.horizon - 1), Offset: t.writer.Next()})
+			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.Horizon - 1), Offset: t.writer.Next()})
 		}
 	}
 	t.describe(nil)
@@ -82,10 +83,10 @@ func (p *partitions) note(oid uint32, m firstChange) {
 
 // findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a whole
 // copy. The stream has passed the observation.
-func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reason string, err error) {
+func (r *run) findSuspectPartitions(t *table, o catalog.Observed) (suspect region, reason string, err error) {
 	d := &t.detail
 	switch {
-	case d.Truncated != 0 && !o.snapshot.Sees(d.Truncated): // all rows of that time have been deleted since
+	case d.Truncated != 0 && !o.Snapshot.Sees(d.Truncated): // all rows of that time have been deleted since
 		return suspect, "", nil
 	case !d.Shape.Parted:
 		if kept, err := r.keptRows(t, o, o.OID); !kept {
@@ -95,7 +96,7 @@ func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reaso
 	}
 	was, now := d.Shape.Versions.Files, o.Versions.Files
 	for oid, m := range d.Parts.FirstChanges {
-		if o.snapshot.Sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
+		if o.Snapshot.Sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
 			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
 		}
 	}
@@ -106,7 +107,7 @@ func (r *run) findSuspectPartitions(t *table, o observed) (suspect region, reaso
 }
 
 // findRegion returns the part of a partitioned table that is suspect. It has "" for a bound that is not known.
-func (r *run) findRegion(t *table, o observed) (suspect region, err error) {
+func (r *run) findRegion(t *table, o catalog.Observed) (suspect region, err error) {
 	parts, was, now := &t.detail.Parts, t.detail.Shape.Versions.Files, o.Versions.Files
 	parts.checkNames(t.detail.Shape)
 	suspect.since = t.writer.Next()
@@ -160,7 +161,7 @@ func (r *run) findRegion(t *table, o observed) (suspect region, err error) {
 func isSame(was, now introspect.File) bool { return was.Attached != "" && was.Attached == now.Attached }
 
 // keptRows reports whether the stream has had all changes of a table or partition that was there in both observations.
-func (r *run) keptRows(t *table, o observed, oid uint32) (bool, error) {
+func (r *run) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	d, storage := &t.detail, o.Storage[oid]
 	was, now := d.Shape.Versions.Files[oid], o.Versions.Files[oid]
 	if was.Node == now.Node {
@@ -184,7 +185,7 @@ func (r *run) keptRows(t *table, o observed, oid uint32) (bool, error) {
 }
 
 // wasStreamed reports whether the stream has had all changes of a new partition since it was created.
-func (r *run) wasStreamed(t *table, o observed, oid uint32) (bool, error) {
+func (r *run) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	was, now := t.detail.Shape.Versions.Files, o.Versions.Files
 	for p := oid; p != o.OID && !isSame(was[p], now[p]); p = o.Storage[p].Parent {
 		if _, known := was[p]; known || o.Storage[p].Creator == 0 {

@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/queries/source/store"
 )
 
@@ -13,7 +14,7 @@ import (
 //
 // It is not stored. The shape keeps its versions until it is settled, so the next run finds it again.
 type suspicion struct {
-	seen       observed
+	seen       catalog.Observed
 	until      lsn         // 0 until a message has been written for it
 	comparison *comparison // nil unless the rows of some partitions have been read; it waits for the stream once more
 }
@@ -92,7 +93,7 @@ func (r *run) settle(t *table) (err error) {
 }
 
 // adopt gives a table the versions of an observation that the stream has passed. The caller describes the table.
-func (t *table) adopt(o observed) {
+func (t *table) adopt(o catalog.Observed) {
 	d, now := &t.detail, o.Versions
 	was := d.Shape.Versions
 	now.Types = maps.Clone(now.Types)
@@ -102,10 +103,10 @@ func (t *table) adopt(o observed) {
 		}
 	}
 	d.Parts.forgetBounds(*was, o)
-	maps.DeleteFunc(d.Parts.FirstChanges, func(_ uint32, m firstChange) bool { return o.snapshot.Sees(m.Xid) })
-	if o.snapshot.Sees(d.Truncated) {
+	maps.DeleteFunc(d.Parts.FirstChanges, func(_ uint32, m firstChange) bool { return o.Snapshot.Sees(m.Xid) })
+	if o.Snapshot.Sees(d.Truncated) {
 		d.Truncated = 0
 	}
-	d.Shape.Versions, d.Horizon = &now, o.horizon
+	d.Shape.Versions, d.Horizon = &now, o.Horizon
 	t.keepIdentity(o)
 }

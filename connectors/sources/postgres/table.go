@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgtext"
@@ -22,13 +23,14 @@ import (
 type table struct {
 	cdc.Table // it does not change, so other goroutines may read it
 	writer    *store.TableWriter
+	index     int // in the spec
 
 	state  store.State
 	detail detail
 	layout *pgtext.Layout // for detail.Shape; nil if the table has never had one
 
-	seen      observed   // the last observation in this run
-	suspicion *suspicion // nil if there is none
+	seen      catalog.Observed // the last observation in this run
+	suspicion *suspicion       // nil if there is none
 	omission  omission
 	migration *migration // nil if there is none
 
@@ -70,7 +72,7 @@ type shape struct {
 	Columns  []introspect.Column `json:"columns"`
 	Key      []int               `json:"key"`
 	Identity introspect.Identity `json:"identity"`
-	Labels   []string            `json:"labels,omitempty"` // see observed
+	Labels   []string            `json:"labels,omitempty"` // see catalog.Observed
 
 	Omitted     []introspect.Omitted   `json:"omitted,omitempty"`
 	Restriction introspect.Restriction `json:"restriction,omitzero"`
@@ -86,9 +88,9 @@ type shape struct {
 	Versions *introspect.Versions `json:"versions,omitempty"`
 }
 
-func shapeOf(o observed) shape {
+func shapeOf(o catalog.Observed) shape {
 	return shape{
-		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.labels,
+		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.Labels,
 		InsertOnly: o.InsertOnly, Modifications: o.Modifications,
 		Versions: new(o.Versions), Omitted: o.Omitted, Restriction: o.Restriction, Numbers: o.Numbers,
 	}
@@ -127,9 +129,9 @@ const (
 	membershipChanged = "the publication has been altered, or has not had the table for some time"
 )
 
-func loadTable(spec cdc.Table, w *store.TableWriter) (*table, error) {
+func loadTable(index int, spec cdc.Table, w *store.TableWriter) (*table, error) {
 	stored := w.Table()
-	t := &table{Table: spec, writer: w, state: stored.State}
+	t := &table{Table: spec, writer: w, index: index, state: stored.State}
 	if stored.Detail != nil {
 		if err := json.Unmarshal(stored.Detail, &t.detail); err != nil {
 			return nil, pgerror.Advised(fmt.Errorf("read the stored state of table %s: %w; remove the table from the source, and "+
@@ -142,7 +144,7 @@ func loadTable(spec cdc.Table, w *store.TableWriter) (*table, error) {
 	if t.detail.Shape.OID != 0 {
 		t.layout = newLayout(t.detail.Shape)
 	}
-	t.loadOmission()
+	t.omission.remember(t.detail.Shape)
 	return t, nil
 }
 

@@ -6,13 +6,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/queries/source/store"
 )
 
 // The stream does not show changes of the catalogs. So a cut is published only if the catalogs have been reviewed as
 // they are in a snapshot that sees all transactions of the cut. A change that this snapshot does not see has become
-// visible after all of them, so the database had the state of the cut without it. rowState.altering is the exception.
+// visible after all of them, so the database had the state of the cut without it. catalog.State.Altering is the
+// exception.
 //
 // Usually a check shows that the rows of the catalogs are those of the last observation. It runs beside the stream, one
 // at a time, and its snapshot also covers the transactions that the stream has yet to bring, so a source that is behind
@@ -34,7 +36,7 @@ const (
 
 // verifier decides when the cut moves.
 type verifier struct {
-	watch *rowWatch // the running check owns it
+	watch *catalog.Watch // the running check owns it
 	// reviewed is the newest snapshot in which the catalogs are known to be as they have been reviewed.
 	reviewed pgsql.Snapshot
 	outdated bool    // the rows have changed since, so there are no checks until the tables have been observed
@@ -49,8 +51,9 @@ type verifier struct {
 	since           time.Time // when that was first checked
 	reported        bool      // the source has said that it waits for it
 
-	altering []int // see rowState
+	altering []int // see catalog.State
 	backlog  backlog
+	oids     []uint32 // buffer
 
 	needsPolls atomic.Bool // some table cannot be followed or is insert-only; for the goroutine that polls
 }
@@ -66,32 +69,31 @@ type backlog struct {
 }
 
 type checkResult struct {
-	rowState
+	catalog.State
 	sample *sample // that is older than the snapshot, or nil
 }
 
 // observeAll observes all tables, and watches their rows from before that moment on. So a change in between makes the
 // next check fail. The caller reviews the observation, and then calls trustObservation.
-func (r *run) observeAll() (seen observation, state rowState, err error) {
+func (r *run) observeAll() (seen catalog.Observation, state catalog.State, err error) {
 	oids := make([]uint32, len(r.tables))
 	for i, t := range r.tables {
 		oids[i] = t.seen.OID
-		if t.seen.serial == 0 {
+		if t.seen.Serial == 0 {
 			oids[i] = t.detail.Shape.OID
 		}
 	}
-	r.verifier.watch.vacated = r.vacatedNames()
-	if state, err = r.verifier.watch.begin(r.ctx, oids, r.catalog); err != nil {
+	if state, err = r.verifier.watch.Begin(r.ctx, oids, r.vacatedNames(), r.publications); err != nil {
 		return seen, state, err
 	}
-	if seen, err = r.catalog.observe(r.ctx, r.tables); err == nil && len(seen.tables) > 0 {
-		state.snapshot = seen.tables[0].snapshot
+	if seen, err = r.catalog.ObserveAll(r.ctx); err == nil && len(seen.Tables) > 0 {
+		state.Snapshot = seen.Tables[0].Snapshot
 	}
 	return seen, state, err
 }
 
 // trustObservation gives up the cuts that were waiting, because the review may have raised a suspicion about them.
-func (r *run) trustObservation(state rowState) {
+func (r *run) trustObservation(state catalog.State) {
 	v := &r.verifier
 	v.outdated, v.noted, v.proposed = false, false, false
 	r.trust(checkResult{state, v.sample})
@@ -100,9 +102,9 @@ func (r *run) trustObservation(state rowState) {
 // trust takes note of a snapshot in which the catalogs are as they have been reviewed.
 func (r *run) trust(result checkResult) {
 	v := &r.verifier
-	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.snapshot.Sees) }
-	v.reviewed, v.awaited, r.position.Unverified = result.snapshot, unseen(v.awaited), unseen(r.position.Unverified)
-	v.altering = result.altering
+	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.Snapshot.Sees) }
+	v.reviewed, v.awaited, r.position.Unverified = result.Snapshot, unseen(v.awaited), unseen(r.position.Unverified)
+	v.altering = result.Altering
 	r.withholdTables()
 	if r.sample == nil {
 		r.sample = result.sample
@@ -157,7 +159,7 @@ func (r *run) noteCommit() {
 func (r *run) noteSample(s sample) error {
 	v := &r.verifier
 	v.sample = &s
-	needsPolls := func(t *table) bool { return t.seen.problem != "" || t.seen.InsertOnly }
+	needsPolls := func(t *table) bool { return t.seen.Problem != "" || t.seen.InsertOnly }
 	v.needsPolls.Store(slices.ContainsFunc(r.tables, needsPolls))
 	if v.outdated {
 		return r.save()
@@ -240,7 +242,7 @@ func (r *run) scheduleCheck() <-chan time.Time {
 	v.checking = true
 	watch, results, sample := v.watch, v.results, v.sample
 	r.background(func() error {
-		state, err := watch.check(r.ctx)
+		state, err := watch.Check(r.ctx)
 		if err == nil {
 			results <- checkResult{state, sample} // it has room for one
 		}
@@ -255,9 +257,11 @@ func (v *verifier) isBehind(p position) bool { return v.checking && len(p.Unveri
 func (r *run) finishCheck(result checkResult) error {
 	v := &r.verifier
 	v.checking = false
-	isWatched := func(oid uint32, t *table) bool { return oid == t.seen.OID }
-	v.outdated = result.changed || !slices.EqualFunc(v.watch.tables, r.tables, isWatched) ||
-		v.watch.vacated != r.vacatedNames()
+	v.oids = v.oids[:0]
+	for _, t := range r.tables {
+		v.oids = append(v.oids, t.seen.OID)
+	}
+	v.outdated = result.Changed || !v.watch.Covers(v.oids, r.vacatedNames())
 	if v.outdated {
 		return r.save()
 	}
@@ -290,7 +294,7 @@ const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORD
 // poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
 // the statistics of an insert-only table. Now and then it observes the tables in any case, which repeats the repairs of
 // the publication that have been refused.
-func (r *run) poll(observations chan<- observation) error {
+func (r *run) poll(observations chan<- catalog.Observation) error {
 	roles, polls := "", 0
 	return r.every(r.config.Poll, func() error {
 		rows, err := r.control.Query(r.ctx, rolesSQL)
@@ -301,7 +305,7 @@ func (r *run) poll(observations chan<- observation) error {
 			return nil
 		}
 		roles, polls = rows[0][0], 0
-		seen, err := r.catalog.observe(r.ctx, r.tables)
+		seen, err := r.catalog.ObserveAll(r.ctx)
 		if err == nil {
 			send(r.ctx, observations, seen)
 		}

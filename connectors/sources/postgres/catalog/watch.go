@@ -1,4 +1,4 @@
-package postgres
+package catalog
 
 import (
 	"context"
@@ -13,13 +13,14 @@ import (
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 )
 
-// rowWatch tells quickly whether the rows of the catalogs that define some tables are still the same. Every change of
+// Watch tells quickly whether the rows of the catalogs that define some tables are still the same. Every change of
 // a definition deletes a row, inserts one, or replaces one by a version with another xmin. Its statements lock none of
 // the tables, and it has a connection of its own, because others wait for such locks. If the database has none to
 // spare, it shares the control connection of its run, and a check may have to wait. It has one user at a time.
-type rowWatch struct {
+type Watch struct {
 	shared  *pgsession.Control // of the run
 	release func()             // see Dialer.AddSpare; nil if the watch has never had its own connection
 
@@ -28,59 +29,60 @@ type rowWatch struct {
 	prepared bool // control has digestStatement
 
 	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
-	vacated string   // see run.vacatedNames
+	vacated string   // the argument of Begin
 	digest  string   // of the rows when the watch began
 	// dependents has the positions in tables of those that depend on a type, a publication or a member of it, by its OID.
 	dependents map[uint32][]int
 }
 
-// rowState is the state of the watched rows in a snapshot.
-type rowState struct {
-	snapshot pgsql.Snapshot
-	changed  bool
-	// altering has the positions of the tables whose types or publication a transaction is altering that the snapshot
+// State is the state of the watched rows in a snapshot.
+type State struct {
+	Snapshot pgsql.Snapshot
+	Changed  bool
+	// Altering has the positions of the tables whose types or publication a transaction is altering that the snapshot
 	// does not see. Writers do not wait for it, and it may have committed already, in which case Postgres has decoded
 	// their changes with the new definitions.
-	altering []int
+	Altering []int
 }
 
-// watchSettings are those under which Postgres plans the statements of a rowWatch.
+// watchSettings are those under which Postgres plans the statements of a Watch.
 func watchSettings() map[string]string {
 	return map[string]string{
 		"enable_seqscan": "off", "enable_tidscan": "on", "enable_indexscan": "on", "max_parallel_workers_per_gather": "0",
 	}
 }
 
-func (k *Kind) openRowWatch(ctx context.Context, connection string, shared *pgsession.Control) (*rowWatch, error) {
-	w := &rowWatch{shared: shared, control: shared}
-	conn, err := k.dialer.Dial(ctx, connection, func(c *pgconn.Config) { maps.Copy(c.RuntimeParams, watchSettings()) })
+// OpenWatch returns a Watch, which the caller has to close. shared is the connection to fall back on.
+func OpenWatch(ctx context.Context, d *pgsession.Dialer, connection string, shared *pgsession.Control) (*Watch, error) {
+	w := &Watch{shared: shared, control: shared}
+	conn, err := d.Dial(ctx, connection, func(c *pgconn.Config) { maps.Copy(c.RuntimeParams, watchSettings()) })
 	if pgerror.SQLState(err) == pgerror.TooManyConnections {
 		return w, nil
 	} else if err != nil {
 		return nil, err
 	}
 	w.control = pgsession.NewControl(conn, shared.Timeout)
-	w.release = k.dialer.AddSpare(connection, w.useShared)
+	w.release = d.AddSpare(connection, w.useShared)
 	return w, nil
 }
 
 // useShared closes the watch's own connection. The watch goes on with the shared one.
-func (w *rowWatch) useShared() {
+func (w *Watch) useShared() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.control.Close()
 	w.control, w.prepared = w.shared, false
 }
 
-// close closes the watch's own connection, if it still has one.
-func (w *rowWatch) close() {
+// Close closes the watch's own connection, if it still has one.
+func (w *Watch) Close() {
 	if w.release != nil {
 		w.release()
 	}
 }
 
 // locateSQL finds the rows for the tables $1, the publications $2 and $3, and the vacated names $4. Its last column
-// has pairs for rowWatch.dependents, and the others are the arguments of rowSets.
+// has pairs for Watch.dependents, and the others are the arguments of rowSets.
 // The OIDs of users' types begin at 16384.
 const locateSQL = `
 WITH RECURSIVE below AS (
@@ -123,7 +125,7 @@ type rowSet struct {
 	sql      string // %s stands for an array
 	argument int    // the column of locateSQL with that array
 	// locked means that Postgres keeps the writers of a table waiting while one of its rows is changed, or that the change
-	// does not affect the stream. The other sets select what rowState.altering needs too.
+	// does not affect the stream. The other sets select what State.Altering needs too.
 	locked bool
 }
 
@@ -153,7 +155,7 @@ func rowSets(version int) []rowSet {
 	return sets
 }
 
-// digestSQL returns the snapshot, a digest of the versions of the rows, and the objects for rowState.altering. Its
+// digestSQL returns the snapshot, a digest of the versions of the rows, and the objects for State.Altering. Its
 // arguments are the unions of the locked sets and of the others. The digest includes the files of the catalogs whose
 // rows are fetched by their places, because VACUUM FULL moves those.
 //
@@ -174,8 +176,11 @@ FROM (SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (%s) r) lock
 
 const digestStatement = "row_versions" // the name under which digestSQL is prepared
 
-// begin watches the rows that some tables have now, and those of any table with one of the names in w.vacated.
-func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (state rowState, err error) {
+// Begin watches the rows that some tables have now, and those of any table with one of the names in vacated,
+// which is a JSON array.
+func (w *Watch) Begin(
+	ctx context.Context, tables []uint32, vacated string, p *publications.Set,
+) (state State, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	start := "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL"
@@ -186,8 +191,7 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 		if err := conn.Exec(ctx, start).Close(); err != nil {
 			return err
 		}
-		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), c.publications.Name(),
-			c.publications.Inserts().Name, w.vacated)
+		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), p.Name(), p.Inserts().Name, vacated)
 		if err != nil {
 			return err
 		}
@@ -195,7 +199,7 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 		if _, err := conn.Prepare(ctx, digestStatement, w.statement(arrays), nil); err != nil {
 			return err
 		}
-		w.prepared, w.tables, w.dependents = true, tables, parseDependents(pairs, tables)
+		w.prepared, w.tables, w.vacated, w.dependents = true, tables, vacated, parseDependents(pairs, tables)
 		if state, w.digest, err = w.read(ctx, conn); err != nil {
 			return err
 		}
@@ -207,9 +211,14 @@ func (w *rowWatch) begin(ctx context.Context, tables []uint32, c *catalog) (stat
 	return state, nil
 }
 
+// Covers reports whether the last call of Begin had these arguments.
+func (w *Watch) Covers(tables []uint32, vacated string) bool {
+	return slices.Equal(w.tables, tables) && w.vacated == vacated
+}
+
 // statement returns digestSQL with constant arrays, so that Postgres parses and plans them only once. It leaves out the
 // sets whose arrays are empty, because each scan takes time to start.
-func (w *rowWatch) statement(arrays []string) string {
+func (w *Watch) statement(arrays []string) string {
 	var locked, unlocked []string
 	for i, set := range rowSets(w.control.Version) {
 		sql := fmt.Sprintf(set.sql, pgsql.QuoteText(arrays[set.argument]))
@@ -234,12 +243,12 @@ func parseDependents(pairs string, tables []uint32) map[uint32][]int {
 	return dependents
 }
 
-// check takes one round trip.
-func (w *rowWatch) check(ctx context.Context) (state rowState, err error) {
+// Check takes one round trip.
+func (w *Watch) Check(ctx context.Context) (state State, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.prepared { // the caller begins the watch again
-		return rowState{changed: true}, nil
+		return State{Changed: true}, nil
 	}
 	var digest string
 	err = w.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
@@ -249,19 +258,19 @@ func (w *rowWatch) check(ctx context.Context) (state rowState, err error) {
 	if err != nil {
 		return state, fmt.Errorf("check the definitions of the tables: %w", err)
 	}
-	state.changed = digest != w.digest
+	state.Changed = digest != w.digest
 	return state, nil
 }
 
-func (w *rowWatch) read(ctx context.Context, conn *pgconn.PgConn) (state rowState, digest string, err error) {
+func (w *Watch) read(ctx context.Context, conn *pgconn.PgConn) (state State, digest string, err error) {
 	result := conn.ExecPrepared(ctx, digestStatement, nil, nil, nil).Read()
 	if result.Err != nil {
 		return state, "", result.Err
 	}
 	row := result.Rows[0]
-	state.snapshot = pgsql.ParseSnapshot(string(row[0]))
+	state.Snapshot = pgsql.ParseSnapshot(string(row[0]))
 	for _, object := range slices.Compact(strings.Fields(string(row[2]))) {
-		state.altering = append(state.altering, w.dependents[uint32(pgsql.ParseInt(object))]...)
+		state.Altering = append(state.Altering, w.dependents[uint32(pgsql.ParseInt(object))]...)
 	}
 	return state, string(row[1]), nil
 }

@@ -1,0 +1,39 @@
+package catalog
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5/pgconn"
+
+	"leat/connectors/sources/cdc"
+	"leat/connectors/sources/postgres/introspect"
+)
+
+// locate returns the tables that have to be observed, and the names to describe them by. If one of the given tables has
+// been renamed or replaced, it returns all tables, because they may have exchanged their names.
+func (ob *Observer) locate(ctx context.Context, conn *pgconn.PgConn, tables []*table) ([]*table, []string, error) {
+	traces, names := make([]cdc.Trace, len(tables)), make([]string, len(tables))
+	for i, t := range tables {
+		traces[i] = t.trace
+	}
+	places, err := introspect.Locate(ctx, conn, traces)
+	if err != nil {
+		return nil, nil, err
+	}
+	for i, t := range tables {
+		now := cdc.Trace{Name: t.name, ID: places[i].ID}
+		switch names[i] = places[i].Name; {
+		case names[i] == "" && places[i].Moved == "": // it has been dropped, and may be restored under its last name
+			names[i], now.Renamed = t.name, traces[i].Renamed
+		case names[i] == "": // it has taken the name of another table of the source
+			names[i] = t.name
+		case names[i] != t.name:
+			now.Renamed = names[i]
+		}
+		if now != traces[i] && len(tables) < len(ob.tables) {
+			return ob.locate(ctx, conn, ob.tables)
+		}
+		t.trace = now
+	}
+	return tables, names, nil
+}
