@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/log"
 	"leat/queries/source/store"
@@ -36,11 +37,11 @@ type tableCopy struct {
 	table *table
 	shape shape
 	from  string // the table in a FROM clause
-	order keyOrder
+	order chunks.KeyOrder
 
 	keyless keylessCopy // unused if the table has a key
 
-	pieces chan *piece        // from the goroutine that reads; nil if there is none
+	pieces chan *chunks.Piece // from the goroutine that reads; nil if there is none
 	cancel context.CancelFunc // ends that goroutine
 
 	// snapshot is not newer than that of any chunk that is yet to come. changed has the keys that the stream has changed
@@ -120,7 +121,7 @@ func (r *run) newCopy(t *table) error {
 		c.from = "ONLY " + c.from
 	}
 	var err error
-	if c.order, err = loadKeyOrder(r.ctx, r.control, c.shape); err != nil {
+	if c.order, err = chunks.LoadKeyOrder(r.ctx, r.control, c.shape.OID, c.shape.Columns, c.shape.Key); err != nil {
 		return err
 	}
 	r.copy = c
@@ -160,16 +161,20 @@ func (r *run) startReader() {
 	r.rewindKeyless()
 	c := r.copy
 	ctx, cancel := context.WithCancel(r.ctx)
-	c.pieces, c.cancel, c.changed = make(chan *piece, 1), cancel, map[string]uint32{}
-	reader := &chunkReader{
-		run: r, name: c.table.Name, shape: c.shape, from: c.from, order: c.order, pieces: c.pieces,
-		after: c.table.detail.After, filter: c.table.seen.Filter,
+	c.pieces, c.cancel, c.changed = make(chan *chunks.Piece, 1), cancel, map[string]uint32{}
+	config := chunks.Config{
+		Dialer: r.kind.dialer, Connection: r.Connection, Control: r.control, RunCtx: r.ctx, Slot: r.slot,
+		ChunkBytes: r.config.ChunkBytes, MaxRecordBytes: r.MaxRecordBytes, Report: r.Report, Go: r.background,
 	}
-	reader.awaitsAll = r.lacksInserts(c.table)
-	if c.table.state == store.Copying {
-		reader.layout, reader.within = c.table.layout, anyOf(c.table.detail.Parts.Copying)
+	t, pieces := c.table, c.pieces
+	what := chunks.Table{
+		Name: t.Name, OID: c.shape.OID, Columns: c.shape.Columns, From: c.from, Order: c.order, After: t.detail.After,
+		Filter: t.seen.Filter, AwaitsAll: r.lacksInserts(t),
 	}
-	r.background(func() error { return reader.read(ctx) })
+	if t.state == store.Copying {
+		what.Layout, what.Within = t.layout, anyOf(t.detail.Parts.Copying)
+	}
+	r.background(func() error { return chunks.Read(ctx, config, what, pieces) })
 }
 
 // noteChange keeps the chunk that is being read from overwriting a change that it does not see.
@@ -210,10 +215,10 @@ func copyHeaders() log.Headers {
 }
 
 // storePiece stores what the reader has sent.
-func (r *run) storePiece(p *piece) error {
+func (r *run) storePiece(p *chunks.Piece) error {
 	c, t := r.copy, r.copy.table
 	switch {
-	case p.problem != "":
+	case p.Problem != "":
 		from := c.from
 		if err := r.inspect(t); err != nil {
 			return err
@@ -224,7 +229,7 @@ func (r *run) storePiece(p *piece) error {
 		if r.copy == c && t.isPartlyCopied() {
 			r.copyAgain(t, partitionsChanged)
 		} else if r.copy == c { // the catalogs do not explain it
-			r.stop(t, p.problem)
+			r.stop(t, p.Problem)
 		}
 		return r.save()
 	case t.state == store.Waiting: // the reader has only waited for the writers of the table
@@ -232,29 +237,27 @@ func (r *run) storePiece(p *piece) error {
 		return r.emitForCopy()
 	case c.shape.isKeyless():
 		return r.storeKeyless(p)
-	case p.first:
-		if err := r.noteCopiedPartitions(t, p.partitions); err != nil {
+	case p.First:
+		if err := r.noteCopiedPartitions(t, p.Partitions); err != nil {
 			return err
 		} else if r.copy != c {
 			return r.save()
 		}
-		c.snapshot, c.changedBytes, c.urgent = p.snapshot, 0, false
+		c.snapshot, c.changedBytes, c.urgent = p.Snapshot, 0, false
 		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.Sees(xid) })
 		for key := range c.changed {
 			c.changedBytes += len(key) + trackedOverhead
 		}
 	}
-	headers, from := copyHeaders(), 0
-	for _, end := range p.ends {
-		key := p.bytes[from:end.key]
+	headers := copyHeaders()
+	for key, row := range p.Records() {
 		if _, newer := c.changed[string(key)]; !newer {
-			t.writer.Put(headers, key, p.bytes[end.key:end.row])
+			t.writer.Put(headers, key, row)
 		}
-		from = end.row
 	}
-	t.detail.After, t.detail.Read = p.after, p.last
-	t.describe(func(d *store.Table) { d.Copied += int64(len(p.ends)) })
-	p.release()
+	t.detail.After, t.detail.Read = p.After, p.Last
+	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
+	p.Release()
 	if t.detail.Read {
 		r.dropChunk()
 		c.allAhead, c.needed = c.emitted+1, c.emitted+1

@@ -1,7 +1,5 @@
 package postgres
 
-import "leat/connectors/sources/postgres/pgsession"
-
 // Postgres refuses to update or delete the rows of a table without a replica identity if a publication has these
 // operations for it. So a source puts such tables into a second publication, which has only inserts and truncations.
 //
@@ -28,34 +26,6 @@ func (r *run) addInserts() error {
 	both.Inserts = r.publications.Inserts().OID
 	r.position.Origin, r.position.Changes = &both, r.transaction.changes
 	return r.reconnect()
-}
-
-// awaitAll waits for all transactions on the server that have written something so far.
-func (c *chunkReader) awaitAll() error {
-	const older = `(SELECT coalesce(pid, 0) FROM pg_locks
-		WHERE locktype = 'transactionid' AND granted AND age(transactionid) > age(xid($1::xid8)))`
-	r := c.run
-	rows, err := r.control.Query(r.ctx, "SELECT pg_current_xact_id()")
-	if err != nil {
-		return err
-	}
-	for attempt, now := 0, rows[0][0]; ; attempt++ {
-		ended, err := r.control.Query(r.ctx, "SELECT WHERE pg_snapshot_xmin(pg_current_snapshot()) > $1::xid8", now)
-		if err != nil || len(ended) > 0 {
-			return err
-		}
-		if attempt == pgsession.PatientAttempts {
-			defer r.Report("")
-		}
-		if attempt >= pgsession.PatientAttempts {
-			if err := r.control.ReportBlockers(r.ctx, r.Report, "to copy "+c.name, older, now); err != nil {
-				return err
-			}
-		}
-		if err := pgsession.Pause(c.ctx, attempt); err != nil {
-			return err
-		}
-	}
 }
 
 // reviewModifications copies an insert-only table again if rows have been updated or deleted since its copy began.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/jackc/pglogrepl"
 
+	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/pgsql"
 	"leat/log"
 	"leat/queries/source/store"
@@ -149,33 +150,33 @@ func (r *run) rewindKeyless() {
 }
 
 // storeKeyless is storePiece for a table without a key.
-func (r *run) storeKeyless(p *piece) error {
+func (r *run) storeKeyless(p *chunks.Piece) error {
 	c, t, k := r.copy, r.copy.table, &r.copy.keyless
 	switch {
-	case p.skipped != nil:
+	case p.Skipped != nil:
 		// The stream stands still until the reader has its snapshot, so that no further transactions are skipped.
-		p.skipped <- k.skipped
+		p.Skipped <- k.skipped
 		select {
 		case p = <-c.pieces:
 			return r.storePiece(p)
 		case <-r.ctx.Done():
 			return nil
 		}
-	case p.rewind:
+	case p.Rewind:
 		r.dropChunk()
 		return nil
-	case p.first:
-		*k = keylessCopy{snapshot: p.snapshot, removed: r.Writer.NewDigestList()}
+	case p.First:
+		*k = keylessCopy{snapshot: p.Snapshot, removed: r.Writer.NewDigestList()}
 	}
 	headers := copyHeaders()
-	for _, end := range p.ends {
-		if !r.addRow(t, headers, p.bytes[end.key:end.row]) {
+	for _, row := range p.Records() {
+		if !r.addRow(t, headers, row) {
 			return r.save()
 		}
 	}
-	t.detail.Read = p.last
-	t.describe(func(d *store.Table) { d.Copied += int64(len(p.ends)) })
-	p.release()
+	t.detail.Read = p.Last
+	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
+	p.Release()
 	if t.detail.Read {
 		r.dropChunk()
 	}

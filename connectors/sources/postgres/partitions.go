@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/queries/source/store"
 )
@@ -47,7 +48,8 @@ type comparison struct {
 func (r *run) beginComparison(t *table, g region) (*comparison, error) {
 	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
 	var row []byte
-	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", t.detail.Shape.columnList(), t.seen.Name,
+	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", chunks.ColumnList(t.detail.Shape.Columns),
+		t.seen.Name,
 		anyOf(g.bounds), comparedRows+1), func(texts [][]byte) {
 		keyTexts, _ := l.KeyTexts(nil, texts)
 		if len(keyTexts) < l.KeyColumns() {

@@ -10,6 +10,7 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/catalog"
+	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
@@ -249,7 +250,7 @@ func (r *run) follow() (err error) {
 		if err := r.scheduleCopy(); err != nil {
 			return err
 		}
-		var pieces <-chan *piece
+		var pieces <-chan *chunks.Piece
 		var overdue <-chan time.Time
 		received := r.stream.Batches()
 		if c := r.copy; c != nil {

@@ -69,7 +69,7 @@ func (r *run) readUnchanged(t *table) (found bool, err error) {
 		columns[i] = pgsql.QuoteName(c.shape.Columns[column].Name)
 	}
 	sql := fmt.Sprintf("SELECT pg_current_snapshot(), r.* FROM (SELECT) one LEFT JOIN (SELECT true, %s FROM %s WHERE %s) "+
-		"r ON true", strings.Join(columns, ", "), c.from, c.order.equal(s.keyTexts))
+		"r ON true", strings.Join(columns, ", "), c.from, c.order.Equal(s.keyTexts))
 	for attempt := 0; ; attempt++ {
 		var result *pgconn.Result
 		err := r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {

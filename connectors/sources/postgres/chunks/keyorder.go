@@ -1,17 +1,18 @@
-package postgres
+package chunks
 
 import (
 	"context"
 	"fmt"
 	"strings"
 
+	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// keyOrder writes the conditions that find rows by their key. Only Postgres compares keys, so any type and collation
+// KeyOrder writes the conditions that find rows by their key. Only Postgres compares keys, so any type and collation
 // works.
-type keyOrder []keyColumn
+type KeyOrder []keyColumn
 
 type keyColumn struct {
 	name string // quoted
@@ -35,10 +36,13 @@ SELECT coalesce((SELECT format_type(oid, -1) FROM types WHERE typbasetype = 0), 
 	ORDER BY i.indisreplident DESC, i.indisprimary DESC LIMIT 1
 ), 'pg_catalog')`
 
-func loadKeyOrder(ctx context.Context, c *pgsession.Control, s shape) (order keyOrder, err error) {
-	for _, i := range s.Key {
-		column := s.Columns[i]
-		rows, err := c.Query(ctx, keyColumnSQL, fmt.Sprint(s.OID), fmt.Sprint(column.Number), fmt.Sprint(column.TypeOID))
+// LoadKeyOrder returns the order of a table's key. key has the indexes of the key columns in columns.
+func LoadKeyOrder(
+	ctx context.Context, c *pgsession.Control, table uint32, columns []introspect.Column, key []int,
+) (order KeyOrder, err error) {
+	for _, i := range key {
+		column := columns[i]
+		rows, err := c.Query(ctx, keyColumnSQL, fmt.Sprint(table), fmt.Sprint(column.Number), fmt.Sprint(column.TypeOID))
 		if err != nil {
 			return nil, fmt.Errorf("read the type of the key: %w", err)
 		}
@@ -52,8 +56,8 @@ func (c keyColumn) compare(operator string, text []byte) string {
 		operator, pgsql.QuoteText(string(text)))
 }
 
-// equal returns the condition for the rows whose key begins with some values.
-func (o keyOrder) equal(texts [][]byte) string {
+// Equal returns the condition for the rows whose key begins with some values.
+func (o KeyOrder) Equal(texts [][]byte) string {
 	conditions := []string{"true"}
 	for i, text := range texts {
 		conditions = append(conditions, o[i].compare("=", text))
@@ -64,7 +68,7 @@ func (o keyOrder) equal(texts [][]byte) string {
 // selectAfter returns a query for the next rows after a key, or for the first ones if after is nil. Comparing it as
 // a row would need one operator for all columns, so there is a range of the index for each column instead: after (1, 5)
 // come the rows with a = 1 AND b > 5, and then those with a > 1. Without parallel workers, UNION ALL keeps their order.
-func (o keyOrder) selectAfter(columns, from string, after [][]byte, limit int) string {
+func (o KeyOrder) selectAfter(columns, from string, after [][]byte, limit int) string {
 	names := make([]string, len(o))
 	for i, c := range o {
 		names[i] = c.name
@@ -78,7 +82,7 @@ func (o keyOrder) selectAfter(columns, from string, after [][]byte, limit int) s
 	}
 	var ranges []string
 	for i := len(o) - 1; i >= 0; i-- {
-		ranges = append(ranges, where(o.equal(after[:i])+" AND "+o[i].compare(">", after[i])))
+		ranges = append(ranges, where(o.Equal(after[:i])+" AND "+o[i].compare(">", after[i])))
 	}
 	if len(ranges) == 1 {
 		return ranges[0]

@@ -1,4 +1,4 @@
-package postgres
+package chunks
 
 import (
 	"errors"
@@ -21,13 +21,13 @@ const blockBytes = 8192
 var errRewind = errors.New("the copy has to begin again")
 
 // readBlocks is readChunks for a table without a key. columns is the list for SELECT.
-func (c *chunkReader) readBlocks(conn *pgconn.PgConn, columns string) error {
+func (c *reader) readBlocks(conn *pgconn.PgConn, columns string) error {
 	err := c.takeSnapshot(conn)
 	if err == nil {
 		err = c.readRanges(conn, columns)
 	}
 	if errors.Is(err, errRewind) {
-		send(c.ctx, c.pieces, &piece{rewind: true})
+		c.send(&Piece{Rewind: true})
 		return nil
 	}
 	return err
@@ -35,9 +35,9 @@ func (c *chunkReader) readBlocks(conn *pgconn.PgConn, columns string) error {
 
 // takeSnapshot begins the transaction, and sends a piece with its snapshot. That has to see the transactions that the
 // stream has skipped, and Postgres streams a commit before it makes it visible.
-func (c *chunkReader) takeSnapshot(conn *pgconn.PgConn) error {
+func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 	answer := make(chan []uint32, 1)
-	send(c.ctx, c.pieces, &piece{skipped: answer})
+	c.send(&Piece{Skipped: answer})
 	var skipped []uint32
 	select {
 	case skipped = <-answer:
@@ -52,7 +52,7 @@ func (c *chunkReader) takeSnapshot(conn *pgconn.PgConn) error {
 		}
 		s := pgsql.ParseSnapshot(string(results[1].Rows[0][0]))
 		if !slices.ContainsFunc(skipped, func(xid uint32) bool { return !s.Sees(xid) }) {
-			c.piece = &piece{first: true, snapshot: s}
+			c.piece = &Piece{First: true, Snapshot: s}
 			return c.sendPiece()
 		}
 		if err := conn.Exec(c.ctx, "ROLLBACK").Close(); err != nil {
@@ -78,9 +78,9 @@ SELECT coalesce(bool_and(pg_relation_filenode(oid) IS NOT DISTINCT FROM relfilen
 FROM files`
 
 // readRanges sends all rows that the snapshot sees.
-func (c *chunkReader) readRanges(conn *pgconn.PgConn, columns string) error {
-	lock := "SELECT FROM " + c.from + " LIMIT 0; " + fmt.Sprintf(filesSQL, c.shape.OID) + "; " + c.definitionSQL()
-	chunkBytes := int64(c.run.config.ChunkBytes)
+func (c *reader) readRanges(conn *pgconn.PgConn, columns string) error {
+	lock := "SELECT FROM " + c.From + " LIMIT 0; " + fmt.Sprintf(filesSQL, c.OID) + "; " + c.definitionSQL()
+	chunkBytes := int64(c.ChunkBytes)
 	// The first chunk is small, because the rows may have long values, or the range may be in many partitions.
 	for from, blocks := int64(0), max(1, chunkBytes/blockBytes>>8); ; {
 		results, err := conn.Exec(c.ctx, lock).ReadAll()
@@ -103,11 +103,11 @@ func (c *chunkReader) readRanges(conn *pgconn.PgConn, columns string) error {
 		}
 		c.newPiece()
 		c.rows, c.bytes = 0, 0
-		sql := fmt.Sprintf("COPY (SELECT %s FROM %s WHERE %s) TO STDOUT; ROLLBACK TO chunk", columns, c.from, condition)
+		sql := fmt.Sprintf("COPY (SELECT %s FROM %s WHERE %s) TO STDOUT; ROLLBACK TO chunk", columns, c.From, condition)
 		if _, err := conn.CopyTo(c.ctx, c, sql); err != nil {
 			return err
 		}
-		c.piece.last = last
+		c.piece.Last = last
 		if err := c.sendPiece(); err != nil || last {
 			return err
 		}

@@ -1,0 +1,360 @@
+// Package chunks reads the rows of a table for its copy, on a connection of its own. It holds locks only briefly, and
+// gives way to the user's migrations. A table with a key is read in one short transaction for each chunk, so that the
+// copy does not keep Postgres from vacuuming.
+package chunks
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgproto3"
+
+	"leat/connectors/sources/postgres/introspect"
+	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
+	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/pgtext"
+)
+
+const (
+	// pieceBytes is the size from which the rows of a chunk are passed on. A change waits at most for one such piece.
+	pieceBytes = 256 << 10
+	// readBufferBytes is the size of the buffer for the socket.
+	readBufferBytes = 64 << 10
+)
+
+// Config has what all copies of a run share.
+type Config struct {
+	Dialer     *pgsession.Dialer
+	Connection string
+	Control    *pgsession.Control
+	// RunCtx is the context for Control. It outlasts a copy, because canceling a statement would close that connection.
+	RunCtx context.Context
+	Slot   string // the prefix of the source's logical messages
+
+	ChunkBytes     int // roughly the size of a chunk
+	MaxRecordBytes int // limit for the key and the row together
+
+	Report func(waiting string)    // see cdc.Run
+	Go     func(work func() error) // runs work in a goroutine; an error ends the run
+}
+
+// Table says which rows to read.
+type Table struct {
+	Name    string // for messages
+	OID     uint32
+	Columns []introspect.Column
+	From    string         // the table in a FROM clause
+	Within  string         // the condition for the rows of a partial copy, or ""
+	Order   KeyOrder       // empty if the table has no key
+	After   [][]byte       // the texts of the key after which to continue; nil to begin with the first row
+	Filter  uint32         // see introspect.Relation
+	Layout  *pgtext.Layout // nil if Read only has to wait for the writers of the table
+
+	AwaitsAll bool // Read also has to wait for the writers of all other tables
+}
+
+// reader is one call of Read. It advances Table.After with each row.
+type reader struct {
+	Config
+	Table
+	ctx    context.Context
+	pieces chan<- *Piece
+
+	piece       *Piece // being filled; nil between chunks
+	spare       chan *Piece
+	rows, bytes int // of the current chunk
+
+	texts, keyTexts [][]byte
+	unescaped       []byte
+}
+
+// rowError is the error for a row that stops its table.
+type rowError string
+
+func (e rowError) Error() string { return string(e) }
+
+// Read sends pieces until the table or ctx ends. It returns only errors that concern the whole run.
+func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) error {
+	c := &reader{Config: config, Table: t, ctx: ctx, pieces: pieces, spare: make(chan *Piece, 2)}
+	c.After = slices.Clone(c.After)
+	for i := range c.After {
+		c.After[i] = bytes.Clone(c.After[i])
+	}
+	// The transactions that are writing now may have written before the table was published. Or their changes may be
+	// stored already, because Postgres streams a commit before it makes it visible.
+	err := c.awaitLocks(writerModes)
+	if err == nil && c.AwaitsAll {
+		err = c.awaitAll()
+	}
+	if err == nil && c.Layout == nil {
+		c.send(&Piece{Last: true})
+	} else if err == nil {
+		err = c.readChunks()
+	}
+	switch row, isRow := errors.AsType[rowError](err); {
+	case err == nil || ctx.Err() != nil:
+	case isRow:
+		c.send(&Piece{Problem: string(row)})
+	case pgerror.IsRefusal(err):
+		c.send(&Piece{Problem: pgerror.Unreadable(err)})
+	default:
+		return fmt.Errorf("copy %s: %w", c.Name, err)
+	}
+	return nil
+}
+
+// readChunks reads the rest of the table. It gives way to a migration that has locked the table or waits for it, and
+// then continues with the next row.
+func (c *reader) readChunks() error {
+	for attempt := 0; ; attempt++ {
+		gaveWay, err := c.readOnConnection()
+		if err == nil || !gaveWay && pgerror.SQLState(err) != pgerror.LockNotAvailable {
+			return err
+		}
+		if len(c.Order) == 0 { // its snapshot has ended with the connection
+			c.send(&Piece{Rewind: true})
+			return nil
+		}
+		if c.piece != nil { // c.After includes its rows
+			if err := c.sendPiece(); err != nil {
+				return err
+			}
+			attempt = 0
+		}
+		if err := pgsession.Pause(c.ctx, pgsession.PatientAttempts/2+attempt); err != nil {
+			return err
+		}
+		if err := c.awaitLocks(exclusiveModes); err != nil {
+			return err
+		}
+	}
+}
+
+// readOnConnection reads chunks until the table ends or there is an error. gaveWay means that the source has ended the
+// connection for the sake of another transaction.
+func (c *reader) readOnConnection() (gaveWay bool, err error) {
+	conn, err := c.Dialer.Connect(c.ctx, c.Connection, func(config *pgconn.Config) {
+		// The rows have to come from the index, in one process.
+		config.RuntimeParams["enable_sort"], config.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
+		config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
+			return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBufferBytes), w)
+		}
+	})
+	if err != nil {
+		return false, err
+	}
+	defer pgsession.Disconnect(conn)
+	session, err := pgsession.Query(c.ctx, conn, pgsession.LimitLockWaitsSQL(pgsession.BriefLockWait))
+	if err != nil {
+		return false, err
+	}
+	stop := c.giveWay(session[0][0])
+	defer func() { gaveWay = stop() }()
+	if len(c.Order) == 0 {
+		return false, c.readBlocks(conn, ColumnList(c.Columns))
+	}
+	// The first chunk is meant for rows of 4 KiB, and each further one for rows like those before.
+	for limit := max(1, c.ChunkBytes>>12); ; limit = max(1, min(8*limit, c.ChunkBytes/(c.bytes/c.rows))) {
+		if err := c.readChunk(conn, limit); err != nil {
+			return false, err
+		}
+		c.piece.Last = c.rows < limit
+		if err := c.sendPiece(); err != nil || c.rows < limit {
+			return false, err
+		}
+	}
+}
+
+// leavesSQL follows another statement, and lists the partitions of a table that have rows of their own.
+const leavesSQL = `; SELECT relid::oid FROM pg_partition_tree(%d) WHERE isleaf AND level > 0`
+
+// readChunk sends all pieces of a chunk but the last.
+func (c *reader) readChunk(conn *pgconn.PgConn, limit int) error {
+	// The lock comes first, because a table that has been rewritten looks empty to an older snapshot. Unlike LOCK TABLE,
+	// a query needs no more than the right to read some columns.
+	results, err := conn.Exec(c.ctx, "BEGIN; SELECT FROM "+c.From+" LIMIT 0; SELECT pg_current_snapshot(); "+
+		c.definitionSQL()+fmt.Sprintf(leavesSQL, c.OID)).ReadAll()
+	if err != nil {
+		return err
+	}
+	filter, err := c.checkDefinition(results[3].Rows[0])
+	if err != nil {
+		return err
+	}
+	columns, from := ColumnList(c.Columns), c.From
+	if c.Filter != 0 {
+		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) filtered", columns, from, filter)
+	}
+	if c.Within != "" {
+		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) partial", columns, from, c.Within)
+	}
+	c.newPiece()
+	c.piece.First, c.piece.Snapshot, c.rows, c.bytes = true, pgsql.ParseSnapshot(string(results[2].Rows[0][0])), 0, 0
+	for _, row := range results[4].Rows {
+		c.piece.Partitions = append(c.piece.Partitions, uint32(pgsql.ParseInt(string(row[0]))))
+	}
+	_, err = conn.CopyTo(c.ctx, c, "COPY ("+c.Order.selectAfter(columns, from, c.After, limit)+") TO STDOUT; COMMIT")
+	return err
+}
+
+// ColumnList returns the names of columns as a list for SELECT.
+func ColumnList(columns []introspect.Column) string {
+	names := make([]string, len(columns))
+	for i, column := range columns {
+		names[i] = pgsql.QuoteName(column.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+// definitionSQL returns a query for what may have changed since the copy began: the OID of the table with its name,
+// whether the columns still have their names, and the row filter. The table has to be locked. Its functions read the
+// present catalogs, even in a transaction with an older snapshot.
+func (c *reader) definitionSQL() string {
+	var numbers, names []string
+	for _, column := range c.Columns {
+		numbers, names = append(numbers, fmt.Sprint(column.Number)), append(names, pgsql.QuoteText(column.Name))
+	}
+	filter := "'true'"
+	if c.Filter != 0 {
+		filter = fmt.Sprintf("(SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d)", c.Filter)
+	}
+	return fmt.Sprintf(`SELECT %s::regclass::oid, bool_and(name IS NOT DISTINCT FROM
+			(pg_identify_object_as_address('pg_class'::regclass, %d, number)).object_names[3]), %s
+		FROM unnest(ARRAY[%s], ARRAY[%s]) c(number, name)`, pgsql.QuoteText(strings.TrimPrefix(c.From, "ONLY ")), c.OID,
+		filter, strings.Join(numbers, ", "), strings.Join(names, ", "))
+}
+
+// checkDefinition takes the row of definitionSQL, and returns the condition for the rows that are published.
+func (c *reader) checkDefinition(row [][]byte) (filter string, err error) {
+	const during = " during its copy: let the migration finish"
+	switch {
+	case uint32(pgsql.ParseInt(string(row[0]))) != c.OID:
+		return "", rowError("the table has been replaced by another one with the same name" + during)
+	case string(row[1]) != "t": // a name may now be that of a column that is left out
+		return "", rowError("the columns of the table have changed" + during)
+	case row[2] == nil:
+		return "", rowError("the row filter of the table has changed" + during)
+	}
+	return "(" + string(row[2]) + ")", nil
+}
+
+// Write converts a row in the text format of COPY. Postgres sends each row in a message of its own.
+func (c *reader) Write(line []byte) (int, error) {
+	ok := c.split(line)
+	if ok {
+		c.keyTexts, ok = c.Layout.KeyTexts(c.keyTexts[:0], c.texts)
+	}
+	if !ok {
+		return 0, rowError("Postgres has sent a row without its key: check the definition of the table")
+	}
+	p := c.piece
+	from := len(p.bytes)
+	p.bytes = c.Layout.AppendKey(p.bytes, c.keyTexts)
+	keyEnd := len(p.bytes)
+	p.bytes = c.Layout.AppendRow(p.bytes, c.texts, nil)
+	size := len(p.bytes) - from
+	if size > c.MaxRecordBytes && len(c.keyTexts) > 0 { // see addRow for a row without a key
+		return 0, rowError(pgtext.TooLarge(p.bytes[from:keyEnd], size, c.MaxRecordBytes))
+	}
+	p.ends = append(p.ends, recordEnd{keyEnd, len(p.bytes)})
+	c.rows, c.bytes = c.rows+1, c.bytes+size
+	if c.After == nil {
+		c.After = make([][]byte, len(c.keyTexts))
+	}
+	for i, text := range c.keyTexts {
+		c.After[i] = append(c.After[i][:0], text...)
+	}
+	if len(p.bytes) >= pieceBytes {
+		if err := c.sendPiece(); err != nil {
+			return 0, err
+		}
+		c.newPiece()
+	}
+	return len(line), nil
+}
+
+// split sets c.texts to the values of a line, and reports whether there is one for each column.
+func (c *reader) split(line []byte) bool {
+	line = bytes.TrimSuffix(line, []byte("\n"))
+	escaped := bytes.IndexByte(line, '\\') >= 0
+	c.texts, c.unescaped = c.texts[:0], c.unescaped[:0]
+	for more := true; more; {
+		text := line
+		if end := bytes.IndexByte(line, '\t'); end >= 0 {
+			text, line = line[:end], line[end+1:]
+		} else {
+			more = false
+		}
+		if escaped && bytes.IndexByte(text, '\\') >= 0 {
+			text = c.unescape(text)
+		}
+		c.texts = append(c.texts, text)
+	}
+	return len(c.texts) == c.Layout.Columns()
+}
+
+// unescape returns the value of a field with backslashes, or nil for NULL.
+func (c *reader) unescape(field []byte) []byte {
+	if string(field) == `\N` {
+		return nil
+	}
+	from := len(c.unescaped)
+	for {
+		i := bytes.IndexByte(field, '\\')
+		if i < 0 || i == len(field)-1 {
+			c.unescaped = append(c.unescaped, field...)
+			return c.unescaped[from:]
+		}
+		b := field[i+1]
+		if control := strings.IndexByte("bfnrtv", b); control >= 0 {
+			b = "\b\f\n\r\t\v"[control]
+		}
+		c.unescaped, field = append(append(c.unescaped, field[:i]...), b), field[i+2:]
+	}
+}
+
+func (c *reader) newPiece() {
+	select {
+	case used := <-c.spare:
+		c.piece = &Piece{bytes: used.bytes[:0], ends: used.ends[:0], spare: c.spare}
+	default:
+		c.piece = &Piece{spare: c.spare}
+	}
+}
+
+// sendPiece gives c.piece away.
+func (c *reader) sendPiece() error {
+	p := c.piece
+	c.piece = nil
+	// A crash of Postgres must not undo a transaction that the chunk has seen, because the stream would not say so.
+	if p.First {
+		if err := c.Control.FlushWAL(c.RunCtx, c.Slot); err != nil {
+			return err
+		}
+	}
+	for _, text := range c.After {
+		p.After = append(p.After, append([]byte{}, text...))
+	}
+	if !c.send(p) {
+		return c.ctx.Err()
+	}
+	return nil
+}
+
+// send reports whether the piece has been sent before c.ctx ended.
+func (c *reader) send(p *Piece) bool {
+	select {
+	case c.pieces <- p:
+		return true
+	case <-c.ctx.Done():
+		return false
+	}
+}
