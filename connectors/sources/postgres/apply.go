@@ -76,7 +76,8 @@ func (r *run) apply(message []byte) error {
 	switch pglogrepl.MessageType(message[0]) {
 	case pglogrepl.MessageTypeBegin:
 		b, err := replication.ParseBegin(message)
-		r.transaction, r.scratch.operation = transaction{commit: commit{b.CommitLSN, b.TimeUs}, open: true, xid: b.Xid}, ""
+		r.transaction = transaction{commit: commit{b.CommitLSN, b.TimeUs}, open: true, xid: b.Xid}
+		r.resetHeaders()
 		return err
 	case pglogrepl.MessageTypeCommit:
 		end, err := replication.ParseCommit(message)
@@ -116,15 +117,14 @@ func (r *run) commit(end lsn) error {
 		return err
 	}
 	r.position.Partial, r.position.Changes = false, 0
-	r.committed, r.clockMs = end, max(r.clockMs, x.TimeUs/1000)
-	r.noteCommit()
+	r.noteCommit(end)
 	if err := r.advance(); err != nil {
 		return err
 	}
 	if r.verifier.noted && r.Writer.Unmarked() < markBytes {
 		return nil // the records are stored after the check, in one write with their cut
 	}
-	return r.Writer.Mark(r.position)
+	return r.mark()
 }
 
 // change applies one of the messages that position.Changes counts, unless an earlier run has stored it.
@@ -149,10 +149,10 @@ func (r *run) change(message []byte) (err error) {
 		err = r.changeRow(kind, message)
 	}
 	r.position.Changes = x.changes
-	if err != nil || r.Writer.Unmarked() < markBytes {
+	if err != nil {
 		return err
 	}
-	return r.Writer.Mark(r.position)
+	return r.markIfLarge()
 }
 
 // firstChange compares the transaction with the position, and moves the position into it.
@@ -181,9 +181,7 @@ func (r *run) rareChange(message []byte) error {
 	}
 	switch m := parsed.(type) {
 	case *pglogrepl.LogicalDecodingMessage:
-		if c := r.copy; c != nil && c.awaited != "" && m.Prefix == r.slot && string(m.Content) == c.awaited {
-			return r.messageArrived()
-		}
+		return r.messageArrived(m)
 	case *pglogrepl.TruncateMessage:
 		for _, oid := range m.RelationIDs {
 			if err := r.truncate(oid); err != nil {
@@ -207,8 +205,7 @@ func (r *run) truncate(oid uint32) error {
 		return nil
 	}
 	if t.state == store.Copying {
-		r.dropChunk()
-		r.rewindKeyless()
+		r.dropTruncated()
 	}
 	return t.writer.DeleteBefore(t.writer.Next(), r.headers(store.OpTruncate), r.position)
 }
@@ -307,6 +304,9 @@ func (r *run) put(t *table, operation string, key, row []byte) {
 		r.noteChange(key)
 	}
 }
+
+// resetHeaders is called at the beginning of each transaction.
+func (r *run) resetHeaders() { r.scratch.operation = "" }
 
 // headers returns the headers for a record of the current transaction. They are valid until the next call.
 func (r *run) headers(operation string) log.Headers {

@@ -119,12 +119,29 @@ type backfills struct {
 	changing []*table // in the order of their turns; it may also have tables that are done
 	// backfillAfter is the time until which the stream has priority. So it gets at least half of the time.
 	backfillAfter time.Time
+
+	values [][]byte // buffer
+	row    []byte   // buffer
+}
+
+// queueBackfill gives turns to a table that has a migration or a backfill.
+func (r *run) queueBackfill(t *table) {
+	if !slices.Contains(r.changing, t) {
+		r.changing = append(r.changing, t)
+	}
+}
+
+// endMigrations ends the migrations that the stream has passed.
+func (r *run) endMigrations() {
+	for _, t := range r.changing {
+		r.endMigration(t)
+	}
 }
 
 // backfillDue returns a channel that is ready if it is time for backfillNext, and otherwise nil.
 func (r *run) backfillDue() <-chan struct{} {
 	if len(r.changing) == 0 || !slices.ContainsFunc(r.changing, r.canBackfill) ||
-		len(r.stream.Batches()) > 0 && time.Now().Before(r.backfillAfter) {
+		r.hasInput() && time.Now().Before(r.backfillAfter) {
 		return nil
 	}
 	ready := make(chan struct{})
@@ -159,9 +176,9 @@ func (r *run) backfillNext() error {
 
 // backfillSome writes the next rows again, and ends the backfill after the last.
 func (r *run) backfillSome(t *table) (err error) {
-	f, s, headers := t.detail.Backfill, &r.scratch, copyHeaders()
+	f, headers := t.detail.Backfill, copyHeaders()
 	if len(f.Earlier) > 0 {
-		if err := r.Writer.Mark(r.position); err != nil {
+		if err := r.mark(); err != nil {
 			return err
 		}
 		nothing := make([][]byte, len(t.detail.Shape.Columns))
@@ -170,16 +187,16 @@ func (r *run) backfillSome(t *table) (err error) {
 			if t.state != store.Following {
 				return
 			}
-			if s.members, ok = t.splitRecord(s.members[:0], record.Offset, record.Value); !ok {
+			if r.values, ok = t.splitRecord(r.values[:0], record.Offset, record.Value); !ok {
 				r.copyAgain(t, columnsChanged)
 				return
 			}
-			s.row = t.layout.AppendRow(s.row[:0], nothing, s.members)
-			if size := len(record.Key) + len(s.row); size > r.MaxRecordBytes {
+			r.row = t.layout.AppendRow(r.row[:0], nothing, r.values)
+			if size := len(record.Key) + len(r.row); size > r.MaxRecordBytes {
 				r.stop(t, pgtext.TooLarge(record.Key, size, r.MaxRecordBytes))
 				return
 			}
-			t.writer.Put(headers, record.Key, s.row)
+			t.writer.Put(headers, record.Key, r.row)
 		})
 	}
 	if f.Earlier = slices.DeleteFunc(f.Earlier, func(g recordRange) bool { return g.End <= f.At }); len(f.Earlier) == 0 {

@@ -151,7 +151,7 @@ func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, vis
 	if !ok {
 		return false, err
 	}
-	if err := r.Writer.Mark(r.position); err != nil {
+	if err := r.mark(); err != nil {
 		return false, err
 	}
 	more := true
@@ -164,8 +164,8 @@ func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, vis
 			}
 		})
 		ok = ok && sure
-		if err == nil && r.Writer.Unmarked() >= markBytes {
-			err = r.Writer.Mark(r.position)
+		if err == nil {
+			err = r.markIfLarge()
 		}
 		return ok && more, err
 	})

@@ -6,7 +6,10 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/jackc/pglogrepl"
 
 	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/pgsql"
@@ -147,6 +150,37 @@ func (r *run) endCopy() {
 	r.epoch++
 }
 
+// copyOf returns the copy that is in progress if it is that of t, and otherwise nil.
+func (r *run) copyOf(t *table) *tableCopy {
+	if r.copy != nil && r.copy.table == t {
+		return r.copy
+	}
+	return nil
+}
+
+// endCopyOf ends the copy of t, if it is in progress.
+func (r *run) endCopyOf(t *table) {
+	if r.copyOf(t) != nil {
+		r.endCopy()
+	}
+}
+
+// followRename makes a copy of t that is in progress use the name that was observed last.
+func (r *run) followRename(t *table) {
+	if c := r.copyOf(t); c != nil {
+		if name := strings.TrimPrefix(c.from, "ONLY "); name != t.seen.Name {
+			r.dropChunk()
+			c.from = strings.TrimSuffix(c.from, name) + t.seen.Name
+		}
+	}
+}
+
+// dropTruncated discards what the copy has read of its table, which has just been truncated.
+func (r *run) dropTruncated() {
+	r.dropChunk()
+	r.rewindKeyless()
+}
+
 // dropChunk discards the rows that have been read but not stored. The next reader sees all changes that are stored now.
 func (r *run) dropChunk() {
 	c := r.copy
@@ -282,8 +316,12 @@ func (r *run) emitForCopy() error {
 	return r.save()
 }
 
-// messageArrived begins or ends the copy. The commit of the message's transaction stores that.
-func (r *run) messageArrived() error {
+// messageArrived begins or ends the copy if it is waiting for the logical message m. The commit of the message's
+// transaction stores that.
+func (r *run) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
+	if c := r.copy; c == nil || c.awaited == "" || m.Prefix != r.slot || string(m.Content) != c.awaited {
+		return nil
+	}
 	c, t := r.copy, r.copy.table
 	c.awaited, c.arrived = "", c.emitted
 	if t.state == store.Waiting && r.lacksInserts(t) {

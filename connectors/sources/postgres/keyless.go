@@ -58,7 +58,7 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 		return nil
 	}
 	if t.state == store.Copying {
-		if skip, err := r.skipForCopy(&r.copy.keyless); skip || err != nil {
+		if skip, err := r.skipForCopy(); skip || err != nil {
 			return err
 		}
 	}
@@ -91,8 +91,8 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 }
 
 // skipForCopy reports whether the rows of a copy include the current transaction.
-func (r *run) skipForCopy(k *keylessCopy) (skip bool, err error) {
-	xid := r.transaction.xid
+func (r *run) skipForCopy() (skip bool, err error) {
+	k, xid := &r.copy.keyless, r.transaction.xid
 	if k.snapshot.Valid() {
 		return k.snapshot.Sees(xid), nil
 	}
@@ -193,8 +193,8 @@ func (r *run) finishKeyless() (ok bool, err error) {
 	headers := copyHeaders()
 	ok, err = removed.Each(func(d store.Digest) (bool, error) {
 		found, err := t.writer.Remove(headers, d, r.position)
-		if err == nil && r.Writer.Unmarked() >= markBytes {
-			err = r.Writer.Mark(r.position)
+		if err == nil {
+			err = r.markIfLarge()
 		}
 		return found, err
 	})

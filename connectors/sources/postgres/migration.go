@@ -58,8 +58,8 @@ func (r *run) trackColumns(t *table) error {
 	case err != nil:
 	case !ok:
 		r.copyAgain(t, columnsChanged)
-	case (t.migration != nil || t.detail.Backfill != nil) && !slices.Contains(r.changing, t):
-		r.changing = append(r.changing, t)
+	case t.isChangingColumns():
+		r.queueBackfill(t)
 	}
 	return err
 }

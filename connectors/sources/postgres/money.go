@@ -28,8 +28,8 @@ func (r *run) watchCurrency(observations chan<- catalog.Observation) error {
 // reviewMoney copies a table again if its amounts are being stored with other decimal places than it was observed with.
 func (r *run) reviewMoney(t *table) {
 	stored := t.detail.Shape.Columns
-	if t.state == store.Waiting && r.copy != nil && r.copy.table == t {
-		stored = r.copy.shape.Columns
+	if c := r.copyOf(t); c != nil && t.state == store.Waiting {
+		stored = c.shape.Columns
 	} else if t.state == store.Waiting || t.state == store.Stopped {
 		return
 	}

@@ -53,17 +53,21 @@ func (r *run) reviewAttachments(t *table) {
 }
 
 // reviewPartitionOf notes whether a change comes from a table that is no partition any more, or was one only briefly.
-func (r *run) reviewPartitionOf(t *table, root *relation) {
+// part is the stream's description of root.partition, or nil.
+func (r *run) reviewPartitionOf(t *table, root, part *relation) {
 	_, belongs := t.seen.Versions.Files[root.partition]
 	if r.control.Version >= attachVersion || root.partition == 0 || belongs {
 		return
 	}
 	r.partitionCache.stale = true
 	// DETACH makes Postgres describe the table again. Its rows can then be outside of the bounds that it had.
-	if part := r.relations[root.partition]; part != nil && part.again && t.storesAll() {
+	if part != nil && part.again && t.storesAll() {
 		r.copyAgain(t, partitionsChanged)
 	}
 }
+
+// needsRenewal reports whether the run is going to reconnect.
+func (r *run) needsRenewal() bool { return r.partitionCache.stale }
 
 // awaitsRenewal reports whether the copy of a table has to wait for the next connection. A copy that an earlier run has
 // begun does not, because the changes of a table in the state Copying can only be applied together with r.copy.

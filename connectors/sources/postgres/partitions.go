@@ -71,7 +71,7 @@ func (r *run) finishComparison(t *table, c *comparison) (equal bool, err error) 
 	if t.state != store.Following {
 		return false, nil
 	}
-	if err := r.Writer.Mark(r.position); err != nil {
+	if err := r.mark(); err != nil {
 		return false, err
 	}
 	for key, sum := range c.rows {

@@ -59,7 +59,7 @@ func (r *run) match(rel *relation) (*table, error) {
 		return nil, nil
 	}
 	if t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
-		r.reviewPartitionOf(t, rel)
+		r.reviewPartitionOf(t, rel, r.relations[rel.partition])
 		return nil, nil
 	}
 	// The description does not show everything that can have happened, such as a rewrite with the same columns.
@@ -71,7 +71,7 @@ func (r *run) match(rel *relation) (*table, error) {
 			return nil, err
 		}
 	}
-	r.reviewPartitionOf(t, rel)
+	r.reviewPartitionOf(t, rel, r.relations[rel.partition])
 	if !r.hideOmitted(rel, t) {
 		return nil, nil
 	}

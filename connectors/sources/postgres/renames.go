@@ -1,8 +1,6 @@
 package postgres
 
 import (
-	"strings"
-
 	"leat/connectors/sources/cdc"
 	"leat/log/bus"
 	"leat/queries/source/store"
@@ -17,12 +15,7 @@ func (r *run) reviewName(t *table) {
 		}
 		t.describe(func(d *store.Table) { d.ID, d.Renamed = now.ID, now.Renamed })
 	}
-	if c := r.copy; c != nil && c.table == t {
-		if name := strings.TrimPrefix(c.from, "ONLY "); name != t.seen.Name {
-			r.dropChunk()
-			c.from = strings.TrimSuffix(c.from, name) + t.seen.Name
-		}
-	}
+	r.followRename(t)
 }
 
 // vacatedNames returns the names of the renamed tables, as a JSON array. Another table may take one at any time.

@@ -60,9 +60,9 @@ func (r *run) reviewTable(t *table) {
 	case t.state == store.Stopped:
 		r.copyAgain(t, "the table had stopped, and can be followed again")
 	case t.state == store.Waiting: // its copy will begin with the shape that was seen last
-		c := r.copy
-		if c != nil && c.table == t && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
-			r.endCopy()
+		c := r.copyOf(t)
+		if c != nil && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
+			r.endCopyOf(t)
 		}
 	default:
 		reason := t.detail.Shape.difference(now)

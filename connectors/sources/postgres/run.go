@@ -83,12 +83,28 @@ func (k *Kind) Run(ctx context.Context, given cdc.Run) error {
 	}
 }
 
-// reconnect stores the position, and returns errReconnect.
-func (r *run) reconnect() error {
-	if err := r.Writer.Mark(r.position); err != nil {
+// mark tells the Writer that the records so far belong to the position, so that it can store them.
+func (r *run) mark() error { return r.Writer.Mark(r.position) }
+
+// markIfLarge calls mark if the records since the last mark have reached markBytes.
+func (r *run) markIfLarge() error {
+	if r.Writer.Unmarked() < markBytes {
+		return nil
+	}
+	return r.mark()
+}
+
+// flush calls mark, and waits until the records and the position are stored.
+func (r *run) flush() error {
+	if err := r.mark(); err != nil {
 		return err
 	}
-	if err := r.Writer.Flush(); err != nil {
+	return r.Writer.Flush()
+}
+
+// reconnect stores the position, and returns errReconnect.
+func (r *run) reconnect() error {
+	if err := r.flush(); err != nil {
 		return err
 	}
 	return errReconnect
@@ -162,7 +178,7 @@ func (r *run) prepare() (err error) {
 	if p, ok := r.Writer.Stored().(position); ok { // see errReconnect
 		r.position = p
 	}
-	if err := r.loadTables(); err != nil {
+	if err := r.loadTables(r.Tables, r.Writer.Tables()); err != nil {
 		return err
 	}
 	r.publications = publications.New(r.control, r.Source, r.slot, r.Logger)
@@ -185,7 +201,7 @@ func (r *run) prepare() (err error) {
 	}
 	r.trustObservation(state)
 	r.expectBacklog(state.Snapshot)
-	if err := r.Writer.Mark(r.position); err != nil {
+	if err := r.mark(); err != nil {
 		return err
 	}
 	return r.startStream()
@@ -200,10 +216,7 @@ func (r *run) preparePublications() error {
 	}
 	if oid != known {
 		r.position.Publication = oid
-		if err := r.Writer.Mark(r.position); err != nil {
-			return err
-		}
-		if err := r.Writer.Flush(); err != nil {
+		if err := r.flush(); err != nil {
 			return err
 		}
 	}
@@ -311,7 +324,7 @@ func (r *run) save() error {
 	if err := r.advance(); err != nil {
 		return err
 	}
-	return r.Writer.Mark(r.position)
+	return r.mark()
 }
 
 // advance moves the position and the next cut to where the stream is, unless that is inside of a transaction.
@@ -379,9 +392,9 @@ func send[T any](ctx context.Context, to chan<- T, value T) bool {
 
 // loadTables reads the stored states of the tables, and takes up the user's requests for those that are not followed.
 // A table that is followed stays in the cut until it is its turn to be copied.
-func (r *run) loadTables() error {
-	for i, w := range r.Writer.Tables() {
-		t, err := loadTable(i, r.Tables[i], w)
+func (r *run) loadTables(specs []cdc.Table, writers []*store.TableWriter) error {
+	for i, w := range writers {
+		t, err := loadTable(i, specs[i], w)
 		if err != nil {
 			return err
 		}
@@ -392,3 +405,5 @@ func (r *run) loadTables() error {
 	}
 	return nil
 }
+
+func (r *run) hasInput() bool { return len(r.stream.Batches()) > 0 }

@@ -112,10 +112,7 @@ func (r *run) abandonSlot(reason string) error {
 		}
 	}
 	r.position = position{Publication: r.position.publication(r.slot), Switchover: r.position.Switchover}
-	if err := r.Writer.Mark(r.position); err != nil {
-		return err
-	}
-	return r.Writer.Flush()
+	return r.flush()
 }
 
 // startOver ends a run that has found a gap in its stream. The next run creates a new slot.

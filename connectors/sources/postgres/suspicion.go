@@ -24,6 +24,8 @@ func (r *run) suspect(t *table) {
 	r.suspects = append(r.suspects, t)
 }
 
+func (r *run) hasSuspects() bool { return len(r.suspects) > 0 }
+
 func (r *run) clearSuspicion(t *table) {
 	t.suspicion = nil
 	r.suspects = slices.DeleteFunc(r.suspects, func(other *table) bool { return other == t })
@@ -32,7 +34,7 @@ func (r *run) clearSuspicion(t *table) {
 // resolveSuspicions settles those that the stream has passed. It is called between two transactions. An error ends the
 // run and leaves the suspicion in place.
 func (r *run) resolveSuspicions() {
-	if len(r.suspects) == 0 || r.partitionCache.stale {
+	if len(r.suspects) == 0 || r.needsRenewal() {
 		return
 	}
 	var (

@@ -203,9 +203,7 @@ func (r *run) stop(t *table, reason string) {
 }
 
 func (r *run) leave(t *table, state store.State, reason string, needsRequest bool) {
-	if r.copy != nil && r.copy.table == t {
-		r.endCopy()
-	}
+	r.endCopyOf(t)
 	r.clearSuspicion(t)
 	t.state, t.migration = state, nil
 	t.detail = detail{

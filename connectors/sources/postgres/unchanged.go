@@ -31,7 +31,7 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 	// A record that a copy has read may be newer than this change. If the key stays, later changes correct the result.
 	// But they would not reach a new key, and the record may be of another row that has taken the old one.
 	case t.state == store.Copying && moved && r.copy.mayBeAhead(key):
-		ok, err = r.readUnchanged(t)
+		ok, err = r.readUnchanged(t, s)
 		return nil, ok, err
 	}
 	previous, err := t.writer.Previous(key)
@@ -43,7 +43,7 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 		if !moved && !t.detail.Read && !t.isPartlyCopied() && r.copy.snapshot.Sees(r.transaction.xid) {
 			return nil, false, nil
 		}
-		ok, err = r.readUnchanged(t)
+		ok, err = r.readUnchanged(t, s)
 		return nil, ok, err
 	}
 	if s.members, ok = t.splitRecord(s.members[:0], previous.Offset, previous.Row); !ok {
@@ -58,11 +58,11 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 	return s.members, true, nil
 }
 
-// readUnchanged reads the unchanged values of r.scratch.after from a table that is being copied. They may be newer than
+// readUnchanged reads the unchanged values of s.after from a table that is being copied. They may be newer than
 // the change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
 // deletes or moves it, and nothing has to be stored now.
-func (r *run) readUnchanged(t *table) (found bool, err error) {
-	s, c := &r.scratch, r.copy
+func (r *run) readUnchanged(t *table, s *scratch) (found bool, err error) {
+	c := r.copy
 	c.urgent = c.pieces != nil
 	columns := make([]string, len(s.after.Unchanged))
 	for i, column := range s.after.Unchanged {

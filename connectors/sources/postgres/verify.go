@@ -103,8 +103,8 @@ func (r *run) trustObservation(state catalog.State) {
 func (r *run) trust(result checkResult) {
 	v := &r.verifier
 	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.Snapshot.Sees) }
-	v.reviewed, v.awaited, r.position.Unverified = result.Snapshot, unseen(v.awaited), unseen(r.position.Unverified)
-	v.altering = result.Altering
+	v.reviewed, v.altering = result.Snapshot, result.Altering
+	v.awaited, r.position.Unverified = unseen(v.awaited), unseen(r.position.Unverified)
 	r.withholdTables()
 	if r.sample == nil {
 		r.sample = result.sample
@@ -140,8 +140,9 @@ func (r *run) endBacklog() {
 }
 
 // noteCommit keeps the current transaction out of the cut until it is verified.
-func (r *run) noteCommit() {
+func (r *run) noteCommit(end lsn) {
 	v, x := &r.verifier, &r.transaction
+	r.committed, r.clockMs = end, max(r.clockMs, x.TimeUs/1000)
 	if !v.reviewed.Sees(x.xid) {
 		r.position.Unverified = append(r.position.Unverified, x.xid)
 	}
@@ -173,7 +174,7 @@ func (r *run) noteSample(s sample) error {
 func (r *run) offerCut() error {
 	v := &r.verifier
 	r.noteCut()
-	if !v.outdated || len(r.suspects) > 0 {
+	if !v.outdated || r.hasSuspects() {
 		return nil
 	}
 	seen, state, err := r.observeAll()
@@ -193,11 +194,9 @@ func (r *run) noteCut() {
 		r.clockMs, r.sample = max(r.clockMs, r.sample.timeMs), nil
 		r.endBacklog()
 	}
-	for _, t := range r.changing { // a client that awaits this cut expects the new columns
-		r.endMigration(t)
-	}
+	r.endMigrations() // a client that awaits this cut expects the new columns
 	r.resolveSuspicions()
-	if b := &r.verifier.backlog; len(r.suspects) == 0 && (!b.snapshot.Valid() || b.entered) {
+	if b := &r.verifier.backlog; !r.hasSuspects() && (!b.snapshot.Valid() || b.entered) {
 		r.Writer.NoteCut(r.clockMs, uint64(r.committed))
 		r.verifier.noted = true
 		r.approveCut()
