@@ -3,10 +3,8 @@ package postgres
 import (
 	"crypto/sha256"
 	"fmt"
-	"slices"
 
 	"leat/connectors/sources/postgres/chunks"
-	"leat/connectors/sources/postgres/introspect"
 	"leat/queries/source/store"
 )
 
@@ -18,8 +16,6 @@ import (
 
 // comparedRows is the greatest number of rows that are compared with the topic.
 const comparedRows = 10_000
-
-const partitionsCopied = "a partition has been attached, detached, dropped or truncated, so only its rows are copied"
 
 // partitions is the part of detail for a partitioned table.
 type partitions struct {
@@ -85,65 +81,4 @@ func (r *run) finishComparison(t *table, c *comparison) (equal bool, err error) 
 		return equal
 	})
 	return ok && equal, err
-}
-
-// queueCopy takes a table out of the cut until some bounds have been copied. The caller describes the table.
-func (r *run) queueCopy(t *table, bounds []string) {
-	if len(bounds) == 0 {
-		return
-	}
-	r.Logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
-	p := &t.detail.Parts
-	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
-	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
-	r.epoch++
-	if t.state == store.Following {
-		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })
-	}
-}
-
-func (t *table) hasQueuedCopy() bool { return len(t.detail.Parts.Queued) > 0 }
-
-// isChangingColumns reports whether a partial copy has to wait, because it would leave other rows with old columns.
-func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
-
-// isPartlyCopied reports whether the copy that is in progress has only some partitions.
-func (t *table) isPartlyCopied() bool { return len(t.detail.Parts.Copying) > 0 }
-
-// beginQueuedCopy begins r.copy for a table in the state Following. A whole copy includes the partitions in the queue.
-func (r *run) beginQueuedCopy() {
-	t := r.copy.table
-	if !t.isRequested() && t.isChangingColumns() { // the last observation has shown that
-		r.endCopy()
-		return
-	}
-	p := &t.detail.Parts
-	queued, usable := p.Queued, p.checkNames(t.detail.Shape) && len(p.Queued) <= mostBounds
-	p.Queued = nil
-	switch {
-	case t.isRequested():
-		r.beginCopy(requested)
-	case !usable:
-		r.beginCopy(partitionsChanged)
-	default:
-		p.Copying = queued
-		r.beginCopy(partitionsCopied)
-		t.describe(func(d *store.Table) { d.Estimated = 0 })
-	}
-}
-
-// deleteOldKeys ends a copy by deleting the keys that it has not stored. ok is false if the table needs another copy.
-func (r *run) deleteOldKeys(t *table) (ok bool, err error) {
-	headers := copyHeaders()
-	if !t.isPartlyCopied() {
-		return true, t.writer.DeleteBefore(t.detail.Start, headers, r.position)
-	}
-	ok, err = r.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
-		t.writer.Put(headers, key, nil)
-		return true
-	})
-	if !ok && err == nil {
-		r.copyAgain(t, partitionsChanged)
-	}
-	return ok, err
 }

@@ -161,3 +161,20 @@ func (rel *relation) fits(s shape) bool {
 	}
 	return true
 }
+
+// noteFirstChange notes that the stream has described a partition of a table for a change.
+func (r *run) noteFirstChange(t *table, oid uint32) {
+	x, parts := &r.transaction, &t.detail.Parts
+	m, changed := parts.FirstChanges[oid]
+	switch _, known := t.detail.Shape.Versions.Files[oid]; {
+	case changed && m.Xid == x.xid:
+	case t.detail.Truncated == x.xid || !changed && !known:
+		m = firstChange{Xid: x.xid, Offset: t.writer.Next()}
+	default:
+		return
+	}
+	m.Again = x.descriptions[oid] > 1
+	parts.note(oid, m)
+	t.describe(nil)
+	r.reviewVersions(t)
+}

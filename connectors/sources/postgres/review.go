@@ -3,6 +3,7 @@ package postgres
 import (
 	"slices"
 
+	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/queries/source/store"
@@ -127,11 +128,65 @@ func (r *run) reviewVersions(t *table) {
 	}
 }
 
-// noteTruncate remembers that the current transaction has given new files to a table.
-func (r *run) noteTruncate(t *table) {
-	t.detail.Truncated = r.transaction.xid
-	for oid := range t.seen.Versions.Files {
-		delete(r.transaction.descriptions, oid)
+// reviewName stores where the last observation has found a table. A copy continues under the new name.
+func (r *run) reviewName(t *table) {
+	now, stored := t.seen.Trace, t.writer.Table()
+	if now != (cdc.Trace{Name: stored.Name, ID: stored.ID, Renamed: stored.Renamed}) {
+		if now.Renamed != "" && now.Renamed != stored.Renamed {
+			r.Logger.Info("a table has been renamed, and is still followed", "table", t.Name, "name", now.Renamed)
+		}
+		t.describe(func(d *store.Table) { d.ID, d.Renamed = now.ID, now.Renamed })
 	}
-	t.describe(nil)
+	r.followRename(t)
+}
+
+// currencyChanged is a reason for a copy.
+const currencyChanged = "the stored amounts of money have other decimal places than lc_monetary gives them"
+
+// reviewMoney copies a table again if its amounts are being stored with other decimal places than it was observed with.
+func (r *run) reviewMoney(t *table) {
+	stored := t.detail.Shape.Columns
+	if c := r.copyOf(t); c != nil && t.state == store.Waiting {
+		stored = c.shape.Columns
+	} else if t.state == store.Waiting || t.state == store.Stopped {
+		return
+	}
+	for _, now := range t.seen.Columns {
+		if now.Text.Money && slices.ContainsFunc(stored, func(was introspect.Column) bool {
+			return was.Number == now.Number && was.TypeOID == now.TypeOID && was.Text.MoneyShift != now.Text.MoneyShift
+		}) {
+			r.copyAgain(t, currencyChanged)
+			return
+		}
+	}
+}
+
+// reviewKeyless looks at what is particular to a table without a key in its last observation.
+func (r *run) reviewKeyless(t *table) {
+	switch o, s := &t.seen, &t.detail.Shape; {
+	case o.Problem != "" || len(o.Key) > 0:
+	case s.isKeyless() && s.InsertOnly != o.InsertOnly && (t.state == store.Following || t.state == store.Copying):
+		r.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
+	case o.InsertOnly && s.InsertOnly && t.state == store.Following:
+		r.reviewModifications(t)
+	}
+}
+
+// reviewModifications copies an insert-only table again if rows have been updated or deleted since its copy began.
+// It is not called during a copy, because frequent updates would keep that from ending.
+func (r *run) reviewModifications(t *table) {
+	switch was, now := &t.detail.Shape.Modifications, t.seen.Modifications; {
+	case now < *was: // the statistics have been reset, or a partition is gone
+		*was = now
+		t.describe(nil)
+	case now > *was:
+		r.copyAgain(t, t.modified())
+	}
+}
+
+// modified returns the reason for a copy of an insert-only table whose rows have changed.
+func (t *table) modified() string {
+	return `rows have been updated or deleted although the table is declared "insert_only". To follow such changes ` +
+		"without a copy, remove that declaration after its owner has set the replica identity FULL on it and on any " +
+		"partitions: ALTER TABLE " + t.seen.Name + " REPLICA IDENTITY FULL;"
 }

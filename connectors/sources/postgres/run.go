@@ -13,12 +13,9 @@ import (
 	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
-	"leat/connectors/sources/postgres/pgsql"
 	"leat/connectors/sources/postgres/publications"
 	"leat/connectors/sources/postgres/replication"
 	"leat/connectors/sources/postgres/slots"
-	"leat/internal/fault"
-	"leat/queries/source/store"
 )
 
 // run is one call of Kind.Run. Its goroutine uses the Writer and owns all fields that change. Other goroutines receive
@@ -64,15 +61,6 @@ type run struct {
 	backfills
 }
 
-// sample is a time of the database, and a position before which all transactions had been committed by then.
-type sample struct {
-	timeMs  int64
-	flushed lsn
-}
-
-// errReconnect ends a run that has stored a position from which it needs a new stream.
-var errReconnect = errors.New("the stream has to be started again")
-
 // Run implements cdc.Database.
 func (k *Kind) Run(ctx context.Context, given cdc.Run) error {
 	partitions := partitionSets{}
@@ -81,33 +69,6 @@ func (k *Kind) Run(ctx context.Context, given cdc.Run) error {
 			return err
 		}
 	}
-}
-
-// mark tells the Writer that the records so far belong to the position, so that it can store them.
-func (r *run) mark() error { return r.Writer.Mark(r.position) }
-
-// markIfLarge calls mark if the records since the last mark have reached markBytes.
-func (r *run) markIfLarge() error {
-	if r.Writer.Unmarked() < markBytes {
-		return nil
-	}
-	return r.mark()
-}
-
-// flush calls mark, and waits until the records and the position are stored.
-func (r *run) flush() error {
-	if err := r.mark(); err != nil {
-		return err
-	}
-	return r.Writer.Flush()
-}
-
-// reconnect stores the position, and returns errReconnect.
-func (r *run) reconnect() error {
-	if err := r.flush(); err != nil {
-		return err
-	}
-	return errReconnect
 }
 
 // run is Run on one set of connections.
@@ -154,20 +115,6 @@ func (r *run) explain(cause error) error {
 			"again: %s", cause, slots.DropSQL(r.slot)))
 	}
 	return cause
-}
-
-// background runs work in another goroutine. An error ends the run.
-func (r *run) background(work func() error) {
-	r.running.Go(func() {
-		defer func() {
-			if cause := recover(); fault.LogPanic(r.Logger, "source "+r.Name, cause) {
-				r.fail(fault.New(fault.Internal, "internal", "follow the database: %v", cause))
-			}
-		}()
-		if err := work(); err != nil {
-			r.fail(err)
-		}
-	})
 }
 
 // prepare brings the publication, the slot and the states of the tables up to date, and starts the stream.
@@ -302,108 +249,12 @@ func (r *run) follow() (err error) {
 	return err
 }
 
-// reach notes that the stream has had all transactions before a position.
-func (r *run) reach(at lsn) error {
-	r.reached = max(r.reached, at)
-	if !r.resuming {
-		return nil
-	}
-	if r.expectsLast && r.reached > r.position.Last.LSN {
-		return r.startOver(otherHistory)
-	}
-	if !r.expectsLast && r.reached >= r.position.LSN {
-		r.resuming = false
-		r.stream.EnableConfirming()
-	}
-	return nil
-}
-
-// save lets the Writer store the changes so far. It moves the cut if the tables are known to have a state that the
-// database had.
-func (r *run) save() error {
-	if err := r.advance(); err != nil {
-		return err
-	}
-	return r.mark()
-}
-
-// advance moves the position and the next cut to where the stream is, unless that is inside of a transaction.
-func (r *run) advance() error {
-	if r.transaction.open || r.resuming {
-		return nil
-	}
-	r.position.LSN = max(r.position.LSN, r.reached)
-	if err := r.offerCut(); err != nil {
-		return err
-	}
-	return r.renewStream()
-}
-
-func (r *run) hasPassedSample() bool { return r.sample != nil && r.reached >= r.sample.flushed }
-
-// sampleClock reads the time of the database once in each tick, so that the cut's clock and the slot also advance
-// while the tables do not change.
-func (r *run) sampleClock(samples chan<- sample) error {
-	const pageBytes = 8192
-	var last sample
-	return r.every(r.config.Tick, func() error {
-		rows, err := r.control.Query(r.ctx,
-			`SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_flush_lsn()`)
-		if err != nil {
-			return fmt.Errorf("read the time of the database: %w", err)
-		}
-		s := sample{timeMs: pgsql.ParseInt(rows[0][0]), flushed: pgsql.ParseLSN(rows[0][1])}
-		// Postgres flushes whole pages by itself. The stream cannot pass a record of which only a part is flushed.
-		if s.flushed == last.flushed && s.flushed%pageBytes == 0 {
-			if err := r.control.FlushWAL(r.ctx, r.slot); err != nil {
-				return err
-			}
-		}
-		last = s
-		send(r.ctx, samples, s)
-		return nil
-	})
-}
-
-func (r *run) every(interval time.Duration, work func() error) error {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ticker.C:
-			if err := work(); err != nil {
-				return err
-			}
-		case <-r.ctx.Done():
-			return nil
-		}
-	}
-}
-
-// send reports whether the value has been sent before ctx ended.
-func send[T any](ctx context.Context, to chan<- T, value T) bool {
-	select {
-	case to <- value:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
-// loadTables reads the stored states of the tables, and takes up the user's requests for those that are not followed.
-// A table that is followed stays in the cut until it is its turn to be copied.
-func (r *run) loadTables(specs []cdc.Table, writers []*store.TableWriter) error {
-	for i, w := range writers {
-		t, err := loadTable(i, specs[i], w)
-		if err != nil {
-			return err
-		}
-		r.tables = append(r.tables, t)
-		if t.isRequested() && t.state != store.Following {
-			r.copyAgain(t, requested)
-		}
-	}
-	return nil
-}
-
 func (r *run) hasInput() bool { return len(r.stream.Batches()) > 0 }
+
+// streamed returns the publications that the stream has to name at r.position.
+func (r *run) streamed() []string {
+	if r.position.Origin.Inserts == 0 {
+		return []string{r.publications.Name()}
+	}
+	return []string{r.publications.Name(), r.publications.Inserts().Name}
+}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
@@ -12,7 +11,6 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/log"
-	"leat/queries/source/store"
 )
 
 // A table or a partition gets a new file for one of these reasons:
@@ -31,47 +29,6 @@ type firstChange struct {
 	Offset log.Offset `json:"offset"` // of the topic, before that change
 	// Again means that the stream has described the partition twice in it, as it does after a TRUNCATE.
 	Again bool `json:"again,omitempty"`
-}
-
-// noteFirstChange notes that the stream has described a partition of a table for a change.
-func (r *run) noteFirstChange(t *table, oid uint32) {
-	x, parts := &r.transaction, &t.detail.Parts
-	m, changed := parts.FirstChanges[oid]
-	switch _, known := t.detail.Shape.Versions.Files[oid]; {
-	case changed && m.Xid == x.xid:
-	case t.detail.Truncated == x.xid || !changed && !known:
-		m = firstChange{Xid: x.xid, Offset: t.writer.Next()}
-	default:
-		return
-	}
-	m.Again = x.descriptions[oid] > 1
-	parts.note(oid, m)
-	t.describe(nil)
-	r.reviewVersions(t)
-}
-
-// noteCopiedPartitions notes the partitions whose rows a copy is about to store. One that has only just been attached
-// may be detached again before the next observation.
-func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
-	isNew := func(oid uint32) bool {
-		_, changed := t.detail.Parts.FirstChanges[oid]
-		return !changed && t.detail.Shape.Versions.Files[oid].Node == 0
-	}
-	if !slices.ContainsFunc(oids, isNew) {
-		return nil
-	}
-	if err := r.inspect(t); err != nil || t.state != store.Copying {
-		return err
-	}
-	for _, oid := range oids {
-		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
-			// The ID is that of a transaction that the observation has seen.
-			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.Horizon - 1), Offset: t.writer.Next()})
-		}
-	}
-	t.describe(nil)
-	r.reviewVersions(t)
-	return nil
 }
 
 func (p *partitions) note(oid uint32, m firstChange) {

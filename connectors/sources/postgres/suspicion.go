@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"leat/connectors/sources/postgres/catalog"
+	"leat/connectors/sources/postgres/introspect"
 	"leat/queries/source/store"
 )
 
@@ -111,4 +112,19 @@ func (t *table) adopt(o catalog.Observed) {
 	}
 	d.Shape.Versions, d.Horizon = &now, o.Horizon
 	t.keepIdentity(o)
+}
+
+// queueCopy takes a table out of the cut until some bounds have been copied. The caller describes the table.
+func (r *run) queueCopy(t *table, bounds []string) {
+	if len(bounds) == 0 {
+		return
+	}
+	r.Logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
+	p := &t.detail.Parts
+	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
+	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
+	r.epoch++
+	if t.state == store.Following {
+		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })
+	}
 }

@@ -10,7 +10,6 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgtext"
-	"leat/internal/howto"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/source/store"
@@ -179,36 +178,4 @@ func (t *table) describe(change func(*store.Table)) {
 		change(&d)
 	}
 	t.writer.Describe(d)
-}
-
-// reshape makes the further records of a table have another shape, and leaves the earlier ones to a copy. The caller
-// describes the table.
-func (r *run) reshape(t *table, s shape) {
-	t.migration, t.detail.Backfill = nil, nil
-	t.detail.Shape, t.layout = s, newLayout(s)
-	r.epoch++
-}
-
-// copyAgain takes a table out of the cut until a new copy has ended.
-func (r *run) copyAgain(t *table, reason string) {
-	r.Logger.Info("a table will be copied again", "table", t.Name, "reason", reason)
-	r.leave(t, store.Waiting, reason, false)
-}
-
-// stop takes a table out of the cut and ignores its changes, until the user requests a copy.
-func (r *run) stop(t *table, reason string) {
-	reason += "; then run " + howto.CopyTable.For(r.Name, t.Topic)
-	r.Logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
-	r.leave(t, store.Stopped, reason, true)
-}
-
-func (r *run) leave(t *table, state store.State, reason string, needsRequest bool) {
-	r.endCopyOf(t)
-	r.clearSuspicion(t)
-	t.state, t.migration = state, nil
-	t.detail = detail{
-		Shape: t.detail.Shape, Truncated: t.detail.Truncated, NeedsRequest: needsRequest, Enums: t.detail.Enums,
-	}
-	t.describe(func(d *store.Table) { d.Reason, d.Request = reason, t.Request })
-	r.epoch++
 }

@@ -8,6 +8,7 @@ import (
 
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/log/bus"
 	"leat/queries/source/store"
 )
 
@@ -286,28 +287,18 @@ func (r *run) reportInvisible(xid uint32) {
 		"Postgres is probably waiting for a synchronous standby", xid))
 }
 
-// rolesSQL lists the roles whose rights the user has.
-const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORDER BY oid)
-	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
+func (r *run) hasPassedSample() bool { return r.sample != nil && r.reached >= r.sample.flushed }
 
-// poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
-// the statistics of an insert-only table. Now and then it observes the tables in any case, which repeats the repairs of
-// the publication that have been refused.
-func (r *run) poll(observations chan<- catalog.Observation) error {
-	roles, polls := "", 0
-	return r.every(r.config.Poll, func() error {
-		rows, err := r.control.Query(r.ctx, rolesSQL)
-		if err != nil {
-			return fmt.Errorf("read the roles of the user: %w", err)
+// vacatedNames returns the names of the renamed tables, as a JSON array. Another table may take one at any time.
+func (r *run) vacatedNames() string {
+	var names []string
+	for _, t := range r.tables {
+		if t.seen.Trace.Renamed != "" {
+			names = append(names, t.Name)
 		}
-		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !r.verifier.needsPolls.Load() {
-			return nil
-		}
-		roles, polls = rows[0][0], 0
-		seen, err := r.catalog.ObserveAll(r.ctx)
-		if err == nil {
-			send(r.ctx, observations, seen)
-		}
-		return err
-	})
+	}
+	if len(names) == 0 { // the usual case, which is part of every check
+		return "[]"
+	}
+	return string(bus.EncodeDoc(names))
 }

@@ -1,0 +1,111 @@
+package postgres
+
+import (
+	"fmt"
+	"slices"
+
+	"leat/connectors/sources/postgres/chunks"
+	"leat/connectors/sources/postgres/pgsql"
+	"leat/queries/source/store"
+)
+
+// keylessCopy is the part of a tableCopy for a table without a key.
+type keylessCopy struct {
+	// snapshot is that of all chunks. Until it is valid, all changes are skipped, and skipped has their transactions.
+	snapshot pgsql.Snapshot
+	skipped  []uint32
+	removed  *store.DigestList
+}
+
+// skippedPerCheck is how many transactions are added to keylessCopy.skipped before the visible ones are dropped.
+const skippedPerCheck = 1 << 16
+
+// skipForCopy reports whether the rows of a copy include the current transaction.
+func (r *run) skipForCopy() (skip bool, err error) {
+	k, xid := &r.copy.keyless, r.transaction.xid
+	if k.snapshot.Valid() {
+		return k.snapshot.Sees(xid), nil
+	}
+	if n := len(k.skipped); n > 0 && k.skipped[n-1] == xid {
+		return true, nil
+	}
+	if k.skipped = append(k.skipped, xid); len(k.skipped)%skippedPerCheck == 0 {
+		now, err := r.control.CurrentSnapshot(r.ctx)
+		if err != nil {
+			return true, err
+		}
+		k.skipped = slices.DeleteFunc(k.skipped, now.Sees)
+	}
+	return true, nil
+}
+
+// rewindKeyless makes the current copy begin again with its first row, if its table has no key. The rows that it has
+// stored so far are deleted at its end, like those from before the copy.
+func (r *run) rewindKeyless() {
+	c, t := r.copy, r.copy.table
+	if t.state != store.Copying || !c.shape.isKeyless() {
+		return
+	}
+	r.dropChunk()
+	c.keyless, c.awaited = keylessCopy{}, ""
+	t.detail.Start, t.detail.Read = t.writer.Next(), false
+	t.describe(func(d *store.Table) { d.Copied = 0 })
+}
+
+// storeKeyless is storePiece for a table without a key.
+func (r *run) storeKeyless(p *chunks.Piece) error {
+	c, t, k := r.copy, r.copy.table, &r.copy.keyless
+	switch {
+	case p.Skipped != nil:
+		// The stream stands still until the reader has its snapshot, so that no further transactions are skipped.
+		p.Skipped <- k.skipped
+		select {
+		case p = <-c.pieces:
+			return r.storePiece(p)
+		case <-r.ctx.Done():
+			return nil
+		}
+	case p.Rewind:
+		r.dropChunk()
+		return nil
+	case p.First:
+		*k = keylessCopy{snapshot: p.Snapshot, removed: r.Writer.NewDigestList()}
+	}
+	headers := copyHeaders()
+	for _, row := range p.Records() {
+		if !r.addRow(t, headers, row) {
+			return r.save()
+		}
+	}
+	t.detail.Read = p.Last
+	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
+	p.Release()
+	if t.detail.Read {
+		r.dropChunk()
+	}
+	return r.save()
+}
+
+// finishKeyless removes the rows that the stream has removed during the current copy, after the rows from before the
+// copy have been deleted. It reports whether the copy can end.
+func (r *run) finishKeyless() (ok bool, err error) {
+	t, removed := r.copy.table, r.copy.keyless.removed
+	if removed == nil {
+		return true, nil
+	}
+	headers := copyHeaders()
+	ok, err = removed.Each(func(d store.Digest) (bool, error) {
+		found, err := t.writer.Remove(headers, d, r.position)
+		if err == nil {
+			err = r.markIfLarge()
+		}
+		return found, err
+	})
+	if err != nil {
+		return false, fmt.Errorf("delete the rows that %s has lost during its copy: %w", t.Name, err)
+	}
+	if !ok {
+		r.copyAgain(t, oldRowUnknown)
+	}
+	return ok, nil
+}

@@ -1,0 +1,79 @@
+package postgres
+
+import (
+	"slices"
+
+	"leat/queries/source/store"
+)
+
+const partitionsCopied = "a partition has been attached, detached, dropped or truncated, so only its rows are copied"
+
+func (t *table) hasQueuedCopy() bool { return len(t.detail.Parts.Queued) > 0 }
+
+// isChangingColumns reports whether a partial copy has to wait, because it would leave other rows with old columns.
+func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
+
+// isPartlyCopied reports whether the copy that is in progress has only some partitions.
+func (t *table) isPartlyCopied() bool { return len(t.detail.Parts.Copying) > 0 }
+
+// beginQueuedCopy begins r.copy for a table in the state Following. A whole copy includes the partitions in the queue.
+func (r *run) beginQueuedCopy() {
+	t := r.copy.table
+	if !t.isRequested() && t.isChangingColumns() { // the last observation has shown that
+		r.endCopy()
+		return
+	}
+	p := &t.detail.Parts
+	queued, usable := p.Queued, p.checkNames(t.detail.Shape) && len(p.Queued) <= mostBounds
+	p.Queued = nil
+	switch {
+	case t.isRequested():
+		r.beginCopy(requested)
+	case !usable:
+		r.beginCopy(partitionsChanged)
+	default:
+		p.Copying = queued
+		r.beginCopy(partitionsCopied)
+		t.describe(func(d *store.Table) { d.Estimated = 0 })
+	}
+}
+
+// deleteOldKeys ends a copy by deleting the keys that it has not stored. ok is false if the table needs another copy.
+func (r *run) deleteOldKeys(t *table) (ok bool, err error) {
+	headers := copyHeaders()
+	if !t.isPartlyCopied() {
+		return true, t.writer.DeleteBefore(t.detail.Start, headers, r.position)
+	}
+	ok, err = r.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
+		t.writer.Put(headers, key, nil)
+		return true
+	})
+	if !ok && err == nil {
+		r.copyAgain(t, partitionsChanged)
+	}
+	return ok, err
+}
+
+// noteCopiedPartitions notes the partitions whose rows a copy is about to store. One that has only just been attached
+// may be detached again before the next observation.
+func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
+	isNew := func(oid uint32) bool {
+		_, changed := t.detail.Parts.FirstChanges[oid]
+		return !changed && t.detail.Shape.Versions.Files[oid].Node == 0
+	}
+	if !slices.ContainsFunc(oids, isNew) {
+		return nil
+	}
+	if err := r.inspect(t); err != nil || t.state != store.Copying {
+		return err
+	}
+	for _, oid := range oids {
+		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
+			// The ID is that of a transaction that the observation has seen.
+			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.Horizon - 1), Offset: t.writer.Next()})
+		}
+	}
+	t.describe(nil)
+	r.reviewVersions(t)
+	return nil
+}

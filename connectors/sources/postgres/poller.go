@@ -1,0 +1,78 @@
+package postgres
+
+import (
+	"fmt"
+
+	"leat/connectors/sources/postgres/catalog"
+	"leat/connectors/sources/postgres/pgsql"
+)
+
+// sample is a time of the database, and a position before which all transactions had been committed by then.
+type sample struct {
+	timeMs  int64
+	flushed lsn
+}
+
+// sampleClock reads the time of the database once in each tick, so that the cut's clock and the slot also advance
+// while the tables do not change.
+func (r *run) sampleClock(samples chan<- sample) error {
+	const pageBytes = 8192
+	var last sample
+	return r.every(r.config.Tick, func() error {
+		rows, err := r.control.Query(r.ctx,
+			`SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_flush_lsn()`)
+		if err != nil {
+			return fmt.Errorf("read the time of the database: %w", err)
+		}
+		s := sample{timeMs: pgsql.ParseInt(rows[0][0]), flushed: pgsql.ParseLSN(rows[0][1])}
+		// Postgres flushes whole pages by itself. The stream cannot pass a record of which only a part is flushed.
+		if s.flushed == last.flushed && s.flushed%pageBytes == 0 {
+			if err := r.control.FlushWAL(r.ctx, r.slot); err != nil {
+				return err
+			}
+		}
+		last = s
+		send(r.ctx, samples, s)
+		return nil
+	})
+}
+
+// rolesSQL lists the roles whose rights the user has.
+const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORDER BY oid)
+	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
+
+// poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
+// the statistics of an insert-only table. Now and then it observes the tables in any case, which repeats the repairs of
+// the publication that have been refused.
+func (r *run) poll(observations chan<- catalog.Observation) error {
+	roles, polls := "", 0
+	return r.every(r.config.Poll, func() error {
+		rows, err := r.control.Query(r.ctx, rolesSQL)
+		if err != nil {
+			return fmt.Errorf("read the roles of the user: %w", err)
+		}
+		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !r.verifier.needsPolls.Load() {
+			return nil
+		}
+		roles, polls = rows[0][0], 0
+		seen, err := r.catalog.ObserveAll(r.ctx)
+		if err == nil {
+			send(r.ctx, observations, seen)
+		}
+		return err
+	})
+}
+
+// watchCurrency observes the tables whenever money has got other decimal places. No catalog has to change for that.
+func (r *run) watchCurrency(observations chan<- catalog.Observation) error {
+	return r.every(r.config.Poll, func() error {
+		if !r.catalog.RefreshCurrency(r.ctx) {
+			return nil
+		}
+		seen, err := r.catalog.ObserveAll(r.ctx)
+		if err == nil {
+			send(r.ctx, observations, seen)
+		}
+		return err
+	})
+}

@@ -1,0 +1,142 @@
+package postgres
+
+import (
+	"bytes"
+	"strconv"
+	"time"
+
+	"github.com/jackc/pglogrepl"
+
+	"leat/connectors/sources/postgres/pgtext"
+	"leat/connectors/sources/postgres/replication"
+	"leat/log"
+	"leat/queries/source/store"
+)
+
+// scratch has the memory that is reused for each change.
+type scratch struct {
+	before, after     replication.Tuple
+	keyTexts, members [][]byte
+	key, oldKey, row  []byte
+	oldRow            []byte
+
+	headers   log.Headers
+	operation string // that headers has; "" if they are not those of the current transaction
+}
+
+// changeRow applies an insert, update or delete.
+func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
+	s := &r.scratch
+	t, err := r.tableFor(replication.RelationID(message))
+	if t == nil {
+		return err
+	}
+	if err := replication.ParseRows(message, &s.before, &s.after); err != nil {
+		return err
+	}
+	if t.omission.hidden != nil {
+		s.before.Hide(t.omission.hidden)
+		s.after.Hide(t.omission.hidden)
+	}
+	hasBefore, hasAfter := len(s.before.Texts) == t.layout.Columns(), len(s.after.Texts) == t.layout.Columns()
+	if kind == pglogrepl.MessageTypeDelete && !hasBefore || kind != pglogrepl.MessageTypeDelete && !hasAfter {
+		return replication.ErrMalformed
+	}
+	if hasBefore && hasAfter {
+		s.after.FillFrom(&s.before)
+	}
+	if len(t.seen.Enums) > 0 && hasAfter {
+		if err := r.checkLabels(t); err != nil || t.state == store.Stopped {
+			return err
+		}
+	}
+	if t.layout.KeyColumns() == 0 {
+		return r.changeKeyless(t, kind)
+	}
+	if hasBefore && !s.setKey(&s.oldKey, t.layout, &s.before) || hasAfter && !s.setKey(&s.key, t.layout, &s.after) {
+		r.miss(t, "the stream had a change without the key of its row")
+		return nil
+	}
+	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 { // Postgres has made it of an update
+		r.miss(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
+		return nil
+	}
+	moved := hasBefore && (!hasAfter || !bytes.Equal(s.oldKey, s.key))
+	if hasAfter {
+		if hasAfter, err = r.buildRow(t, moved); err != nil || t.state == store.Stopped {
+			return err
+		}
+	}
+	if moved {
+		r.put(t, store.OpDelete, s.oldKey, nil)
+	}
+	switch {
+	case !hasAfter:
+	case kind == pglogrepl.MessageTypeInsert || moved:
+		r.put(t, store.OpInsert, s.key, s.row)
+	default:
+		r.put(t, store.OpUpdate, s.key, s.row)
+	}
+	return nil
+}
+
+// setKey sets s.keyTexts and one of the keys of s to the key of a row. It reports whether the row has its key.
+func (s *scratch) setKey(key *[]byte, l *pgtext.Layout, row *replication.Tuple) (ok bool) {
+	if s.keyTexts, ok = l.KeyTexts(s.keyTexts[:0], row.Texts); ok {
+		*key = l.AppendKey((*key)[:0], s.keyTexts)
+	}
+	return ok
+}
+
+// buildRow sets r.scratch.row to the row after the change, and reports whether it can be stored.
+func (r *run) buildRow(t *table, moved bool) (ok bool, err error) {
+	s := &r.scratch
+	var converted [][]byte
+	if len(s.after.Unchanged) > 0 {
+		if converted, ok, err = r.findUnchanged(t, moved); !ok {
+			return false, err
+		}
+	}
+	s.row = t.layout.AppendRow(s.row[:0], s.after.Texts, converted)
+	size := len(s.key) + len(s.row)
+	if size > r.MaxRecordBytes && t.state != store.Waiting {
+		r.stop(t, pgtext.TooLarge(s.key, size, r.MaxRecordBytes))
+	}
+	return size <= r.MaxRecordBytes, nil
+}
+
+func (r *run) put(t *table, operation string, key, row []byte) {
+	t.writer.Put(r.headers(operation), key, row)
+	if t.state == store.Copying {
+		r.noteChange(key)
+	}
+}
+
+// resetHeaders is called at the beginning of each transaction.
+func (r *run) resetHeaders() { r.scratch.operation = "" }
+
+// headers returns the headers for a record of the current transaction. They are valid until the next call.
+func (r *run) headers(operation string) log.Headers {
+	s, x := &r.scratch, &r.transaction
+	if s.operation != operation {
+		var room [40]byte
+		h := s.headers[:0].Append([]byte(store.HeaderOperation), []byte(operation))
+		h = h.Append([]byte(store.HeaderPosition), appendLSN(room[:0], x.LSN))
+		when := time.UnixMicro(x.TimeUs).UTC().AppendFormat(room[:0], "2006-01-02T15:04:05.000000Z")
+		s.headers, s.operation = h.Append([]byte(store.HeaderTime), when), operation
+	}
+	return s.headers
+}
+
+// appendLSN appends a position as Postgres writes it, such as 16/B374D848.
+func appendLSN(dst []byte, at lsn) []byte {
+	from := len(dst)
+	dst = append(strconv.AppendUint(dst, uint64(at>>32), 16), '/')
+	dst = strconv.AppendUint(dst, uint64(uint32(at)), 16)
+	for i := from; i < len(dst); i++ {
+		if dst[i] >= 'a' {
+			dst[i] -= 'a' - 'A'
+		}
+	}
+	return dst
+}
