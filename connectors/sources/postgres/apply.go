@@ -22,15 +22,35 @@ type transaction struct {
 	descriptions map[uint32]int // how often it has described each relation since a TRUNCATE of its table
 }
 
-func (r *run) applyBatch(batch []byte) (err error) {
+// applier dispatches the messages of the stream, and skips the changes that an earlier run has stored.
+type applier struct {
+	applierEnv
+}
+
+// applierEnv is what the applier uses of the rest of the run.
+type applierEnv struct {
+	writer *store.Writer
+	tx     *transaction
+
+	progress *progress
+	matcher  *matcher
+	rows     *rowWriter
+	verifier *verifier
+
+	startOver      func(reason string) error
+	messageArrived func(m *pglogrepl.LogicalDecodingMessage) error
+	dropTruncated  func()
+}
+
+func (ap *applier) applyBatch(batch []byte) (err error) {
 	for len(batch) > 0 && err == nil {
 		var m replication.Message
 		switch m, batch, err = replication.Next(batch); {
 		case err != nil:
 		case m.Data != nil:
-			err = r.apply(m.Data)
+			err = ap.apply(m.Data)
 		default:
-			err = r.keepalive(m.WALEnd, m.ReplyRequested)
+			err = ap.keepalive(m.WALEnd, m.ReplyRequested)
 		}
 	}
 	return err
@@ -38,81 +58,81 @@ func (r *run) applyBatch(batch []byte) (err error) {
 
 // keepalive takes note of how far Postgres has read its WAL. That is stored with the next tick, because there may be a
 // keepalive for every commit in any database. A server that shuts down asks for it, and waits until it is confirmed.
-func (r *run) keepalive(at lsn, asked bool) error {
-	if r.transaction.open {
+func (ap *applier) keepalive(at lsn, asked bool) error {
+	if ap.tx.open {
 		return nil
 	}
-	resuming := r.resuming
-	if err := r.reach(at); err != nil || r.resuming {
+	resuming := ap.progress.resuming
+	if err := ap.progress.reach(at); err != nil || ap.progress.resuming {
 		return err
 	}
-	if resuming || asked && r.reached > r.position.LSN || r.hasPassedSample() {
-		return r.save()
+	if resuming || asked && ap.progress.reached > ap.progress.position.LSN || ap.verifier.hasPassedSample() {
+		return ap.progress.save()
 	}
 	return nil
 }
 
 // apply applies a message of pgoutput.
-func (r *run) apply(message []byte) error {
+func (ap *applier) apply(message []byte) error {
 	switch pglogrepl.MessageType(message[0]) {
 	case pglogrepl.MessageTypeBegin:
 		b, err := replication.ParseBegin(message)
-		r.transaction = transaction{commit: commit{b.CommitLSN, b.TimeUs}, open: true, xid: b.Xid}
-		r.resetHeaders()
+		*ap.tx = transaction{commit: commit{b.CommitLSN, b.TimeUs}, open: true, xid: b.Xid}
+		ap.rows.resetHeaders()
 		return err
 	case pglogrepl.MessageTypeCommit:
 		end, err := replication.ParseCommit(message)
 		if err != nil {
 			return err
 		}
-		return r.commit(end)
+		return ap.commit(end)
 	case pglogrepl.MessageTypeInsert, pglogrepl.MessageTypeUpdate, pglogrepl.MessageTypeDelete,
 		pglogrepl.MessageTypeTruncate:
-		return r.change(message)
+		return ap.change(message)
 	case pglogrepl.MessageTypeMessage:
 		if transactional, err := replication.IsTransactional(message); !transactional {
 			return err
 		}
-		return r.change(message)
+		return ap.change(message)
 	case pglogrepl.MessageTypeRelation:
 		m, err := pglogrepl.Parse(message)
 		if err != nil {
 			return fmt.Errorf("%w: %w", replication.ErrMalformed, err)
 		}
-		r.describeRelation(m.(*pglogrepl.RelationMessage))
+		ap.matcher.describeRelation(m.(*pglogrepl.RelationMessage))
 	}
 	return nil
 }
 
-func (r *run) commit(end lsn) error {
-	x := &r.transaction
+func (ap *applier) commit(end lsn) error {
+	x := ap.tx
 	x.open = false
 	if x.stored != math.MaxUint64 && x.changes < x.stored {
-		return r.startOver("Postgres has sent a transaction again with fewer changes")
+		return ap.startOver("Postgres has sent a transaction again with fewer changes")
 	}
 	// Before version 15, the stream also has the transactions of other tables, without their changes.
 	if x.changes == 0 {
-		return r.keepalive(end, false)
+		return ap.keepalive(end, false)
 	}
-	if err := r.reach(end); err != nil {
+	if err := ap.progress.reach(end); err != nil {
 		return err
 	}
-	r.position.Partial, r.position.Changes = false, 0
-	r.noteCommit(end)
-	if err := r.advance(); err != nil {
+	ap.progress.position.Partial, ap.progress.position.Changes = false, 0
+	ap.verifier.noteCommit(end)
+	if err := ap.progress.advance(); err != nil {
 		return err
 	}
-	if r.verifier.noted && r.Writer.Unmarked() < markBytes {
+	if ap.verifier.noted && ap.writer.Unmarked() < markBytes {
 		return nil // the records are stored after the check, in one write with their cut
 	}
-	return r.mark()
+	return ap.progress.mark()
 }
 
 // change applies one of the messages that position.Changes counts, unless an earlier run has stored it.
-func (r *run) change(message []byte) (err error) {
-	x, kind := &r.transaction, pglogrepl.MessageType(message[0])
+func (ap *applier) change(message []byte) (err error) {
+	x, kind := ap.tx, pglogrepl.MessageType(message[0])
 	if x.changes == 0 {
-		if err := r.firstChange(); err != nil {
+		if err := ap.firstChange(); err != nil {
 			return err
 		}
 	}
@@ -125,28 +145,28 @@ func (r *run) change(message []byte) (err error) {
 		return nil
 	}
 	if kind == pglogrepl.MessageTypeTruncate || kind == pglogrepl.MessageTypeMessage {
-		err = r.rareChange(message)
+		err = ap.rareChange(message)
 	} else {
-		err = r.changeRow(kind, message)
+		err = ap.rows.changeRow(kind, message)
 	}
-	r.position.Changes = x.changes
+	ap.progress.position.Changes = x.changes
 	if err != nil {
 		return err
 	}
-	return r.markIfLarge()
+	return ap.progress.markIfLarge()
 }
 
 // firstChange compares the transaction with the position, and moves the position into it.
-func (r *run) firstChange() error {
-	x, p := &r.transaction, &r.position
+func (ap *applier) firstChange() error {
+	x, p := ap.tx, &ap.progress.position
 	switch {
-	case r.expectsLast && x.commit == p.Last:
-		r.expectsLast, x.stored = false, math.MaxUint64
+	case ap.progress.expectsLast && x.commit == p.Last:
+		ap.progress.expectsLast, x.stored = false, math.MaxUint64
 		if p.Partial {
 			x.stored = p.Changes
 		}
-	case r.expectsLast || x.LSN < p.LSN:
-		return r.startOver(otherHistory)
+	case ap.progress.expectsLast || x.LSN < p.LSN:
+		return ap.startOver(otherHistory)
 	default:
 		*p = position{
 			Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true, Unverified: p.Unverified, Switchover: p.Switchover,
@@ -155,17 +175,17 @@ func (r *run) firstChange() error {
 	return nil
 }
 
-func (r *run) rareChange(message []byte) error {
+func (ap *applier) rareChange(message []byte) error {
 	parsed, err := pglogrepl.Parse(message)
 	if err != nil {
 		return fmt.Errorf("%w: %w", replication.ErrMalformed, err)
 	}
 	switch m := parsed.(type) {
 	case *pglogrepl.LogicalDecodingMessage:
-		return r.messageArrived(m)
+		return ap.messageArrived(m)
 	case *pglogrepl.TruncateMessage:
 		for _, oid := range m.RelationIDs {
-			if err := r.truncate(oid); err != nil {
+			if err := ap.truncate(oid); err != nil {
 				return err
 			}
 		}
@@ -174,28 +194,29 @@ func (r *run) rareChange(message []byte) error {
 }
 
 // truncate deletes all keys of a table. The position is before this change, so another run would delete them again.
-func (r *run) truncate(oid uint32) error {
-	t, err := r.tableFor(oid)
+func (ap *applier) truncate(oid uint32) error {
+	t, err := ap.matcher.tableFor(oid)
 	if err != nil {
 		return err
 	}
-	if named := r.findTable(r.relations[oid]); named != nil { // also if it ignores its changes until a copy begins
-		r.noteTruncate(named)
+	// also if it ignores its changes until a copy begins
+	if named := ap.matcher.findTable(ap.matcher.relations[oid]); named != nil {
+		ap.noteTruncate(named)
 	}
 	if t == nil {
 		return nil
 	}
 	if t.state == store.Copying {
-		r.dropTruncated()
+		ap.dropTruncated()
 	}
-	return t.writer.DeleteBefore(t.writer.Next(), r.headers(store.OpTruncate), r.position)
+	return t.writer.DeleteBefore(t.writer.Next(), ap.rows.headers(store.OpTruncate), ap.progress.position)
 }
 
 // noteTruncate remembers that the current transaction has given new files to a table.
-func (r *run) noteTruncate(t *table) {
-	t.detail.Truncated = r.transaction.xid
+func (ap *applier) noteTruncate(t *table) {
+	t.detail.Truncated = ap.tx.xid
 	for oid := range t.seen.Versions.Files {
-		delete(r.transaction.descriptions, oid)
+		delete(ap.tx.descriptions, oid)
 	}
 	t.describe(nil)
 }

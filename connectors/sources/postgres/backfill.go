@@ -114,8 +114,9 @@ func (g *recordRange) prepare(t *table) {
 	}
 }
 
-// backfills has the tables of a run that have a migration or a backfill.
-type backfills struct {
+// backfiller runs the backfills of all tables in turns, between the batches of the stream.
+type backfiller struct {
+	backfillerEnv
 	changing []*table // in the order of their turns; it may also have tables that are done
 	// backfillAfter is the time until which the stream has priority. So it gets at least half of the time.
 	backfillAfter time.Time
@@ -124,24 +125,35 @@ type backfills struct {
 	row    []byte   // buffer
 }
 
+// backfillerEnv is what the backfiller uses of the rest of the run.
+type backfillerEnv struct {
+	maxRecordBytes int
+
+	progress *progress
+	tables   *tableSet
+
+	hasInput     func() bool
+	endMigration func(*table)
+}
+
 // queueBackfill gives turns to a table that has a migration or a backfill.
-func (r *run) queueBackfill(t *table) {
-	if !slices.Contains(r.changing, t) {
-		r.changing = append(r.changing, t)
+func (bf *backfiller) queueBackfill(t *table) {
+	if !slices.Contains(bf.changing, t) {
+		bf.changing = append(bf.changing, t)
 	}
 }
 
 // endMigrations ends the migrations that the stream has passed.
-func (r *run) endMigrations() {
-	for _, t := range r.changing {
-		r.endMigration(t)
+func (bf *backfiller) endMigrations() {
+	for _, t := range bf.changing {
+		bf.endMigration(t)
 	}
 }
 
 // backfillDue returns a channel that is ready if it is time for backfillNext, and otherwise nil.
-func (r *run) backfillDue() <-chan struct{} {
-	if len(r.changing) == 0 || !slices.ContainsFunc(r.changing, r.canBackfill) ||
-		r.hasInput() && time.Now().Before(r.backfillAfter) {
+func (bf *backfiller) backfillDue() <-chan struct{} {
+	if len(bf.changing) == 0 || !slices.ContainsFunc(bf.changing, bf.canBackfill) ||
+		bf.hasInput() && time.Now().Before(bf.backfillAfter) {
 		return nil
 	}
 	ready := make(chan struct{})
@@ -149,36 +161,38 @@ func (r *run) backfillDue() <-chan struct{} {
 	return ready
 }
 
-func (r *run) canBackfill(t *table) bool { return t.migration == nil || r.reached >= t.migration.until }
+func (bf *backfiller) canBackfill(t *table) bool {
+	return t.migration == nil || bf.progress.reached >= t.migration.until
+}
 
 // backfillNext takes one step for the table whose turn it is.
-func (r *run) backfillNext() error {
-	began, i := time.Now(), slices.IndexFunc(r.changing, r.canBackfill)
-	t := r.changing[i]
-	r.changing = slices.Delete(r.changing, i, i+1)
+func (bf *backfiller) backfillNext() error {
+	began, i := time.Now(), slices.IndexFunc(bf.changing, bf.canBackfill)
+	t := bf.changing[i]
+	bf.changing = slices.Delete(bf.changing, i, i+1)
 	if t.state != store.Following {
 		return nil
 	}
-	r.endMigration(t)
+	bf.endMigration(t)
 	if t.detail.Backfill != nil {
-		if err := r.backfillSome(t); err != nil {
+		if err := bf.backfillSome(t); err != nil {
 			return err
 		}
 	}
 	if t.detail.Backfill != nil {
-		r.changing = append(r.changing, t)
+		bf.changing = append(bf.changing, t)
 	} else if t.hasQueuedCopy() {
-		r.epoch++ // it can begin now
+		bf.tables.epoch++ // it can begin now
 	}
-	r.backfillAfter = time.Now().Add(time.Since(began))
-	return r.save()
+	bf.backfillAfter = time.Now().Add(time.Since(began))
+	return bf.progress.save()
 }
 
 // backfillSome writes the next rows again, and ends the backfill after the last.
-func (r *run) backfillSome(t *table) (err error) {
+func (bf *backfiller) backfillSome(t *table) (err error) {
 	f, headers := t.detail.Backfill, copyHeaders()
 	if len(f.Earlier) > 0 {
-		if err := r.mark(); err != nil {
+		if err := bf.progress.mark(); err != nil {
 			return err
 		}
 		nothing := make([][]byte, len(t.detail.Shape.Columns))
@@ -187,16 +201,16 @@ func (r *run) backfillSome(t *table) (err error) {
 			if t.state != store.Following {
 				return
 			}
-			if r.values, ok = t.splitRecord(r.values[:0], record.Offset, record.Value); !ok {
-				r.copyAgain(t, columnsChanged)
+			if bf.values, ok = t.splitRecord(bf.values[:0], record.Offset, record.Value); !ok {
+				bf.tables.copyAgain(t, columnsChanged)
 				return
 			}
-			r.row = t.layout.AppendRow(r.row[:0], nothing, r.values)
-			if size := len(record.Key) + len(r.row); size > r.MaxRecordBytes {
-				r.stop(t, pgtext.TooLarge(record.Key, size, r.MaxRecordBytes))
+			bf.row = t.layout.AppendRow(bf.row[:0], nothing, bf.values)
+			if size := len(record.Key) + len(bf.row); size > bf.maxRecordBytes {
+				bf.tables.stop(t, pgtext.TooLarge(record.Key, size, bf.maxRecordBytes))
 				return
 			}
-			t.writer.Put(headers, record.Key, r.row)
+			t.writer.Put(headers, record.Key, bf.row)
 		})
 	}
 	if f.Earlier = slices.DeleteFunc(f.Earlier, func(g recordRange) bool { return g.End <= f.At }); len(f.Earlier) == 0 {

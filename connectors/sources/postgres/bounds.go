@@ -75,7 +75,7 @@ func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
 }
 
 // loadBounds stores the bounds that a table lacks. The observation has the partitions of its shape.
-func (r *run) loadBounds(t *table, o catalog.Observed) error {
+func (ex *examiner) loadBounds(t *table, o catalog.Observed) error {
 	d := &t.detail
 	if !d.Shape.Parted || len(d.Shape.Key) == 0 {
 		return nil
@@ -87,7 +87,7 @@ func (r *run) loadBounds(t *table, o catalog.Observed) error {
 			missing = append(missing, oid)
 		}
 	}
-	bounds, err := r.readBounds(o, missing)
+	bounds, err := ex.readBounds(o, missing)
 	if len(bounds) > 0 {
 		maps.Copy(bounds, d.Parts.Bounds)
 		d.Parts.Bounds = bounds
@@ -110,11 +110,11 @@ SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('%[1]s')`
 
 // readBounds returns the bounds that some partitions had in an observation, with "" for a useless one. It leaves
 // out those that cannot be read at present.
-func (r *run) readBounds(o catalog.Observed, oids []uint32) (map[uint32]string, error) {
+func (ex *examiner) readBounds(o catalog.Observed, oids []uint32) (map[uint32]string, error) {
 	bounds := map[uint32]string{}
 	for some := range slices.Chunk(oids, boundsPerQuery) {
 		read := map[uint32]string{}
-		ok, err := r.probe(fmt.Sprintf(boundsSQL, pgsql.OIDArray(some)), func(row [][]byte) {
+		ok, err := ex.probe(fmt.Sprintf(boundsSQL, pgsql.OIDArray(some)), func(row [][]byte) {
 			oid := uint32(pgsql.ParseInt(string(row[0])))
 			if row[2] == nil {
 				read[oid] = string(row[1])
@@ -141,31 +141,31 @@ SELECT e.n, c.value FROM json_array_elements(%s) WITH ORDINALITY e(key, n),
 
 // keysWithin calls visit for the keys of a table that are within some bounds, and whose newest record is in a range of
 // offsets, until it returns false. Postgres evaluates the bounds, without reading the table. ok is false if it cannot.
-func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, visit func(key []byte) bool) (
+func (ex *examiner) keysWithin(t *table, bounds []string, from, before log.Offset, visit func(key []byte) bool) (
 	ok bool, err error,
 ) {
 	if from >= before {
 		return true, nil
 	}
-	columns, ok, err := r.keyColumnsSQL(t.detail.Shape)
+	columns, ok, err := ex.keyColumnsSQL(t.detail.Shape)
 	if !ok {
 		return false, err
 	}
-	if err := r.mark(); err != nil {
+	if err := ex.progress.mark(); err != nil {
 		return false, err
 	}
 	more := true
 	err = t.writer.Keys(from, before, func(keys [][]byte) (bool, error) {
 		list := keysAsJSON(keys, len(t.detail.Shape.Key))
 		sure := !strings.ContainsRune(list, utf8.RuneError) // which stands for other bytes in SQL_ASCII
-		ok, err = r.probe(fmt.Sprintf(withinSQL, pgsql.QuoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
+		ok, err = ex.probe(fmt.Sprintf(withinSQL, pgsql.QuoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
 			if sure = sure && row[1] != nil; sure && more {
 				more = visit(keys[pgsql.ParseInt(string(row[0]))-1])
 			}
 		})
 		ok = ok && sure
 		if err == nil {
-			err = r.markIfLarge()
+			err = ex.progress.markIfLarge()
 		}
 		return ok && more, err
 	})
@@ -173,7 +173,7 @@ func (r *run) keysWithin(t *table, bounds []string, from, before log.Offset, vis
 }
 
 // keyColumnsSQL returns a list for SELECT that has the columns of the key, taken from the JSON array e.key.
-func (r *run) keyColumnsSQL(s shape) (list string, ok bool, err error) {
+func (ex *examiner) keyColumnsSQL(s shape) (list string, ok bool, err error) {
 	var (
 		sql     strings.Builder
 		columns []string
@@ -185,7 +185,7 @@ func (r *run) keyColumnsSQL(s shape) (list string, ok bool, err error) {
 		}
 		fmt.Fprintf(&sql, keyTypesSQL, s.OID, c.Number, c.TypeOID, c.Modifier)
 	}
-	ok, err = r.probe(sql.String(), func(row [][]byte) {
+	ok, err = ex.probe(sql.String(), func(row [][]byte) {
 		c, value := s.Columns[s.Key[len(columns)]], fmt.Sprintf("(e.key->>%d)", len(columns))
 		if c.Type == store.Bytes && !c.Array {
 			value = "decode(" + value + ", 'base64')"

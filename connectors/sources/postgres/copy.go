@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"log/slog"
 	"maps"
 	"slices"
 	"strings"
@@ -12,7 +13,9 @@ import (
 	"github.com/jackc/pglogrepl"
 
 	"leat/connectors/sources/postgres/chunks"
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/log"
 	"leat/queries/source/store"
 )
@@ -68,52 +71,84 @@ type tableCopy struct {
 	aheadBytes       int
 }
 
+// copier copies the tables that need it, one at a time.
+type copier struct {
+	copierEnv
+	current *tableCopy // nil if no table is being copied
+	idle    uint64     // the epoch in which no table was found that needs a copy
+}
+
+// copierEnv is what the copier uses of the rest of the run.
+type copierEnv struct {
+	ctx          context.Context
+	control      *pgsession.Control
+	publications *publications.Set
+	slot         string
+	writer       *store.Writer
+	logger       *slog.Logger
+	readerConfig chunks.Config
+	tx           *transaction
+
+	progress *progress
+	tables   *tableSet
+	examiner *examiner
+
+	report          func(waiting string)
+	emit            func(content string) (lsn, error)
+	background      func(work func() error)
+	addRow          func(t *table, headers log.Headers, row []byte) bool
+	reportInvisible func(xid uint32)
+	inspect         func(*table) error
+	reviewVersions  func(*table)
+	awaitsRenewal   func(*table) bool
+}
+
 // scheduleCopy starts the next copy or the next step of the current one, if it is time for that.
-func (r *run) scheduleCopy() error {
-	for r.copy == nil && r.idle != r.epoch {
-		t := r.nextToCopy()
+func (cp *copier) scheduleCopy() error {
+	for cp.current == nil && cp.idle != cp.tables.epoch {
+		t := cp.nextToCopy()
 		if t == nil {
-			r.idle = r.epoch
+			cp.idle = cp.tables.epoch
 			break
 		}
-		if r.awaitsRenewal(t) {
+		if cp.awaitsRenewal(t) {
 			break
 		}
-		if err := r.newCopy(t); err != nil {
+		if err := cp.newCopy(t); err != nil {
 			return err
 		}
-		if err := r.save(); err != nil {
+		if err := cp.progress.save(); err != nil {
 			return err
 		}
 	}
-	switch c := r.copy; {
+	switch c := cp.current; {
 	case c == nil || c.pieces != nil || c.awaited != "":
 		return nil
 	case c.table.detail.Read:
-		return r.emitForCopy()
+		return cp.emitForCopy()
 	}
-	r.startReader()
+	cp.startReader()
 	return nil
 }
 
 // nextToCopy returns nil if no table needs a copy. At most one table is in the state Copying, and it comes first.
-func (r *run) nextToCopy() *table {
+func (cp *copier) nextToCopy() *table {
 	for _, is := range []func(*table) bool{
 		func(t *table) bool { return t.state == store.Copying },
 		func(t *table) bool { return t.state == store.Waiting },
 		func(t *table) bool { return t.hasQueuedCopy() && !t.isChangingColumns() },
 		(*table).isRequested,
 	} {
-		if i := slices.IndexFunc(r.tables, is); i >= 0 {
-			return r.tables[i]
+		if i := slices.IndexFunc(cp.tables.all, is); i >= 0 {
+			return cp.tables.all[i]
 		}
 	}
 	return nil
 }
 
 // newCopy sets r.copy, unless the table turns out to have a problem or to need a new stream.
-func (r *run) newCopy(t *table) error {
-	if err := r.inspect(t); err != nil || t.state == store.Stopped || r.awaitsRenewal(t) {
+func (cp *copier) newCopy(t *table) error {
+	if err := cp.inspect(t); err != nil || t.state == store.Stopped || cp.awaitsRenewal(t) {
 		return err
 	}
 	c := &tableCopy{table: t, shape: t.detail.Shape, from: t.seen.Name, ahead: map[string]int{}, allAhead: 1, needed: 1}
@@ -124,66 +159,66 @@ func (r *run) newCopy(t *table) error {
 		c.from = "ONLY " + c.from
 	}
 	var err error
-	if c.order, err = chunks.LoadKeyOrder(r.ctx, r.control, c.shape.OID, c.shape.Columns, c.shape.Key); err != nil {
+	if c.order, err = chunks.LoadKeyOrder(cp.ctx, cp.control, c.shape.OID, c.shape.Columns, c.shape.Key); err != nil {
 		return err
 	}
-	r.copy = c
+	cp.current = c
 	if t.state == store.Following { // the stream has all of its changes already
-		r.beginQueuedCopy()
+		cp.beginQueuedCopy()
 	}
-	if r.copy != nil {
-		r.rewindKeyless()
+	if cp.current != nil {
+		cp.rewindKeyless()
 	}
 	return nil
 }
 
-func (r *run) beginCopy(reason string) {
-	t := r.copy.table
-	r.reshape(t, r.copy.shape)
+func (cp *copier) beginCopy(reason string) {
+	t := cp.current.table
+	cp.tables.reshape(t, cp.current.shape)
 	t.state, t.detail.Start = store.Copying, t.writer.Next()
 	t.describe(func(d *store.Table) { d.Reason, d.Request, d.Copied, d.Estimated = reason, t.Request, 0, t.seen.Rows })
 }
 
-func (r *run) endCopy() {
-	r.dropChunk()
-	r.copy = nil
-	r.epoch++
+func (cp *copier) endCopy() {
+	cp.dropChunk()
+	cp.current = nil
+	cp.tables.epoch++
 }
 
 // copyOf returns the copy that is in progress if it is that of t, and otherwise nil.
-func (r *run) copyOf(t *table) *tableCopy {
-	if r.copy != nil && r.copy.table == t {
-		return r.copy
+func (cp *copier) copyOf(t *table) *tableCopy {
+	if cp.current != nil && cp.current.table == t {
+		return cp.current
 	}
 	return nil
 }
 
 // endCopyOf ends the copy of t, if it is in progress.
-func (r *run) endCopyOf(t *table) {
-	if r.copyOf(t) != nil {
-		r.endCopy()
+func (cp *copier) endCopyOf(t *table) {
+	if cp.copyOf(t) != nil {
+		cp.endCopy()
 	}
 }
 
 // followRename makes a copy of t that is in progress use the name that was observed last.
-func (r *run) followRename(t *table) {
-	if c := r.copyOf(t); c != nil {
+func (cp *copier) followRename(t *table) {
+	if c := cp.copyOf(t); c != nil {
 		if name := strings.TrimPrefix(c.from, "ONLY "); name != t.seen.Name {
-			r.dropChunk()
+			cp.dropChunk()
 			c.from = strings.TrimSuffix(c.from, name) + t.seen.Name
 		}
 	}
 }
 
 // dropTruncated discards what the copy has read of its table, which has just been truncated.
-func (r *run) dropTruncated() {
-	r.dropChunk()
-	r.rewindKeyless()
+func (cp *copier) dropTruncated() {
+	cp.dropChunk()
+	cp.rewindKeyless()
 }
 
 // dropChunk discards the rows that have been read but not stored. The next reader sees all changes that are stored now.
-func (r *run) dropChunk() {
-	c := r.copy
+func (cp *copier) dropChunk() {
+	c := cp.current
 	if c.pieces != nil {
 		c.cancel()
 	}
@@ -191,29 +226,25 @@ func (r *run) dropChunk() {
 	c.urgent = false
 }
 
-func (r *run) startReader() {
-	r.rewindKeyless()
-	c := r.copy
-	ctx, cancel := context.WithCancel(r.ctx)
+func (cp *copier) startReader() {
+	cp.rewindKeyless()
+	c := cp.current
+	ctx, cancel := context.WithCancel(cp.ctx)
 	c.pieces, c.cancel, c.changed = make(chan *chunks.Piece, 1), cancel, map[string]uint32{}
-	config := chunks.Config{
-		Dialer: r.kind.dialer, Connection: r.Connection, Control: r.control, RunCtx: r.ctx, Slot: r.slot,
-		ChunkBytes: r.config.ChunkBytes, MaxRecordBytes: r.MaxRecordBytes, Report: r.Report, Go: r.background,
-	}
 	t, pieces := c.table, c.pieces
 	what := chunks.Table{
 		Name: t.Name, OID: c.shape.OID, Columns: c.shape.Columns, From: c.from, Order: c.order, After: t.detail.After,
-		Filter: t.seen.Filter, AwaitsAll: r.lacksInserts(t),
+		Filter: t.seen.Filter, AwaitsAll: cp.lacksInserts(t),
 	}
 	if t.state == store.Copying {
 		what.Layout, what.Within = t.layout, anyOf(t.detail.Parts.Copying)
 	}
-	r.background(func() error { return chunks.Read(ctx, config, what, pieces) })
+	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, pieces) })
 }
 
 // noteChange keeps the chunk that is being read from overwriting a change that it does not see.
-func (r *run) noteChange(key []byte) {
-	c, xid := r.copy, r.transaction.xid
+func (cp *copier) noteChange(key []byte) {
+	c, xid := cp.current, cp.tx.xid
 	if c.pieces == nil || c.snapshot.Sees(xid) {
 		return
 	}
@@ -223,7 +254,7 @@ func (r *run) noteChange(key []byte) {
 		c.changedBytes += len(key) + trackedOverhead
 	}
 	if c.changedBytes > trackedBytes {
-		r.dropChunk()
+		cp.dropChunk()
 	}
 }
 
@@ -249,33 +280,33 @@ func copyHeaders() log.Headers {
 }
 
 // storePiece stores what the reader has sent.
-func (r *run) storePiece(p *chunks.Piece) error {
-	c, t := r.copy, r.copy.table
+func (cp *copier) storePiece(p *chunks.Piece) error {
+	c, t := cp.current, cp.current.table
 	switch {
 	case p.Problem != "":
 		from := c.from
-		if err := r.inspect(t); err != nil {
+		if err := cp.inspect(t); err != nil {
 			return err
 		}
 		if c.from != from { // the table has been renamed, and the next reader uses the new name
-			return r.save()
+			return cp.progress.save()
 		}
-		if r.copy == c && t.isPartlyCopied() {
-			r.copyAgain(t, partitionsChanged)
-		} else if r.copy == c { // the catalogs do not explain it
-			r.stop(t, p.Problem)
+		if cp.current == c && t.isPartlyCopied() {
+			cp.tables.copyAgain(t, partitionsChanged)
+		} else if cp.current == c { // the catalogs do not explain it
+			cp.tables.stop(t, p.Problem)
 		}
-		return r.save()
+		return cp.progress.save()
 	case t.state == store.Waiting: // the reader has only waited for the writers of the table
-		r.dropChunk()
-		return r.emitForCopy()
+		cp.dropChunk()
+		return cp.emitForCopy()
 	case c.shape.isKeyless():
-		return r.storeKeyless(p)
+		return cp.storeKeyless(p)
 	case p.First:
-		if err := r.noteCopiedPartitions(t, p.Partitions); err != nil {
+		if err := cp.noteCopiedPartitions(t, p.Partitions); err != nil {
 			return err
-		} else if r.copy != c {
-			return r.save()
+		} else if cp.current != c {
+			return cp.progress.save()
 		}
 		c.snapshot, c.changedBytes, c.urgent = p.Snapshot, 0, false
 		maps.DeleteFunc(c.changed, func(_ string, xid uint32) bool { return c.snapshot.Sees(xid) })
@@ -293,58 +324,58 @@ func (r *run) storePiece(p *chunks.Piece) error {
 	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
 	p.Release()
 	if t.detail.Read {
-		r.dropChunk()
+		cp.dropChunk()
 		c.allAhead, c.needed = c.emitted+1, c.emitted+1
 	}
 	defer func() { c.lastPiece = time.Now() }() // a slow log is not the reader's delay
-	return r.save()
+	return cp.progress.save()
 }
 
 // emitForCopy writes the message that begins or ends the copy, if the table is still as the copy expects.
-func (r *run) emitForCopy() error {
-	c := r.copy
-	if err := r.inspect(c.table); err != nil {
+func (cp *copier) emitForCopy() error {
+	c := cp.current
+	if err := cp.inspect(c.table); err != nil {
 		return err
 	}
-	if r.copy == c {
+	if cp.current == c {
 		c.emitted++
 		c.awaited = rand.Text()
-		if _, err := r.control.Emit(r.ctx, r.slot, c.awaited); err != nil {
+		if _, err := cp.emit(c.awaited); err != nil {
 			return err
 		}
 	}
-	return r.save()
+	return cp.progress.save()
 }
 
 // messageArrived begins or ends the copy if it is waiting for the logical message m. The commit of the message's
 // transaction stores that.
-func (r *run) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
-	if c := r.copy; c == nil || c.awaited == "" || m.Prefix != r.slot || string(m.Content) != c.awaited {
+func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
+	if c := cp.current; c == nil || c.awaited == "" || m.Prefix != cp.slot || string(m.Content) != c.awaited {
 		return nil
 	}
-	c, t := r.copy, r.copy.table
+	c, t := cp.current, cp.current.table
 	c.awaited, c.arrived = "", c.emitted
-	if t.state == store.Waiting && r.lacksInserts(t) {
-		return r.addInserts()
+	if t.state == store.Waiting && cp.lacksInserts(t) {
+		return cp.addInserts()
 	}
 	if t.state == store.Waiting {
-		r.beginCopy(t.writer.Table().Reason)
-		r.reviewVersions(t)
-		return r.loadBounds(t, t.seen)
+		cp.beginCopy(t.writer.Table().Reason)
+		cp.reviewVersions(t)
+		return cp.examiner.loadBounds(t, t.seen)
 	}
 	if c.needed > c.arrived { // rows have been read since the message was written, so another one follows
 		maps.DeleteFunc(c.ahead, func(_ string, needed int) bool { return needed <= c.arrived })
 		return nil
 	}
-	if ok, err := r.deleteOldKeys(t); err != nil {
+	if ok, err := cp.deleteOldKeys(t); err != nil {
 		return fmt.Errorf("delete the rows that %s does not have any more: %w", t.Name, err)
 	} else if !ok {
 		return nil
 	}
-	if ok, err := r.finishKeyless(); !ok {
+	if ok, err := cp.finishKeyless(); !ok {
 		return err
 	}
-	r.endCopy()
+	cp.endCopy()
 	d := t.detail
 	t.state = store.Following
 	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Parts: d.Parts, Enums: d.Enums}
@@ -353,6 +384,6 @@ func (r *run) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 		t.keepIdentity(t.seen)
 	}
 	t.describe(nil)
-	r.Logger.Info("a table has been copied", "table", t.Name, "rows", t.writer.Table().Copied)
+	cp.logger.Info("a table has been copied", "table", t.Name, "rows", t.writer.Table().Copied)
 	return nil
 }

@@ -8,14 +8,14 @@ package postgres
 // it writes its message. When that has arrived, the run connects again and names both.
 
 // lacksInserts reports whether a table is in the second publication, and the stream does not name that.
-func (r *run) lacksInserts(t *table) bool {
-	return t.seen.InsertOnly && r.position.Origin.Inserts != r.publications.Inserts().OID
+func (cp *copier) lacksInserts(t *table) bool {
+	return t.seen.InsertOnly && cp.progress.position.Origin.Inserts != cp.publications.Inserts().OID
 }
 
 // addInserts ends the run at the message of a copy, so that the next one also reads the second publication.
-func (r *run) addInserts() error {
-	both := *r.position.Origin
-	both.Inserts = r.publications.Inserts().OID
-	r.position.Origin, r.position.Changes = &both, r.transaction.changes
-	return r.reconnect()
+func (cp *copier) addInserts() error {
+	both := *cp.progress.position.Origin
+	both.Inserts = cp.publications.Inserts().OID
+	cp.progress.position.Origin, cp.progress.position.Changes = &both, cp.tx.changes
+	return cp.progress.reconnect()
 }

@@ -28,23 +28,23 @@ const (
 )
 
 // changeKeyless applies the change in r.scratch to a table without a key.
-func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
+func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	if t.state == store.Waiting {
 		return nil
 	}
 	if t.state == store.Copying {
-		if skip, err := r.skipForCopy(); skip || err != nil {
+		if skip, err := rw.copier.skipForCopy(); skip || err != nil {
 			return err
 		}
 	}
-	s := &r.scratch
+	s := &rw.scratch
 	removes, adds := kind != pglogrepl.MessageTypeInsert, kind != pglogrepl.MessageTypeDelete
 	if removes && t.detail.Shape.InsertOnly { // its keys may be those of rows with earlier columns
-		r.miss(t, t.modified())
+		rw.tables.miss(t, t.modified())
 		return nil
 	}
 	if removes && len(s.before.Texts) == 0 || len(s.before.Unchanged)+len(s.after.Unchanged) > 0 {
-		r.miss(t, oldRowIncomplete)
+		rw.tables.miss(t, oldRowIncomplete)
 		return nil
 	}
 	s.row = s.row[:0]
@@ -55,31 +55,31 @@ func (r *run) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 		if s.oldRow = t.layout.AppendRow(s.oldRow[:0], s.before.Texts, nil); bytes.Equal(s.oldRow, s.row) {
 			return nil
 		}
-		if ok, err := r.removeRow(t, store.DigestOf(s.oldRow)); !ok || err != nil {
+		if ok, err := rw.removeRow(t, store.DigestOf(s.oldRow)); !ok || err != nil {
 			return err
 		}
 	}
 	if adds {
-		r.addRow(t, r.headers(store.OpInsert), s.row)
+		rw.addRow(t, rw.headers(store.OpInsert), s.row)
 	}
 	return nil
 }
 
 // removeRow reports whether the table can go on.
-func (r *run) removeRow(t *table, d store.Digest) (ok bool, err error) {
+func (rw *rowWriter) removeRow(t *table, d store.Digest) (ok bool, err error) {
 	if t.state == store.Copying {
-		return true, r.copy.keyless.removed.Append(d)
+		return true, rw.copier.current.keyless.removed.Append(d)
 	}
-	if ok, err = t.writer.Remove(r.headers(store.OpDelete), d, r.position); !ok && err == nil {
-		r.miss(t, oldRowUnknown)
+	if ok, err = t.writer.Remove(rw.headers(store.OpDelete), d, rw.progress.position); !ok && err == nil {
+		rw.tables.miss(t, oldRowUnknown)
 	}
 	return ok, err
 }
 
 // addRow adds a row, or else stops the table and returns false.
-func (r *run) addRow(t *table, headers log.Headers, row []byte) bool {
-	if size := store.MaxGeneratedKey + len(row); size > r.MaxRecordBytes {
-		r.stop(t, rowTooLarge(row, size, r.MaxRecordBytes))
+func (rw *rowWriter) addRow(t *table, headers log.Headers, row []byte) bool {
+	if size := store.MaxGeneratedKey + len(row); size > rw.maxRecordBytes {
+		rw.tables.stop(t, rowTooLarge(row, size, rw.maxRecordBytes))
 		return false
 	}
 	t.writer.Add(headers, row)

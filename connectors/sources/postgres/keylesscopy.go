@@ -21,8 +21,8 @@ type keylessCopy struct {
 const skippedPerCheck = 1 << 16
 
 // skipForCopy reports whether the rows of a copy include the current transaction.
-func (r *run) skipForCopy() (skip bool, err error) {
-	k, xid := &r.copy.keyless, r.transaction.xid
+func (cp *copier) skipForCopy() (skip bool, err error) {
+	k, xid := &cp.current.keyless, cp.tx.xid
 	if k.snapshot.Valid() {
 		return k.snapshot.Sees(xid), nil
 	}
@@ -30,7 +30,7 @@ func (r *run) skipForCopy() (skip bool, err error) {
 		return true, nil
 	}
 	if k.skipped = append(k.skipped, xid); len(k.skipped)%skippedPerCheck == 0 {
-		now, err := r.control.CurrentSnapshot(r.ctx)
+		now, err := cp.control.CurrentSnapshot(cp.ctx)
 		if err != nil {
 			return true, err
 		}
@@ -41,63 +41,63 @@ func (r *run) skipForCopy() (skip bool, err error) {
 
 // rewindKeyless makes the current copy begin again with its first row, if its table has no key. The rows that it has
 // stored so far are deleted at its end, like those from before the copy.
-func (r *run) rewindKeyless() {
-	c, t := r.copy, r.copy.table
+func (cp *copier) rewindKeyless() {
+	c, t := cp.current, cp.current.table
 	if t.state != store.Copying || !c.shape.isKeyless() {
 		return
 	}
-	r.dropChunk()
+	cp.dropChunk()
 	c.keyless, c.awaited = keylessCopy{}, ""
 	t.detail.Start, t.detail.Read = t.writer.Next(), false
 	t.describe(func(d *store.Table) { d.Copied = 0 })
 }
 
 // storeKeyless is storePiece for a table without a key.
-func (r *run) storeKeyless(p *chunks.Piece) error {
-	c, t, k := r.copy, r.copy.table, &r.copy.keyless
+func (cp *copier) storeKeyless(p *chunks.Piece) error {
+	c, t, k := cp.current, cp.current.table, &cp.current.keyless
 	switch {
 	case p.Skipped != nil:
 		// The stream stands still until the reader has its snapshot, so that no further transactions are skipped.
 		p.Skipped <- k.skipped
 		select {
 		case p = <-c.pieces:
-			return r.storePiece(p)
-		case <-r.ctx.Done():
+			return cp.storePiece(p)
+		case <-cp.ctx.Done():
 			return nil
 		}
 	case p.Rewind:
-		r.dropChunk()
+		cp.dropChunk()
 		return nil
 	case p.First:
-		*k = keylessCopy{snapshot: p.Snapshot, removed: r.Writer.NewDigestList()}
+		*k = keylessCopy{snapshot: p.Snapshot, removed: cp.writer.NewDigestList()}
 	}
 	headers := copyHeaders()
 	for _, row := range p.Records() {
-		if !r.addRow(t, headers, row) {
-			return r.save()
+		if !cp.addRow(t, headers, row) {
+			return cp.progress.save()
 		}
 	}
 	t.detail.Read = p.Last
 	t.describe(func(d *store.Table) { d.Copied += int64(p.Len()) })
 	p.Release()
 	if t.detail.Read {
-		r.dropChunk()
+		cp.dropChunk()
 	}
-	return r.save()
+	return cp.progress.save()
 }
 
 // finishKeyless removes the rows that the stream has removed during the current copy, after the rows from before the
 // copy have been deleted. It reports whether the copy can end.
-func (r *run) finishKeyless() (ok bool, err error) {
-	t, removed := r.copy.table, r.copy.keyless.removed
+func (cp *copier) finishKeyless() (ok bool, err error) {
+	t, removed := cp.current.table, cp.current.keyless.removed
 	if removed == nil {
 		return true, nil
 	}
 	headers := copyHeaders()
 	ok, err = removed.Each(func(d store.Digest) (bool, error) {
-		found, err := t.writer.Remove(headers, d, r.position)
+		found, err := t.writer.Remove(headers, d, cp.progress.position)
 		if err == nil {
-			err = r.markIfLarge()
+			err = cp.progress.markIfLarge()
 		}
 		return found, err
 	})
@@ -105,7 +105,7 @@ func (r *run) finishKeyless() (ok bool, err error) {
 		return false, fmt.Errorf("delete the rows that %s has lost during its copy: %w", t.Name, err)
 	}
 	if !ok {
-		r.copyAgain(t, oldRowUnknown)
+		cp.tables.copyAgain(t, oldRowUnknown)
 	}
 	return ok, nil
 }

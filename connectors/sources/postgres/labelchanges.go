@@ -15,12 +15,12 @@ type enumLabels struct {
 
 // reviewLabels adds to store.Table.LabelChanges what the last observation shows, so that the queries which name a label
 // can stop.
-func (r *run) reviewLabels(t *table) {
+func (rv *reviewer) reviewLabels(t *table) {
 	was := t.detail.Enums
 	if len(t.seen.Columns) == 0 || len(t.seen.Enums) == 0 && was.Columns == nil {
 		return
 	}
-	now := enumLabels{System: r.position.Origin.System, Columns: map[string]map[uint32]string{}}
+	now := enumLabels{System: rv.progress.position.Origin.System, Columns: map[string]map[uint32]string{}}
 	for _, c := range t.seen.Columns {
 		if e := t.seen.Enums[c.Number]; e != nil {
 			now.Columns[c.Name] = map[uint32]string{}

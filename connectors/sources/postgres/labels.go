@@ -12,33 +12,33 @@ import (
 // be older than the row's transaction, and becomes part of the shape, so that review notices if it is renamed later.
 
 // checkLabels has a table copied if r.scratch.after has a label that its enum does not have any more.
-func (r *run) checkLabels(t *table) error {
-	if t.state == store.Waiting || r.knowsLabels(t) {
+func (rw *rowWriter) checkLabels(t *table) error {
+	if t.state == store.Waiting || rw.knowsLabels(t) {
 		return nil
 	}
-	if !t.seen.Snapshot.Sees(r.transaction.xid) {
-		if err := r.inspect(t); err != nil || !t.storesAll() || r.knowsLabels(t) {
+	if !t.seen.Snapshot.Sees(rw.tx.xid) {
+		if err := rw.inspect(t); err != nil || !t.storesAll() || rw.knowsLabels(t) {
 			return err
 		}
 	}
-	r.copyAgain(t, typesChanged)
+	rw.tables.copyAgain(t, typesChanged)
 	return nil
 }
 
-func (r *run) knowsLabels(t *table) bool {
+func (rw *rowWriter) knowsLabels(t *table) bool {
 	s := &t.detail.Shape
 	accept := func(l introspect.Label) bool {
 		if _, known := s.Versions.Types[l.OID]; known {
 			return true
 		}
-		if int32(l.Version-r.transaction.xid) >= 0 {
+		if int32(l.Version-rw.tx.xid) >= 0 {
 			return false
 		}
 		s.watchLabel(l)
 		t.describe(nil)
 		return true
 	}
-	for i, text := range r.scratch.after.Texts {
+	for i, text := range rw.scratch.after.Texts {
 		// A label that is not valid UTF-8 cannot be compared, because the catalogs are read as JSON.
 		if e := t.seen.Enums[s.Columns[i].Number]; e != nil && text != nil && !e.All(text, accept) && utf8.Valid(text) {
 			return false

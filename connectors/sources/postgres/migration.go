@@ -11,6 +11,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgsession"
@@ -44,12 +45,32 @@ type drop struct {
 	xid    uint32
 }
 
+// migrator follows the changes of columns that need no copy. It performs steps 1 and 2 above.
+type migrator struct {
+	migratorEnv
+}
+
+// migratorEnv is what the migrator uses of the rest of the run.
+type migratorEnv struct {
+	ctx           context.Context
+	control       *pgsession.Control
+	observer      *catalog.Observer
+	neverMigrates bool
+	tx            *transaction
+
+	progress *progress
+	tables   *tableSet
+
+	emit          func(content string) (lsn, error)
+	queueBackfill func(*table)
+}
+
 // trackColumns begins or renews the migration of a table that has just been observed, if its columns have changed.
-func (r *run) trackColumns(t *table) error {
+func (mg *migrator) trackColumns(t *table) error {
 	if t.state != store.Following || t.seen.Problem != "" || t.detail.Shape.OID != t.seen.OID {
 		return nil
 	}
-	ok, err := r.canMigrate(t)
+	ok, err := mg.canMigrate(t)
 	if t.detail.Unseen != 0 && t.seen.Snapshot.Sees(t.detail.Unseen) {
 		t.detail.Unseen = 0
 		t.describe(nil)
@@ -57,15 +78,15 @@ func (r *run) trackColumns(t *table) error {
 	switch {
 	case err != nil:
 	case !ok:
-		r.copyAgain(t, columnsChanged)
+		mg.tables.copyAgain(t, columnsChanged)
 	case t.isChangingColumns():
-		r.queueBackfill(t)
+		mg.queueBackfill(t)
 	}
 	return err
 }
 
 // canMigrate reports whether a table has the observed columns, or can get them without a copy.
-func (r *run) canMigrate(t *table) (ok bool, err error) {
+func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	s, seen, m := &t.detail.Shape, &t.seen, t.migration
 	same := slices.EqualFunc(s.Columns, seen.Columns, sameColumn)
 	if same && s.Numbers == 0 { // release 0.4 has stored the shape
@@ -75,7 +96,7 @@ func (r *run) canMigrate(t *table) (ok bool, err error) {
 	switch {
 	case m == nil && same && s.Numbers == seen.Numbers:
 		return true, nil
-	case s.Numbers == 0 || s.Versions == nil || r.config.neverMigrates:
+	case s.Numbers == 0 || s.Versions == nil || mg.neverMigrates:
 		return same, nil
 	case !slices.Equal(s.keyIn(seen.Columns), seen.Key) || !s.keepsKeys(seen.Columns):
 		return false, nil
@@ -85,7 +106,7 @@ func (r *run) canMigrate(t *table) (ok bool, err error) {
 		m.columns = seen.Columns
 		return true, nil
 	}
-	return r.planMigration(t)
+	return mg.planMigration(t)
 }
 
 // observedShape returns the shape that was observed last. During a migration it has the present columns instead.
@@ -147,7 +168,7 @@ func sameFiles(was, now map[uint32]introspect.File) bool {
 }
 
 // planMigration sets t.migration, unless the table needs a copy.
-func (r *run) planMigration(t *table) (ok bool, err error) {
+func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 	s := &t.detail.Shape
 	m := &migration{columns: t.seen.Columns, numbers: t.seen.Numbers, known: slices.Concat(t.seen.Columns, s.Columns)}
 	if t.migration != nil {
@@ -156,11 +177,11 @@ func (r *run) planMigration(t *table) (ok bool, err error) {
 	if !m.keepsValues(s) {
 		return false, nil
 	}
-	missing, ok, err := r.readMissing(t)
+	missing, ok, err := mg.readMissing(t)
 	if !ok {
 		return false, err
 	}
-	if m.drops, err = r.readDrops(s.OID, m.numbers); err != nil {
+	if m.drops, err = mg.readDrops(s.OID, m.numbers); err != nil {
 		return false, err
 	}
 	for _, c := range s.Columns {
@@ -171,7 +192,7 @@ func (r *run) planMigration(t *table) (ok bool, err error) {
 	}
 	if slices.ContainsFunc(m.columns, func(c introspect.Column) bool { return m.isDropped(c.Number) }) {
 		m.until = math.MaxUint64 // the observation is outdated, and the next one renews the migration
-	} else if m.until, err = r.control.Emit(r.ctx, r.slot, ""); err != nil {
+	} else if m.until, err = mg.emit(""); err != nil {
 		return false, err
 	}
 	t.migration = m
@@ -203,7 +224,7 @@ FROM pg_attribute a JOIN pg_attribute p ON p.attname = a.attname AND p.attrelid 
 WHERE a.attrelid = $1 AND a.attnum = $2`
 
 // readMissing returns backfill.Missing for the added columns. ok is false if the old rows have no common value.
-func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err error) {
+func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, err error) {
 	s, added := &t.detail.Shape, t.addedColumns()
 	if len(added) == 0 {
 		return nil, true, nil
@@ -218,7 +239,7 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 	for _, c := range added {
 		var result *pgconn.Result
 		args := [][]byte{fmt.Append(nil, s.OID), fmt.Append(nil, c.Number), []byte(pgsql.OIDArray(leaves))}
-		err := r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		err := mg.control.Use(mg.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 			result = conn.ExecParams(ctx, missingSQL, args, nil, nil, nil).Read()
 			return result.Err
 		})
@@ -239,7 +260,7 @@ func (r *run) readMissing(t *table) (missing map[int16]string, ok bool, err erro
 		missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, text))
 	}
 	// The values are newer than the observation, so a rewrite may have cleared them in between.
-	again, err := r.catalog.Observe(r.ctx, t.index)
+	again, err := mg.observer.Observe(mg.ctx, t.index)
 	if err != nil {
 		return nil, false, err
 	}
@@ -256,8 +277,8 @@ func (s *shape) watchLabel(l introspect.Label) bool {
 }
 
 // readDrops returns the dropped columns of a table, up to a number.
-func (r *run) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
-	rows, err := r.control.Query(r.ctx, `SELECT attnum, xmin FROM pg_attribute
+func (mg *migrator) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
+	rows, err := mg.control.Query(mg.ctx, `SELECT attnum, xmin FROM pg_attribute
 		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, cmin::text::bigint`,
 		fmt.Sprint(oid), fmt.Sprint(numbers))
 	if err != nil {
@@ -271,15 +292,15 @@ func (r *run) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
 
 // awaitAlteration gives the current transaction a moment to become visible, if it may have altered the columns of a
 // table. Postgres streams a commit before that, and the table needs a copy if the catalogs do not explain its changes.
-func (r *run) awaitAlteration(t *table, rel *relation) error {
+func (mg *migrator) awaitAlteration(t *table, rel *relation) error {
 	if t.state != store.Following || t.migration == nil && rel.fits(t.detail.Shape) {
 		return nil
 	}
 	for attempt := range pgsession.PatientAttempts {
-		if now, err := r.control.CurrentSnapshot(r.ctx); err != nil || now.Sees(r.transaction.xid) {
+		if now, err := mg.control.CurrentSnapshot(mg.ctx); err != nil || now.Sees(mg.tx.xid) {
 			return err
 		}
-		if err := pgsession.Pause(r.ctx, attempt); err != nil {
+		if err := pgsession.Pause(mg.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -288,34 +309,34 @@ func (r *run) awaitAlteration(t *table, rel *relation) error {
 
 // migrateTo gives a table the columns of a new description in the stream, if it has a migration. It reports false if
 // they cannot be identified.
-func (r *run) migrateTo(t *table, rel *relation) bool {
-	xid := r.transaction.xid
+func (mg *migrator) migrateTo(t *table, rel *relation) bool {
+	xid := mg.tx.xid
 	seen := t.seen.Snapshot.Sees(xid)
 	if !seen {
 		t.detail.Unseen = xid
 		t.describe(nil)
 	}
-	r.endMigration(t)
+	mg.endMigration(t)
 	if t.migration == nil {
 		return true
 	}
 	columns, ok := t.migration.align(&t.detail.Shape, rel.Columns, xid)
 	if ok = ok && seen && t.detail.Shape.keepsKeys(columns); ok {
-		r.takeColumns(t, columns, 0)
+		mg.takeColumns(t, columns, 0)
 	}
 	return ok
 }
 
 // endMigration gives a table the observed columns, if the stream has passed the observation.
-func (r *run) endMigration(t *table) {
-	if m := t.migration; m != nil && r.reached >= m.until {
+func (mg *migrator) endMigration(t *table) {
+	if m := t.migration; m != nil && mg.progress.reached >= m.until {
 		t.migration = nil
-		r.takeColumns(t, m.columns, m.numbers)
+		mg.takeColumns(t, m.columns, m.numbers)
 	}
 }
 
 // takeColumns makes the further records of a table have other columns. numbers is shape.Numbers, or 0 if not known.
-func (r *run) takeColumns(t *table, columns []introspect.Column, numbers int16) {
+func (mg *migrator) takeColumns(t *table, columns []introspect.Column, numbers int16) {
 	s := t.detail.Shape
 	numbers = cmp.Or(numbers, max(s.Numbers, columns[len(columns)-1].Number))
 	if numbers == s.Numbers && slices.Equal(s.Columns, columns) {
@@ -326,6 +347,6 @@ func (r *run) takeColumns(t *table, columns []introspect.Column, numbers int16) 
 	}
 	s.Key, s.Columns, s.Numbers = s.keyIn(columns), columns, numbers
 	t.detail.Shape, t.layout = s, newLayout(s)
-	r.epoch++
+	mg.tables.epoch++
 	t.describe(nil)
 }

@@ -75,7 +75,7 @@ func (t *table) reviewOmitted() {
 
 // hideOmitted removes the columns that a table leaves out from a relation, and reports whether the changes of the
 // relation may be stored. Those of a table that waits for a copy may not, because they can be from any earlier time.
-func (r *run) hideOmitted(rel *relation, t *table) bool {
+func (ma *matcher) hideOmitted(rel *relation, t *table) bool {
 	if rel.sent == nil {
 		rel.sent = rel.Columns
 	}
@@ -86,7 +86,7 @@ func (r *run) hideOmitted(rel *relation, t *table) bool {
 	order, spec := t.omission.orderOf(rel.sent), introspect.Selection{Columns: t.Columns, Exclude: t.Exclude}
 	isUnknown := func(c *pglogrepl.RelationMessageColumn) bool { return !spec.Omits(c.Name) }
 	if order == nil || !t.storesAll() || slices.ContainsFunc(rel.sent[len(order):], isUnknown) {
-		r.miss(t, columnsChanged)
+		ma.tables.miss(t, columnsChanged)
 		return false
 	}
 	rel.Columns, t.omission.hidden = nil, make([]bool, len(rel.sent))

@@ -17,10 +17,10 @@ func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail
 func (t *table) isPartlyCopied() bool { return len(t.detail.Parts.Copying) > 0 }
 
 // beginQueuedCopy begins r.copy for a table in the state Following. A whole copy includes the partitions in the queue.
-func (r *run) beginQueuedCopy() {
-	t := r.copy.table
+func (cp *copier) beginQueuedCopy() {
+	t := cp.current.table
 	if !t.isRequested() && t.isChangingColumns() { // the last observation has shown that
-		r.endCopy()
+		cp.endCopy()
 		return
 	}
 	p := &t.detail.Parts
@@ -28,35 +28,35 @@ func (r *run) beginQueuedCopy() {
 	p.Queued = nil
 	switch {
 	case t.isRequested():
-		r.beginCopy(requested)
+		cp.beginCopy(requested)
 	case !usable:
-		r.beginCopy(partitionsChanged)
+		cp.beginCopy(partitionsChanged)
 	default:
 		p.Copying = queued
-		r.beginCopy(partitionsCopied)
+		cp.beginCopy(partitionsCopied)
 		t.describe(func(d *store.Table) { d.Estimated = 0 })
 	}
 }
 
 // deleteOldKeys ends a copy by deleting the keys that it has not stored. ok is false if the table needs another copy.
-func (r *run) deleteOldKeys(t *table) (ok bool, err error) {
+func (cp *copier) deleteOldKeys(t *table) (ok bool, err error) {
 	headers := copyHeaders()
 	if !t.isPartlyCopied() {
-		return true, t.writer.DeleteBefore(t.detail.Start, headers, r.position)
+		return true, t.writer.DeleteBefore(t.detail.Start, headers, cp.progress.position)
 	}
-	ok, err = r.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
+	ok, err = cp.examiner.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
 		t.writer.Put(headers, key, nil)
 		return true
 	})
 	if !ok && err == nil {
-		r.copyAgain(t, partitionsChanged)
+		cp.tables.copyAgain(t, partitionsChanged)
 	}
 	return ok, err
 }
 
 // noteCopiedPartitions notes the partitions whose rows a copy is about to store. One that has only just been attached
 // may be detached again before the next observation.
-func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
+func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 	isNew := func(oid uint32) bool {
 		_, changed := t.detail.Parts.FirstChanges[oid]
 		return !changed && t.detail.Shape.Versions.Files[oid].Node == 0
@@ -64,7 +64,7 @@ func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
 	if !slices.ContainsFunc(oids, isNew) {
 		return nil
 	}
-	if err := r.inspect(t); err != nil || t.state != store.Copying {
+	if err := cp.inspect(t); err != nil || t.state != store.Copying {
 		return err
 	}
 	for _, oid := range oids {
@@ -74,6 +74,6 @@ func (r *run) noteCopiedPartitions(t *table, oids []uint32) error {
 		}
 	}
 	t.describe(nil)
-	r.reviewVersions(t)
+	cp.reviewVersions(t)
 	return nil
 }

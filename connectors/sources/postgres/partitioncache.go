@@ -22,6 +22,7 @@ type partitionSets map[uint32]map[uint32]introspect.File
 
 // partitionCache is what a run knows about the decisions that Postgres has cached.
 type partitionCache struct {
+	partitionCacheEnv
 	// right has partitions for which the decisions are right. It is passed on to the next run.
 	right partitionSets
 	stale bool
@@ -30,10 +31,20 @@ type partitionCache struct {
 	passed partitionSets
 }
 
+// partitionCacheEnv is what the partitionCache uses of the rest of the run.
+type partitionCacheEnv struct {
+	serverVersion int
+
+	progress *progress
+	tables   *tableSet
+
+	emit func(content string) (lsn, error)
+}
+
 // reviewAttachments notes whether partitions of a table have been attached or removed. Creating one does no harm.
-func (r *run) reviewAttachments(t *table) {
-	c, o := &r.partitionCache, t.seen
-	if r.control.Version >= attachVersion || !o.Parted {
+func (c *partitionCache) reviewAttachments(t *table) {
+	o := t.seen
+	if c.serverVersion >= attachVersion || !o.Parted {
 		return
 	}
 	was, known := c.right[o.OID]
@@ -54,42 +65,41 @@ func (r *run) reviewAttachments(t *table) {
 
 // reviewPartitionOf notes whether a change comes from a table that is no partition any more, or was one only briefly.
 // part is the stream's description of root.partition, or nil.
-func (r *run) reviewPartitionOf(t *table, root, part *relation) {
+func (c *partitionCache) reviewPartitionOf(t *table, root, part *relation) {
 	_, belongs := t.seen.Versions.Files[root.partition]
-	if r.control.Version >= attachVersion || root.partition == 0 || belongs {
+	if c.serverVersion >= attachVersion || root.partition == 0 || belongs {
 		return
 	}
-	r.partitionCache.stale = true
+	c.stale = true
 	// DETACH makes Postgres describe the table again. Its rows can then be outside of the bounds that it had.
 	if part != nil && part.again && t.storesAll() {
-		r.copyAgain(t, partitionsChanged)
+		c.tables.copyAgain(t, partitionsChanged)
 	}
 }
 
 // needsRenewal reports whether the run is going to reconnect.
-func (r *run) needsRenewal() bool { return r.partitionCache.stale }
+func (c *partitionCache) needsRenewal() bool { return c.stale }
 
 // awaitsRenewal reports whether the copy of a table has to wait for the next connection. A copy that an earlier run has
 // begun does not, because the changes of a table in the state Copying can only be applied together with r.copy.
-func (r *run) awaitsRenewal(t *table) bool { return r.partitionCache.stale && t.state != store.Copying }
+func (c *partitionCache) awaitsRenewal(t *table) bool { return c.stale && t.state != store.Copying }
 
 // renewStream returns errReconnect if the stream has passed the migrations that need a new connection. It is called
 // between two transactions.
-func (r *run) renewStream() (err error) {
-	c := &r.partitionCache
+func (c *partitionCache) renewStream() (err error) {
 	switch {
 	case !c.stale:
 		return nil
 	case c.until == 0:
 		c.passed = partitionSets{}
-		for _, t := range r.tables {
+		for _, t := range c.tables.all {
 			c.passed[t.seen.OID] = t.seen.Versions.Files
 		}
-		c.until, err = r.control.Emit(r.ctx, r.slot, "")
+		c.until, err = c.emit("")
 		return err
-	case r.position.Last.LSN < c.until: // the next stream repeats the last transaction
+	case c.progress.position.Last.LSN < c.until: // the next stream repeats the last transaction
 		return nil
 	}
 	maps.Copy(c.right, c.passed)
-	return r.reconnect()
+	return c.progress.reconnect()
 }

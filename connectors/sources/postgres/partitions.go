@@ -41,10 +41,10 @@ type comparison struct {
 }
 
 // beginComparison returns nil if the region has too many rows, or cannot be read now.
-func (r *run) beginComparison(t *table, g region) (*comparison, error) {
+func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
 	var row []byte
-	ok, err := r.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", chunks.ColumnList(t.detail.Shape.Columns),
+	ok, err := ex.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", chunks.ColumnList(t.detail.Shape.Columns),
 		t.seen.Name,
 		anyOf(g.bounds), comparedRows+1), func(texts [][]byte) {
 		keyTexts, _ := l.KeyTexts(nil, texts)
@@ -63,11 +63,11 @@ func (r *run) beginComparison(t *table, g region) (*comparison, error) {
 
 // finishComparison reports whether the topic has exactly the rows of a comparison, once the stream has passed its
 // snapshot. A row that has been changed after that snapshot counts as a difference.
-func (r *run) finishComparison(t *table, c *comparison) (equal bool, err error) {
+func (ex *examiner) finishComparison(t *table, c *comparison) (equal bool, err error) {
 	if t.state != store.Following {
 		return false, nil
 	}
-	if err := r.mark(); err != nil {
+	if err := ex.progress.mark(); err != nil {
 		return false, err
 	}
 	for key, sum := range c.rows {
@@ -76,7 +76,7 @@ func (r *run) finishComparison(t *table, c *comparison) (equal bool, err error) 
 		}
 	}
 	equal = true
-	ok, err := r.keysWithin(t, c.bounds, c.since, t.writer.Next(), func(key []byte) bool {
+	ok, err := ex.keysWithin(t, c.bounds, c.since, t.writer.Next(), func(key []byte) bool {
 		_, equal = c.rows[string(key)]
 		return equal
 	})

@@ -1,9 +1,12 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
+	"time"
 
 	"leat/connectors/sources/postgres/catalog"
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/connectors/sources/postgres/pgsql"
 )
 
@@ -13,13 +16,31 @@ type sample struct {
 	flushed lsn
 }
 
+// poller has the background loops that query the database at intervals. They send their results to the loop of the run.
+type poller struct {
+	pollerEnv
+}
+
+// pollerEnv is what the poller uses of the rest of the run.
+type pollerEnv struct {
+	ctx          context.Context
+	control      *pgsession.Control
+	observer     *catalog.Observer
+	slot         string
+	tick         time.Duration
+	pollInterval time.Duration
+
+	needsPolls func() bool
+	every      func(interval time.Duration, work func() error) error
+}
+
 // sampleClock reads the time of the database once in each tick, so that the cut's clock and the slot also advance
 // while the tables do not change.
-func (r *run) sampleClock(samples chan<- sample) error {
+func (po *poller) sampleClock(samples chan<- sample) error {
 	const pageBytes = 8192
 	var last sample
-	return r.every(r.config.Tick, func() error {
-		rows, err := r.control.Query(r.ctx,
+	return po.every(po.tick, func() error {
+		rows, err := po.control.Query(po.ctx,
 			`SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_flush_lsn()`)
 		if err != nil {
 			return fmt.Errorf("read the time of the database: %w", err)
@@ -27,12 +48,12 @@ func (r *run) sampleClock(samples chan<- sample) error {
 		s := sample{timeMs: pgsql.ParseInt(rows[0][0]), flushed: pgsql.ParseLSN(rows[0][1])}
 		// Postgres flushes whole pages by itself. The stream cannot pass a record of which only a part is flushed.
 		if s.flushed == last.flushed && s.flushed%pageBytes == 0 {
-			if err := r.control.FlushWAL(r.ctx, r.slot); err != nil {
+			if err := po.control.FlushWAL(po.ctx, po.slot); err != nil {
 				return err
 			}
 		}
 		last = s
-		send(r.ctx, samples, s)
+		send(po.ctx, samples, s)
 		return nil
 	})
 }
@@ -44,34 +65,34 @@ const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORD
 // poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
 // the statistics of an insert-only table. Now and then it observes the tables in any case, which repeats the repairs of
 // the publication that have been refused.
-func (r *run) poll(observations chan<- catalog.Observation) error {
+func (po *poller) poll(observations chan<- catalog.Observation) error {
 	roles, polls := "", 0
-	return r.every(r.config.Poll, func() error {
-		rows, err := r.control.Query(r.ctx, rolesSQL)
+	return po.every(po.pollInterval, func() error {
+		rows, err := po.control.Query(po.ctx, rolesSQL)
 		if err != nil {
 			return fmt.Errorf("read the roles of the user: %w", err)
 		}
-		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !r.verifier.needsPolls.Load() {
+		if polls++; rows[0][0] == roles && polls < pollsPerObservation && !po.needsPolls() {
 			return nil
 		}
 		roles, polls = rows[0][0], 0
-		seen, err := r.catalog.ObserveAll(r.ctx)
+		seen, err := po.observer.ObserveAll(po.ctx)
 		if err == nil {
-			send(r.ctx, observations, seen)
+			send(po.ctx, observations, seen)
 		}
 		return err
 	})
 }
 
 // watchCurrency observes the tables whenever money has got other decimal places. No catalog has to change for that.
-func (r *run) watchCurrency(observations chan<- catalog.Observation) error {
-	return r.every(r.config.Poll, func() error {
-		if !r.catalog.RefreshCurrency(r.ctx) {
+func (po *poller) watchCurrency(observations chan<- catalog.Observation) error {
+	return po.every(po.pollInterval, func() error {
+		if !po.observer.RefreshCurrency(po.ctx) {
 			return nil
 		}
-		seen, err := r.catalog.ObserveAll(r.ctx)
+		seen, err := po.observer.ObserveAll(po.ctx)
 		if err == nil {
-			send(r.ctx, observations, seen)
+			send(po.ctx, observations, seen)
 		}
 		return err
 	})

@@ -24,75 +24,94 @@ type relation struct {
 	sent []*pglogrepl.RelationMessageColumn // Columns with those that the table leaves out; nil before the first change
 }
 
-func (r *run) describeRelation(m *pglogrepl.RelationMessage) {
-	rel, described := &relation{RelationMessage: m, again: r.relations[m.RelationID] != nil}, &r.transaction.described
-	r.relations[m.RelationID], described[0], described[1] = rel, described[1], rel
-	if r.transaction.descriptions == nil {
-		r.transaction.descriptions = map[uint32]int{}
+// matcher finds the table for each relation in the stream, and checks that the relation has the expected columns.
+type matcher struct {
+	matcherEnv
+	relations map[uint32]*relation // by OID
+}
+
+// matcherEnv is what the matcher uses of the rest of the run.
+type matcherEnv struct {
+	tx *transaction
+
+	tables *tableSet
+
+	inspect           func(*table) error
+	reviewVersions    func(*table)
+	reviewPartitionOf func(t *table, root, part *relation)
+	awaitAlteration   func(t *table, rel *relation) error
+	migrateTo         func(t *table, rel *relation) bool
+}
+
+func (ma *matcher) describeRelation(m *pglogrepl.RelationMessage) {
+	rel, described := &relation{RelationMessage: m, again: ma.relations[m.RelationID] != nil}, &ma.tx.described
+	ma.relations[m.RelationID], described[0], described[1] = rel, described[1], rel
+	if ma.tx.descriptions == nil {
+		ma.tx.descriptions = map[uint32]int{}
 	}
-	r.transaction.descriptions[m.RelationID]++
+	ma.tx.descriptions[m.RelationID]++
 }
 
 // tableFor returns the table that stores a change of a relation, or nil if the change is ignored.
-func (r *run) tableFor(oid uint32) (*table, error) {
-	rel := r.relations[oid]
+func (ma *matcher) tableFor(oid uint32) (*table, error) {
+	rel := ma.relations[oid]
 	if rel == nil {
 		return nil, replication.ErrMalformed
 	}
-	if rel.epoch != r.epoch {
-		t, err := r.match(rel)
+	if rel.epoch != ma.tables.epoch {
+		t, err := ma.match(rel)
 		if err != nil {
 			return nil, err
 		}
-		rel.table, rel.epoch = t, r.epoch
+		rel.table, rel.epoch = t, ma.tables.epoch
 	}
 	return rel.table, nil
 }
 
 // match finds the table for a relation, and takes it out of the cut if the relation is not what it expects.
-func (r *run) match(rel *relation) (*table, error) {
+func (ma *matcher) match(rel *relation) (*table, error) {
 	if rel.epoch == 0 && rel.partition != 0 {
-		r.noteDiverted(rel)
+		ma.noteDiverted(rel)
 	}
-	t := r.findTable(rel)
+	t := ma.findTable(rel)
 	if t == nil {
 		return nil, nil
 	}
 	if t.state == store.Stopped || t.state == store.Waiting && t.writer.Next() == 0 {
-		r.reviewPartitionOf(t, rel, r.relations[rel.partition])
+		ma.reviewPartitionOf(t, rel, ma.relations[rel.partition])
 		return nil, nil
 	}
 	// The description does not show everything that can have happened, such as a rewrite with the same columns.
-	if rel.epoch == 0 && !t.seen.Snapshot.Sees(r.transaction.xid) {
-		if err := r.awaitAlteration(t, rel); err != nil {
+	if rel.epoch == 0 && !t.seen.Snapshot.Sees(ma.tx.xid) {
+		if err := ma.awaitAlteration(t, rel); err != nil {
 			return nil, err
 		}
-		if err := r.inspect(t); err != nil || t.state == store.Stopped {
+		if err := ma.inspect(t); err != nil || t.state == store.Stopped {
 			return nil, err
 		}
 	}
-	r.reviewPartitionOf(t, rel, r.relations[rel.partition])
-	if !r.hideOmitted(rel, t) {
+	ma.reviewPartitionOf(t, rel, ma.relations[rel.partition])
+	if !ma.hideOmitted(rel, t) {
 		return nil, nil
 	}
 	s := t.detail.Shape
 	if t.state != store.Waiting {
 		switch {
 		case rel.RelationID != s.OID:
-			r.copyAgain(t, replaced)
-		case rel.epoch == 0 && !r.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
-			r.copyAgain(t, columnsChanged)
-		case rel.epoch == 0 && !r.hadKey(rel, t.detail.Shape):
-			r.copyAgain(t, keyReplaced)
+			ma.tables.copyAgain(t, replaced)
+		case rel.epoch == 0 && !ma.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
+			ma.tables.copyAgain(t, columnsChanged)
+		case rel.epoch == 0 && !ma.hadKey(rel, t.detail.Shape):
+			ma.tables.copyAgain(t, keyReplaced)
 		case rel.epoch == 0 && s.Parted && rel.partition != 0:
-			r.noteFirstChange(t, rel.partition)
+			ma.noteFirstChange(t, rel.partition)
 		}
 	}
 	if rel.fits(t.detail.Shape) {
 		return t, nil
 	}
 	if now := shapeOf(t.seen); rel.fits(now) {
-		r.reshape(t, now)
+		ma.tables.reshape(t, now)
 		t.describe(nil)
 		return t, nil
 	}
@@ -101,18 +120,18 @@ func (r *run) match(rel *relation) (*table, error) {
 
 // noteDiverted has a table copied whose change the stream has sent as one of another table. It has been a partition of
 // that table then, and may have been detached since.
-func (r *run) noteDiverted(root *relation) {
-	for _, t := range r.tables {
+func (ma *matcher) noteDiverted(root *relation) {
+	for _, t := range ma.tables.all {
 		if t.detail.Shape.OID == root.partition && t.storesAll() {
-			r.copyAgain(t, membershipChanged)
+			ma.tables.copyAgain(t, membershipChanged)
 		}
 	}
 }
 
 // hadKey reports whether the key of a shape has identified the rows at the time of a description, as far as fits and
 // the version of the key do not show that.
-func (r *run) hadKey(rel *relation, s shape) bool {
-	part := r.relations[rel.partition]
+func (ma *matcher) hadKey(rel *relation, s shape) bool {
+	part := ma.relations[rel.partition]
 	if !s.Parted || part == nil { // with FULL, an index without a constraint may have been missing
 		return rel.ReplicaIdentity != 'f' || s.isKeyless() || s.Versions.Key != 0
 	}
@@ -126,7 +145,7 @@ func (r *run) hadKey(rel *relation, s shape) bool {
 }
 
 // findTable returns the table that has or had the OID of a relation, or else its name. It returns nil if there is none.
-func (r *run) findTable(rel *relation) *table {
+func (ma *matcher) findTable(rel *relation) *table {
 	unquoted := func(name string) string { return strings.ReplaceAll(name, `"`, "") }
 	name := unquoted(rel.Namespace + "." + rel.RelationName)
 	for _, is := range []func(*table) bool{
@@ -136,8 +155,8 @@ func (r *run) findTable(rel *relation) *table {
 		func(t *table) bool { return t.seen.OID == rel.RelationID },
 		func(t *table) bool { return unquoted(t.seen.Name) == name },
 	} {
-		if i := slices.IndexFunc(r.tables, is); i >= 0 {
-			return r.tables[i]
+		if i := slices.IndexFunc(ma.tables.all, is); i >= 0 {
+			return ma.tables.all[i]
 		}
 	}
 	return nil
@@ -163,8 +182,8 @@ func (rel *relation) fits(s shape) bool {
 }
 
 // noteFirstChange notes that the stream has described a partition of a table for a change.
-func (r *run) noteFirstChange(t *table, oid uint32) {
-	x, parts := &r.transaction, &t.detail.Parts
+func (ma *matcher) noteFirstChange(t *table, oid uint32) {
+	x, parts := ma.tx, &t.detail.Parts
 	m, changed := parts.FirstChanges[oid]
 	switch _, known := t.detail.Shape.Versions.Files[oid]; {
 	case changed && m.Xid == x.xid:
@@ -176,5 +195,5 @@ func (r *run) noteFirstChange(t *table, oid uint32) {
 	m.Again = x.descriptions[oid] > 1
 	parts.note(oid, m)
 	t.describe(nil)
-	r.reviewVersions(t)
+	ma.reviewVersions(t)
 }

@@ -1,6 +1,8 @@
 package postgres
 
 import (
+	"context"
+	"log/slog"
 	"slices"
 
 	"leat/connectors/sources/cdc"
@@ -9,38 +11,60 @@ import (
 	"leat/queries/source/store"
 )
 
+// reviewer compares observations with the stored shapes of the tables, and decides what each difference requires.
+type reviewer struct {
+	reviewerEnv
+}
+
+// reviewerEnv is what the reviewer uses of the rest of the run.
+type reviewerEnv struct {
+	ctx      context.Context
+	observer *catalog.Observer
+	logger   *slog.Logger
+
+	progress *progress
+	tables   *tableSet
+	examiner *examiner
+	copier   *copier
+
+	startOver         func(reason string) error
+	suspect           func(*table)
+	reviewAttachments func(*table)
+	trackColumns      func(*table) error
+}
+
 // inspect observes one table now, and acts on the result.
-func (r *run) inspect(t *table) error {
-	seen, err := r.catalog.Observe(r.ctx, t.index)
+func (rv *reviewer) inspect(t *table) error {
+	seen, err := rv.observer.Observe(rv.ctx, t.index)
 	if err != nil {
 		return err
 	}
-	return r.review(seen)
+	return rv.review(seen)
 }
 
 // review changes the states of tables according to an observation. An observation is ahead of the stream, so a table
 // leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
-func (r *run) review(seen catalog.Observation) error {
-	if seen.Publications.OID != r.position.Origin.Publication || seen.Publications.InsertsDropped {
-		return r.startOver("the publication has been dropped")
+func (rv *reviewer) review(seen catalog.Observation) error {
+	if seen.Publications.OID != rv.progress.position.Origin.Publication || seen.Publications.InsertsDropped {
+		return rv.startOver("the publication has been dropped")
 	}
 	for _, o := range seen.Tables {
-		if t := r.tables[o.Index]; o.Serial > t.seen.Serial {
+		if t := rv.tables.all[o.Index]; o.Serial > t.seen.Serial {
 			t.seen = o
-			r.reviewAttachments(t)
-			r.reviewName(t)
-			r.reviewMoney(t)
-			r.reviewKeyless(t)
-			if err := r.trackColumns(t); err != nil {
+			rv.reviewAttachments(t)
+			rv.reviewName(t)
+			rv.reviewMoney(t)
+			rv.reviewKeyless(t)
+			if err := rv.trackColumns(t); err != nil {
 				return err
 			}
-			r.reviewTable(t)
-			r.reviewLabels(t)
+			rv.reviewTable(t)
+			rv.reviewLabels(t)
 			t.reviewEnums()
 			t.reviewOmitted()
 			t.reviewRestriction()
 			if t.suspicion == nil && t.storesAll() {
-				if err := r.loadBounds(t, o); err != nil {
+				if err := rv.examiner.loadBounds(t, o); err != nil {
 					return err
 				}
 			}
@@ -49,21 +73,21 @@ func (r *run) review(seen catalog.Observation) error {
 	return nil
 }
 
-func (r *run) reviewTable(t *table) {
+func (rv *reviewer) reviewTable(t *table) {
 	now := t.observedShape()
 	switch problem := t.seen.Problem; {
 	case t.detail.NeedsRequest:
 	case problem != "":
 		if t.state != store.Stopped || t.writer.Table().Reason != problem {
-			r.Logger.Warn("a table has stopped", "table", t.Name, "reason", problem)
-			r.leave(t, store.Stopped, problem, false)
+			rv.logger.Warn("a table has stopped", "table", t.Name, "reason", problem)
+			rv.tables.leave(t, store.Stopped, problem, false)
 		}
 	case t.state == store.Stopped:
-		r.copyAgain(t, "the table had stopped, and can be followed again")
+		rv.tables.copyAgain(t, "the table had stopped, and can be followed again")
 	case t.state == store.Waiting: // its copy will begin with the shape that was seen last
-		c := r.copyOf(t)
+		c := rv.copier.copyOf(t)
 		if c != nil && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
-			r.endCopyOf(t)
+			rv.copier.endCopyOf(t)
 		}
 	default:
 		reason := t.detail.Shape.difference(now)
@@ -74,7 +98,7 @@ func (r *run) reviewTable(t *table) {
 			reason = versionsDifference(*t.detail.Shape.Versions, t.seen.Versions)
 		}
 		if reason != "" {
-			r.copyAgain(t, reason)
+			rv.tables.copyAgain(t, reason)
 			break
 		}
 		// Changes such as NOT NULL leave the rows alone.
@@ -82,7 +106,7 @@ func (r *run) reviewTable(t *table) {
 			s.Columns = now.Columns
 			t.describe(nil)
 		}
-		r.reviewVersions(t)
+		rv.reviewVersions(t)
 	}
 	if t.detail.Truncated != 0 && t.suspicion == nil && t.seen.Snapshot.Sees(t.detail.Truncated) {
 		t.detail.Truncated = 0
@@ -107,7 +131,7 @@ func versionsDifference(was, now introspect.Versions) string {
 }
 
 // reviewVersions raises a suspicion if a table has changed in a way that may be harmless.
-func (r *run) reviewVersions(t *table) {
+func (rv *reviewer) reviewVersions(t *table) {
 	if t.suspicion != nil {
 		return
 	}
@@ -117,7 +141,7 @@ func (r *run) reviewVersions(t *table) {
 		changed = changed || t.seen.Snapshot.Sees(m.Xid)
 	}
 	if changed {
-		r.suspect(t)
+		rv.suspect(t)
 		return
 	}
 	// An older horizon is valid too, so it is only stored whenever the topic has doubled.
@@ -129,24 +153,24 @@ func (r *run) reviewVersions(t *table) {
 }
 
 // reviewName stores where the last observation has found a table. A copy continues under the new name.
-func (r *run) reviewName(t *table) {
+func (rv *reviewer) reviewName(t *table) {
 	now, stored := t.seen.Trace, t.writer.Table()
 	if now != (cdc.Trace{Name: stored.Name, ID: stored.ID, Renamed: stored.Renamed}) {
 		if now.Renamed != "" && now.Renamed != stored.Renamed {
-			r.Logger.Info("a table has been renamed, and is still followed", "table", t.Name, "name", now.Renamed)
+			rv.logger.Info("a table has been renamed, and is still followed", "table", t.Name, "name", now.Renamed)
 		}
 		t.describe(func(d *store.Table) { d.ID, d.Renamed = now.ID, now.Renamed })
 	}
-	r.followRename(t)
+	rv.copier.followRename(t)
 }
 
 // currencyChanged is a reason for a copy.
 const currencyChanged = "the stored amounts of money have other decimal places than lc_monetary gives them"
 
 // reviewMoney copies a table again if its amounts are being stored with other decimal places than it was observed with.
-func (r *run) reviewMoney(t *table) {
+func (rv *reviewer) reviewMoney(t *table) {
 	stored := t.detail.Shape.Columns
-	if c := r.copyOf(t); c != nil && t.state == store.Waiting {
+	if c := rv.copier.copyOf(t); c != nil && t.state == store.Waiting {
 		stored = c.shape.Columns
 	} else if t.state == store.Waiting || t.state == store.Stopped {
 		return
@@ -155,32 +179,32 @@ func (r *run) reviewMoney(t *table) {
 		if now.Text.Money && slices.ContainsFunc(stored, func(was introspect.Column) bool {
 			return was.Number == now.Number && was.TypeOID == now.TypeOID && was.Text.MoneyShift != now.Text.MoneyShift
 		}) {
-			r.copyAgain(t, currencyChanged)
+			rv.tables.copyAgain(t, currencyChanged)
 			return
 		}
 	}
 }
 
 // reviewKeyless looks at what is particular to a table without a key in its last observation.
-func (r *run) reviewKeyless(t *table) {
+func (rv *reviewer) reviewKeyless(t *table) {
 	switch o, s := &t.seen, &t.detail.Shape; {
 	case o.Problem != "" || len(o.Key) > 0:
 	case s.isKeyless() && s.InsertOnly != o.InsertOnly && (t.state == store.Following || t.state == store.Copying):
-		r.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
+		rv.tables.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
 	case o.InsertOnly && s.InsertOnly && t.state == store.Following:
-		r.reviewModifications(t)
+		rv.reviewModifications(t)
 	}
 }
 
 // reviewModifications copies an insert-only table again if rows have been updated or deleted since its copy began.
 // It is not called during a copy, because frequent updates would keep that from ending.
-func (r *run) reviewModifications(t *table) {
+func (rv *reviewer) reviewModifications(t *table) {
 	switch was, now := &t.detail.Shape.Modifications, t.seen.Modifications; {
 	case now < *was: // the statistics have been reset, or a partition is gone
 		*was = now
 		t.describe(nil)
 	case now > *was:
-		r.copyAgain(t, t.modified())
+		rv.tables.copyAgain(t, t.modified())
 	}
 }
 

@@ -13,6 +13,25 @@ import (
 	"leat/queries/source/store"
 )
 
+// rowWriter converts the inserts, updates and deletes of the stream to records.
+type rowWriter struct {
+	rowWriterEnv
+	scratch scratch
+}
+
+// rowWriterEnv is what the rowWriter uses of the rest of the run.
+type rowWriterEnv struct {
+	maxRecordBytes int
+	tx             *transaction
+
+	progress *progress
+	tables   *tableSet
+	copier   *copier
+
+	tableFor func(oid uint32) (*table, error)
+	inspect  func(*table) error
+}
+
 // scratch has the memory that is reused for each change.
 type scratch struct {
 	before, after     replication.Tuple
@@ -25,9 +44,9 @@ type scratch struct {
 }
 
 // changeRow applies an insert, update or delete.
-func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
-	s := &r.scratch
-	t, err := r.tableFor(replication.RelationID(message))
+func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error {
+	s := &rw.scratch
+	t, err := rw.tableFor(replication.RelationID(message))
 	if t == nil {
 		return err
 	}
@@ -46,36 +65,36 @@ func (r *run) changeRow(kind pglogrepl.MessageType, message []byte) error {
 		s.after.FillFrom(&s.before)
 	}
 	if len(t.seen.Enums) > 0 && hasAfter {
-		if err := r.checkLabels(t); err != nil || t.state == store.Stopped {
+		if err := rw.checkLabels(t); err != nil || t.state == store.Stopped {
 			return err
 		}
 	}
 	if t.layout.KeyColumns() == 0 {
-		return r.changeKeyless(t, kind)
+		return rw.changeKeyless(t, kind)
 	}
 	if hasBefore && !s.setKey(&s.oldKey, t.layout, &s.before) || hasAfter && !s.setKey(&s.key, t.layout, &s.after) {
-		r.miss(t, "the stream had a change without the key of its row")
+		rw.tables.miss(t, "the stream had a change without the key of its row")
 		return nil
 	}
 	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 { // Postgres has made it of an update
-		r.miss(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
+		rw.tables.miss(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
 		return nil
 	}
 	moved := hasBefore && (!hasAfter || !bytes.Equal(s.oldKey, s.key))
 	if hasAfter {
-		if hasAfter, err = r.buildRow(t, moved); err != nil || t.state == store.Stopped {
+		if hasAfter, err = rw.buildRow(t, moved); err != nil || t.state == store.Stopped {
 			return err
 		}
 	}
 	if moved {
-		r.put(t, store.OpDelete, s.oldKey, nil)
+		rw.put(t, store.OpDelete, s.oldKey, nil)
 	}
 	switch {
 	case !hasAfter:
 	case kind == pglogrepl.MessageTypeInsert || moved:
-		r.put(t, store.OpInsert, s.key, s.row)
+		rw.put(t, store.OpInsert, s.key, s.row)
 	default:
-		r.put(t, store.OpUpdate, s.key, s.row)
+		rw.put(t, store.OpUpdate, s.key, s.row)
 	}
 	return nil
 }
@@ -89,35 +108,35 @@ func (s *scratch) setKey(key *[]byte, l *pgtext.Layout, row *replication.Tuple) 
 }
 
 // buildRow sets r.scratch.row to the row after the change, and reports whether it can be stored.
-func (r *run) buildRow(t *table, moved bool) (ok bool, err error) {
-	s := &r.scratch
+func (rw *rowWriter) buildRow(t *table, moved bool) (ok bool, err error) {
+	s := &rw.scratch
 	var converted [][]byte
 	if len(s.after.Unchanged) > 0 {
-		if converted, ok, err = r.findUnchanged(t, moved); !ok {
+		if converted, ok, err = rw.findUnchanged(t, moved); !ok {
 			return false, err
 		}
 	}
 	s.row = t.layout.AppendRow(s.row[:0], s.after.Texts, converted)
 	size := len(s.key) + len(s.row)
-	if size > r.MaxRecordBytes && t.state != store.Waiting {
-		r.stop(t, pgtext.TooLarge(s.key, size, r.MaxRecordBytes))
+	if size > rw.maxRecordBytes && t.state != store.Waiting {
+		rw.tables.stop(t, pgtext.TooLarge(s.key, size, rw.maxRecordBytes))
 	}
-	return size <= r.MaxRecordBytes, nil
+	return size <= rw.maxRecordBytes, nil
 }
 
-func (r *run) put(t *table, operation string, key, row []byte) {
-	t.writer.Put(r.headers(operation), key, row)
+func (rw *rowWriter) put(t *table, operation string, key, row []byte) {
+	t.writer.Put(rw.headers(operation), key, row)
 	if t.state == store.Copying {
-		r.noteChange(key)
+		rw.copier.noteChange(key)
 	}
 }
 
 // resetHeaders is called at the beginning of each transaction.
-func (r *run) resetHeaders() { r.scratch.operation = "" }
+func (rw *rowWriter) resetHeaders() { rw.scratch.operation = "" }
 
 // headers returns the headers for a record of the current transaction. They are valid until the next call.
-func (r *run) headers(operation string) log.Headers {
-	s, x := &r.scratch, &r.transaction
+func (rw *rowWriter) headers(operation string) log.Headers {
+	s, x := &rw.scratch, rw.tx
 	if s.operation != operation {
 		var room [40]byte
 		h := s.headers[:0].Append([]byte(store.HeaderOperation), []byte(operation))

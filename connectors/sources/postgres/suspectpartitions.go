@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
+	"leat/connectors/sources/postgres/pgsession"
 	"leat/log"
 )
 
@@ -38,15 +40,29 @@ func (p *partitions) note(oid uint32, m firstChange) {
 	p.FirstChanges[oid] = m
 }
 
+// examiner queries a table that has been altered, to find out which of its partitions may differ from the topic.
+type examiner struct {
+	examinerEnv
+}
+
+// examinerEnv is what the examiner uses of the rest of the run.
+type examinerEnv struct {
+	ctx     context.Context
+	control *pgsession.Control
+	logger  *slog.Logger
+
+	progress *progress
+}
+
 // findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a whole
 // copy. The stream has passed the observation.
-func (r *run) findSuspectPartitions(t *table, o catalog.Observed) (suspect region, reason string, err error) {
+func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect region, reason string, err error) {
 	d := &t.detail
 	switch {
 	case d.Truncated != 0 && !o.Snapshot.Sees(d.Truncated): // all rows of that time have been deleted since
 		return suspect, "", nil
 	case !d.Shape.Parted:
-		if kept, err := r.keptRows(t, o, o.OID); !kept {
+		if kept, err := ex.keptRows(t, o, o.OID); !kept {
 			return suspect, "the table has been rewritten", err
 		}
 		return suspect, "", nil
@@ -57,14 +73,14 @@ func (r *run) findSuspectPartitions(t *table, o catalog.Observed) (suspect regio
 			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
 		}
 	}
-	if suspect, err = r.findRegion(t, o); !suspect.isUsable() || len(suspect.bounds) > 0 && d.Shape.isKeyless() {
+	if suspect, err = ex.findRegion(t, o); !suspect.isUsable() || len(suspect.bounds) > 0 && d.Shape.isKeyless() {
 		reason = partitionsChanged
 	}
 	return suspect, reason, err
 }
 
 // findRegion returns the part of a partitioned table that is suspect. It has "" for a bound that is not known.
-func (r *run) findRegion(t *table, o catalog.Observed) (suspect region, err error) {
+func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, err error) {
 	parts, was, now := &t.detail.Parts, t.detail.Shape.Versions.Files, o.Versions.Files
 	parts.checkNames(t.detail.Shape)
 	suspect.since = t.writer.Next()
@@ -74,7 +90,7 @@ func (r *run) findRegion(t *table, o catalog.Observed) (suspect region, err erro
 			continue
 		}
 		if isSame(f, now[oid]) {
-			if kept, err := r.keptRows(t, o, oid); err != nil {
+			if kept, err := ex.keptRows(t, o, oid); err != nil {
 				return suspect, err
 			} else if kept {
 				continue
@@ -92,7 +108,7 @@ func (r *run) findRegion(t *table, o catalog.Observed) (suspect region, err erro
 		if f.Node == 0 || isSame(was[oid], f) {
 			continue
 		}
-		if streamed, err := r.wasStreamed(t, o, oid); err != nil {
+		if streamed, err := ex.wasStreamed(t, o, oid); err != nil {
 			return suspect, err
 		} else if streamed {
 			continue
@@ -104,7 +120,7 @@ func (r *run) findRegion(t *table, o catalog.Observed) (suspect region, err erro
 			suspect.since = 0
 		}
 	}
-	bounds, err := r.readBounds(o, unknown)
+	bounds, err := ex.readBounds(o, unknown)
 	for _, oid := range unknown {
 		if _, read := bounds[oid]; !read && isSame(was[oid], now[oid]) && !o.Storage[oid].Default {
 			bounds[oid] = parts.Bounds[oid]
@@ -118,7 +134,7 @@ func (r *run) findRegion(t *table, o catalog.Observed) (suspect region, err erro
 func isSame(was, now introspect.File) bool { return was.Attached != "" && was.Attached == now.Attached }
 
 // keptRows reports whether the stream has had all changes of a table or partition that was there in both observations.
-func (r *run) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
+func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	d, storage := &t.detail, o.Storage[oid]
 	was, now := d.Shape.Versions.Files[oid], o.Versions.Files[oid]
 	if was.Node == now.Node {
@@ -128,7 +144,7 @@ func (r *run) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	// ALTER TABLE has not changed values, and SET UNLOGGED has not hidden changes.
 	unaltered := was.Toast != 0 && was.Toast == now.Toast || storage.Logged && sameColumns
 	if d.Truncated == storage.Writer && (unaltered || was.Toast == now.Toast && sameColumns && storage.Truncated) {
-		return r.wasLoadedOnce(t, oid, d.Truncated)
+		return ex.wasLoadedOnce(t, oid, d.Truncated)
 	}
 	if unaltered && !d.Shape.Parted && was.Node != 0 {
 		return true, nil
@@ -137,12 +153,12 @@ func (r *run) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	if d.Horizon == 0 {
 		return false, nil
 	}
-	return r.hasRow(t, oid, fmt.Sprintf("(xmin::text::bigint - %d) & 4294967295 >= "+
+	return ex.hasRow(t, oid, fmt.Sprintf("(xmin::text::bigint - %d) & 4294967295 >= "+
 		"(SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint - %[1]d)", d.Horizon))
 }
 
 // wasStreamed reports whether the stream has had all changes of a new partition since it was created.
-func (r *run) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool, error) {
+func (ex *examiner) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	was, now := t.detail.Shape.Versions.Files, o.Versions.Files
 	for p := oid; p != o.OID && !isSame(was[p], now[p]); p = o.Storage[p].Parent {
 		if _, known := was[p]; known || o.Storage[p].Creator == 0 {
@@ -152,12 +168,12 @@ func (r *run) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool, error
 	if now[oid].Node != oid {
 		return false, nil
 	}
-	return r.wasLoadedOnce(t, oid, o.Storage[oid].Creator)
+	return ex.wasLoadedOnce(t, oid, o.Storage[oid].Creator)
 }
 
 // wasLoadedOnce reports whether the transaction that has made the file of a partition has left its own rows in it. Such
 // a transaction can truncate the file in place, without a trace in the catalogs. xid may be that of a subtransaction.
-func (r *run) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
+func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 	m, changed := t.detail.Parts.FirstChanges[oid]
 	switch {
 	case !changed || int32(xid-m.Xid) < 0:
@@ -165,31 +181,31 @@ func (r *run) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 	case m.Again:
 		return false, nil
 	}
-	return r.hasRow(t, oid, fmt.Sprintf("xmin IN ('%d', '%d')", xid, m.Xid))
+	return ex.hasRow(t, oid, fmt.Sprintf("xmin IN ('%d', '%d')", xid, m.Xid))
 }
 
 // hasRow reports whether one of the first rows of a table or partition meets a condition on xmin. A partition is read
 // through its table, because the user may have no right to it.
-func (r *run) hasRow(t *table, oid uint32, condition string) (found bool, err error) {
+func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, err error) {
 	bound := t.detail.Parts.Bounds[oid]
 	if bound == "" && t.detail.Shape.Parted {
-		bounds, err := r.readBounds(t.seen, []uint32{oid})
+		bounds, err := ex.readBounds(t.seen, []uint32{oid})
 		bound = bounds[oid]
 		if err != nil {
 			return false, err
 		}
 	}
-	_, err = r.probe(fmt.Sprintf("SELECT FROM (SELECT xmin FROM %s WHERE tableoid = %d AND %s LIMIT %d) r WHERE %s LIMIT 1",
+	_, err = ex.probe(fmt.Sprintf("SELECT FROM (SELECT xmin FROM %s WHERE tableoid = %d AND %s LIMIT %d) r WHERE %s LIMIT 1",
 		t.seen.Name, oid, cmp.Or(bound, "true"), witnessRows, condition), func([][]byte) { found = true })
 	return found, err
 }
 
 // probe passes the rows of a query to visit. The stream waits meanwhile, so the query has little time. ok is false if
 // that was not enough, or if Postgres has refused the query.
-func (r *run) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
+func (ex *examiner) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
 	const canceled = "57014"
-	err = r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
-		limit := max(1, r.control.Timeout.Milliseconds()/10)
+	err = ex.control.Use(ex.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		limit := max(1, ex.control.Timeout.Milliseconds()/10)
 		results := conn.Exec(ctx, fmt.Sprintf("SET LOCAL statement_timeout = %d; %s", limit, sql))
 		for results.NextResult() {
 			for rows := results.ResultReader(); rows.NextRow(); {
@@ -199,7 +215,7 @@ func (r *run) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
 		return results.Close()
 	})
 	if pgerror.IsRefusal(err) || pgerror.SQLState(err) == canceled {
-		r.Logger.Info("a table cannot be examined", "error", err)
+		ex.logger.Info("a table cannot be examined", "error", err)
 		return false, nil
 	} else if err != nil {
 		return false, fmt.Errorf("examine a table that has been altered: %w", err)

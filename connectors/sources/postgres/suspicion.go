@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"log/slog"
 	"maps"
 	"slices"
 
@@ -20,78 +21,98 @@ type suspicion struct {
 	comparison *comparison // nil unless the rows of some partitions have been read; it waits for the stream once more
 }
 
-func (r *run) suspect(t *table) {
-	t.suspicion = &suspicion{seen: t.seen}
-	r.suspects = append(r.suspects, t)
+// suspicions keeps the open suspicions, and settles each one when the stream has passed it.
+type suspicions struct {
+	suspicionsEnv
+	suspects []*table // those with a suspicion
 }
 
-func (r *run) hasSuspects() bool { return len(r.suspects) > 0 }
+// suspicionsEnv is what suspicions uses of the rest of the run.
+type suspicionsEnv struct {
+	logger *slog.Logger
 
-func (r *run) clearSuspicion(t *table) {
+	progress *progress
+	tables   *tableSet
+	examiner *examiner
+
+	fail           func(error)
+	emit           func(content string) (lsn, error)
+	reviewVersions func(*table)
+	needsRenewal   func() bool
+}
+
+func (su *suspicions) suspect(t *table) {
+	t.suspicion = &suspicion{seen: t.seen}
+	su.suspects = append(su.suspects, t)
+}
+
+func (su *suspicions) hasSuspects() bool { return len(su.suspects) > 0 }
+
+func (su *suspicions) clearSuspicion(t *table) {
 	t.suspicion = nil
-	r.suspects = slices.DeleteFunc(r.suspects, func(other *table) bool { return other == t })
+	su.suspects = slices.DeleteFunc(su.suspects, func(other *table) bool { return other == t })
 }
 
 // resolveSuspicions settles those that the stream has passed. It is called between two transactions. An error ends the
 // run and leaves the suspicion in place.
-func (r *run) resolveSuspicions() {
-	if len(r.suspects) == 0 || r.needsRenewal() {
+func (su *suspicions) resolveSuspicions() {
+	if len(su.suspects) == 0 || su.needsRenewal() {
 		return
 	}
 	var (
 		until lsn
 		err   error
 	)
-	for _, t := range slices.Clone(r.suspects) {
-		if s := t.suspicion; err == nil && s.until != 0 && r.reached >= s.until {
-			err = r.settle(t)
+	for _, t := range slices.Clone(su.suspects) {
+		if s := t.suspicion; err == nil && s.until != 0 && su.progress.reached >= s.until {
+			err = su.settle(t)
 		}
 	}
-	for _, t := range r.suspects {
+	for _, t := range su.suspects {
 		if s := t.suspicion; err == nil && s.until == 0 {
 			if until == 0 {
-				until, err = r.control.Emit(r.ctx, r.slot, "")
+				until, err = su.emit("")
 			}
 			s.until = until
 		}
 	}
 	if err != nil {
-		r.fail(err)
+		su.fail(err)
 	}
 }
 
 // settle has a table copied, or else gives it the versions of its suspicion and has the partitions copied that need it.
-func (r *run) settle(t *table) (err error) {
+func (su *suspicions) settle(t *table) (err error) {
 	s := t.suspicion
 	var wrong region
 	if s.comparison == nil {
 		var reason string
-		if wrong, reason, err = r.findSuspectPartitions(t, s.seen); err != nil {
+		if wrong, reason, err = su.examiner.findSuspectPartitions(t, s.seen); err != nil {
 			return err
 		}
 		if reason != "" {
-			r.copyAgain(t, reason)
+			su.tables.copyAgain(t, reason)
 			return nil
 		}
 		if len(wrong.bounds) > 0 && t.state == store.Following && len(t.detail.Parts.Queued) == 0 {
-			if s.comparison, err = r.beginComparison(t, wrong); s.comparison != nil || err != nil {
+			if s.comparison, err = su.examiner.beginComparison(t, wrong); s.comparison != nil || err != nil {
 				s.until = 0
 				return err
 			}
 		}
-	} else if equal, err := r.finishComparison(t, s.comparison); err != nil {
+	} else if equal, err := su.examiner.finishComparison(t, s.comparison); err != nil {
 		return err
 	} else if !equal {
 		wrong = s.comparison.region
 	}
 	t.adopt(s.seen)
-	r.queueCopy(t, wrong.bounds)
+	su.queueCopy(t, wrong.bounds)
 	t.describe(nil)
-	if err := r.loadBounds(t, s.seen); err != nil {
+	if err := su.examiner.loadBounds(t, s.seen); err != nil {
 		return err
 	}
-	r.clearSuspicion(t)
-	r.reviewVersions(t) // there may have been further observations
+	su.clearSuspicion(t)
+	su.reviewVersions(t) // there may have been further observations
 	return nil
 }
 
@@ -115,15 +136,15 @@ func (t *table) adopt(o catalog.Observed) {
 }
 
 // queueCopy takes a table out of the cut until some bounds have been copied. The caller describes the table.
-func (r *run) queueCopy(t *table, bounds []string) {
+func (su *suspicions) queueCopy(t *table, bounds []string) {
 	if len(bounds) == 0 {
 		return
 	}
-	r.Logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
+	su.logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
 	p := &t.detail.Parts
 	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
 	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
-	r.epoch++
+	su.tables.epoch++
 	if t.state == store.Following {
 		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })
 	}

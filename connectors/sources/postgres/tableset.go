@@ -1,22 +1,41 @@
 package postgres
 
 import (
+	"log/slog"
+
 	"leat/connectors/sources/cdc"
 	"leat/internal/howto"
 	"leat/queries/source/store"
 )
 
+// tableSet has the tables of a run, and takes them out of the cut when they need a copy or have to stop.
+type tableSet struct {
+	tableSetEnv
+	all []*table // in the order of the spec
+	// epoch grows whenever a table changes its state or its columns, so that the relations are matched again.
+	epoch uint64
+}
+
+// tableSetEnv is what the tableSet uses of the rest of the run.
+type tableSetEnv struct {
+	logger *slog.Logger
+	source string
+
+	clearSuspicion func(*table)
+	endCopyOf      func(*table)
+}
+
 // loadTables reads the stored states of the tables, and takes up the user's requests for those that are not followed.
 // A table that is followed stays in the cut until it is its turn to be copied.
-func (r *run) loadTables(specs []cdc.Table, writers []*store.TableWriter) error {
+func (ts *tableSet) loadTables(specs []cdc.Table, writers []*store.TableWriter) error {
 	for i, w := range writers {
 		t, err := loadTable(i, specs[i], w)
 		if err != nil {
 			return err
 		}
-		r.tables = append(r.tables, t)
+		ts.all = append(ts.all, t)
 		if t.isRequested() && t.state != store.Following {
-			r.copyAgain(t, requested)
+			ts.copyAgain(t, requested)
 		}
 	}
 	return nil
@@ -24,39 +43,39 @@ func (r *run) loadTables(specs []cdc.Table, writers []*store.TableWriter) error 
 
 // reshape makes the further records of a table have another shape, and leaves the earlier ones to a copy. The caller
 // describes the table.
-func (r *run) reshape(t *table, s shape) {
+func (ts *tableSet) reshape(t *table, s shape) {
 	t.migration, t.detail.Backfill = nil, nil
 	t.detail.Shape, t.layout = s, newLayout(s)
-	r.epoch++
+	ts.epoch++
 }
 
 // copyAgain takes a table out of the cut until a new copy has ended.
-func (r *run) copyAgain(t *table, reason string) {
-	r.Logger.Info("a table will be copied again", "table", t.Name, "reason", reason)
-	r.leave(t, store.Waiting, reason, false)
+func (ts *tableSet) copyAgain(t *table, reason string) {
+	ts.logger.Info("a table will be copied again", "table", t.Name, "reason", reason)
+	ts.leave(t, store.Waiting, reason, false)
 }
 
 // stop takes a table out of the cut and ignores its changes, until the user requests a copy.
-func (r *run) stop(t *table, reason string) {
-	reason += "; then run " + howto.CopyTable.For(r.Name, t.Topic)
-	r.Logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
-	r.leave(t, store.Stopped, reason, true)
+func (ts *tableSet) stop(t *table, reason string) {
+	reason += "; then run " + howto.CopyTable.For(ts.source, t.Topic)
+	ts.logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
+	ts.leave(t, store.Stopped, reason, true)
 }
 
-func (r *run) leave(t *table, state store.State, reason string, needsRequest bool) {
-	r.endCopyOf(t)
-	r.clearSuspicion(t)
+func (ts *tableSet) leave(t *table, state store.State, reason string, needsRequest bool) {
+	ts.endCopyOf(t)
+	ts.clearSuspicion(t)
 	t.state, t.migration = state, nil
 	t.detail = detail{
 		Shape: t.detail.Shape, Truncated: t.detail.Truncated, NeedsRequest: needsRequest, Enums: t.detail.Enums,
 	}
 	t.describe(func(d *store.Table) { d.Reason, d.Request = reason, t.Request })
-	r.epoch++
+	ts.epoch++
 }
 
 // miss notes that a change of a table cannot be stored.
-func (r *run) miss(t *table, reason string) {
+func (ts *tableSet) miss(t *table, reason string) {
 	if t.state != store.Waiting {
-		r.copyAgain(t, reason)
+		ts.copyAgain(t, reason)
 	}
 }

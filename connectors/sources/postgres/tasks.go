@@ -2,26 +2,42 @@ package postgres
 
 import (
 	"context"
+	"log/slog"
+	"sync"
 	"time"
 
 	"leat/internal/fault"
 )
 
+// tasks owns the goroutines of a run. The first error ends all of them.
+type tasks struct {
+	tasksEnv
+	ctx     context.Context // ends with the first error, which is its cause
+	fail    context.CancelCauseFunc
+	running sync.WaitGroup
+}
+
+// tasksEnv is what tasks uses of the rest of the run.
+type tasksEnv struct {
+	logger *slog.Logger
+	source string
+}
+
 // background runs work in another goroutine. An error ends the run.
-func (r *run) background(work func() error) {
-	r.running.Go(func() {
+func (g *tasks) background(work func() error) {
+	g.running.Go(func() {
 		defer func() {
-			if cause := recover(); fault.LogPanic(r.Logger, "source "+r.Name, cause) {
-				r.fail(fault.New(fault.Internal, "internal", "follow the database: %v", cause))
+			if cause := recover(); fault.LogPanic(g.logger, "source "+g.source, cause) {
+				g.fail(fault.New(fault.Internal, "internal", "follow the database: %v", cause))
 			}
 		}()
 		if err := work(); err != nil {
-			r.fail(err)
+			g.fail(err)
 		}
 	})
 }
 
-func (r *run) every(interval time.Duration, work func() error) error {
+func (g *tasks) every(interval time.Duration, work func() error) error {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
 	for {
@@ -30,7 +46,7 @@ func (r *run) every(interval time.Duration, work func() error) error {
 			if err := work(); err != nil {
 				return err
 			}
-		case <-r.ctx.Done():
+		case <-g.ctx.Done():
 			return nil
 		}
 	}

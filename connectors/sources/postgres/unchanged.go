@@ -19,8 +19,8 @@ import (
 
 // findUnchanged completes the row r.scratch.after. It either sets its texts, or returns the argument converted for
 // layout.appendRow. ok is false if the row cannot be stored.
-func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, err error) {
-	s := &r.scratch
+func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, err error) {
+	s := &rw.scratch
 	key := s.key
 	if moved {
 		key = s.oldKey
@@ -30,8 +30,8 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 		return nil, false, nil
 	// A record that a copy has read may be newer than this change. If the key stays, later changes correct the result.
 	// But they would not reach a new key, and the record may be of another row that has taken the old one.
-	case t.state == store.Copying && moved && r.copy.mayBeAhead(key):
-		ok, err = r.readUnchanged(t, s)
+	case t.state == store.Copying && moved && rw.copier.current.mayBeAhead(key):
+		ok, err = rw.copier.readUnchanged(t, s)
 		return nil, ok, err
 	}
 	previous, err := t.writer.Previous(key)
@@ -40,14 +40,14 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 	}
 	if t.state == store.Copying && (len(previous.Row) == 0 || previous.Offset < t.detail.Start) {
 		// The copy has not stored the row yet, and the chunk that has it includes this change.
-		if !moved && !t.detail.Read && !t.isPartlyCopied() && r.copy.snapshot.Sees(r.transaction.xid) {
+		if !moved && !t.detail.Read && !t.isPartlyCopied() && rw.copier.current.snapshot.Sees(rw.tx.xid) {
 			return nil, false, nil
 		}
-		ok, err = r.readUnchanged(t, s)
+		ok, err = rw.copier.readUnchanged(t, s)
 		return nil, ok, err
 	}
 	if s.members, ok = t.splitRecord(s.members[:0], previous.Offset, previous.Row); !ok {
-		r.miss(t, "the stream had an update of a row that the topic did not have")
+		rw.tables.miss(t, "the stream had an update of a row that the topic did not have")
 		return nil, false, nil
 	}
 	for i := range s.members {
@@ -61,8 +61,8 @@ func (r *run) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, 
 // readUnchanged reads the unchanged values of s.after from a table that is being copied. They may be newer than
 // the change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
 // deletes or moves it, and nothing has to be stored now.
-func (r *run) readUnchanged(t *table, s *scratch) (found bool, err error) {
-	c := r.copy
+func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
+	c := cp.current
 	c.urgent = c.pieces != nil
 	columns := make([]string, len(s.after.Unchanged))
 	for i, column := range s.after.Unchanged {
@@ -72,19 +72,19 @@ func (r *run) readUnchanged(t *table, s *scratch) (found bool, err error) {
 		"r ON true", strings.Join(columns, ", "), c.from, c.order.Equal(s.keyTexts))
 	for attempt := 0; ; attempt++ {
 		var result *pgconn.Result
-		err := r.control.Use(r.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
+		err := cp.control.Use(cp.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 			result = conn.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
 			return result.Err
 		})
 		if pgerror.IsRefusal(err) {
-			r.copyAgain(t, "the table has been altered or locked during its copy")
+			cp.tables.copyAgain(t, "the table has been altered or locked during its copy")
 			return false, nil
 		} else if err != nil {
 			return false, fmt.Errorf("read a row of %s: %w", t.Name, err)
 		}
-		if row := result.Rows[0]; pgsql.ParseSnapshot(string(row[0])).Sees(r.transaction.xid) {
+		if row := result.Rows[0]; pgsql.ParseSnapshot(string(row[0])).Sees(cp.tx.xid) {
 			if attempt > pgsession.PatientAttempts {
-				r.Report("")
+				cp.report("")
 			}
 			for i, column := range s.after.Unchanged {
 				s.after.Texts[column] = row[2+i]
@@ -93,9 +93,9 @@ func (r *run) readUnchanged(t *table, s *scratch) (found bool, err error) {
 			return row[1] != nil, nil
 		}
 		if attempt == pgsession.PatientAttempts {
-			r.reportInvisible(r.transaction.xid)
+			cp.reportInvisible(cp.tx.xid)
 		}
-		if err := pgsession.Pause(r.ctx, attempt); err != nil {
+		if err := pgsession.Pause(cp.ctx, attempt); err != nil {
 			return false, err
 		}
 	}

@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -8,6 +9,7 @@ import (
 
 	"leat/connectors/sources/postgres/catalog"
 	"leat/connectors/sources/postgres/pgsql"
+	"leat/connectors/sources/postgres/publications"
 	"leat/log/bus"
 	"leat/queries/source/store"
 )
@@ -37,11 +39,17 @@ const (
 
 // verifier decides when the cut moves.
 type verifier struct {
+	verifierEnv
 	watch *catalog.Watch // the running check owns it
 	// reviewed is the newest snapshot in which the catalogs are known to be as they have been reviewed.
 	reviewed pgsql.Snapshot
 	outdated bool    // the rows have changed since, so there are no checks until the tables have been observed
 	sample   *sample // the newest one that is not older than reviewed; nil if there is none
+
+	// committed is the end of the last transaction with changes that this run has had, 0 if there was none.
+	committed      lsn
+	clockMs        int64   // for the next cut
+	verifiedSample *sample // the oldest that is verified and that the stream has not passed; nil if there is none
 
 	checking bool
 	results  chan checkResult
@@ -57,6 +65,25 @@ type verifier struct {
 	oids     []uint32 // buffer
 
 	needsPolls atomic.Bool // some table cannot be followed or is insert-only; for the goroutine that polls
+}
+
+// verifierEnv is what the verifier uses of the rest of the run.
+type verifierEnv struct {
+	ctx          context.Context
+	observer     *catalog.Observer
+	publications *publications.Set
+	writer       *store.Writer
+	tx           *transaction
+
+	progress *progress
+	tables   *tableSet
+
+	report            func(waiting string)
+	background        func(work func() error)
+	review            func(seen catalog.Observation) error
+	hasSuspects       func() bool
+	resolveSuspicions func()
+	endMigrations     func()
 }
 
 // backlog has the transactions from before the first observation of a run. A partition that has been attached and
@@ -76,95 +103,92 @@ type checkResult struct {
 
 // observeAll observes all tables, and watches their rows from before that moment on. So a change in between makes the
 // next check fail. The caller reviews the observation, and then calls trustObservation.
-func (r *run) observeAll() (seen catalog.Observation, state catalog.State, err error) {
-	oids := make([]uint32, len(r.tables))
-	for i, t := range r.tables {
+func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, err error) {
+	oids := make([]uint32, len(v.tables.all))
+	for i, t := range v.tables.all {
 		oids[i] = t.seen.OID
 		if t.seen.Serial == 0 {
 			oids[i] = t.detail.Shape.OID
 		}
 	}
-	if state, err = r.verifier.watch.Begin(r.ctx, oids, r.vacatedNames(), r.publications); err != nil {
+	if state, err = v.watch.Begin(v.ctx, oids, v.vacatedNames(), v.publications); err != nil {
 		return seen, state, err
 	}
-	if seen, err = r.catalog.ObserveAll(r.ctx); err == nil && len(seen.Tables) > 0 {
+	if seen, err = v.observer.ObserveAll(v.ctx); err == nil && len(seen.Tables) > 0 {
 		state.Snapshot = seen.Tables[0].Snapshot
 	}
 	return seen, state, err
 }
 
 // trustObservation gives up the cuts that were waiting, because the review may have raised a suspicion about them.
-func (r *run) trustObservation(state catalog.State) {
-	v := &r.verifier
+func (v *verifier) trustObservation(state catalog.State) {
 	v.outdated, v.noted, v.proposed = false, false, false
-	r.trust(checkResult{state, v.sample})
+	v.trust(checkResult{state, v.sample})
 }
 
 // trust takes note of a snapshot in which the catalogs are as they have been reviewed.
-func (r *run) trust(result checkResult) {
-	v := &r.verifier
+func (v *verifier) trust(result checkResult) {
 	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.Snapshot.Sees) }
 	v.reviewed, v.altering = result.Snapshot, result.Altering
-	v.awaited, r.position.Unverified = unseen(v.awaited), unseen(r.position.Unverified)
-	r.withholdTables()
-	if r.sample == nil {
-		r.sample = result.sample
+	v.awaited, v.progress.position.Unverified = unseen(v.awaited), unseen(v.progress.position.Unverified)
+	v.withholdTables()
+	if v.verifiedSample == nil {
+		v.verifiedSample = result.sample
 	}
 	if v.sample == result.sample {
 		v.sample = nil
 	}
 	if v.reported && len(v.awaited) == 0 {
 		v.reported = false
-		r.Report("")
+		v.report("")
 	}
 }
 
-func (r *run) withholdTables() {
-	v := &r.verifier
-	for i, t := range r.tables {
+func (v *verifier) withholdTables() {
+	for i, t := range v.tables.all {
 		t.writer.Withhold(slices.Contains(v.altering, i) || v.backlog.entered && t.detail.Shape.Parted)
 	}
 }
 
 // expectBacklog is called with the snapshot of the first observation.
-func (r *run) expectBacklog(first pgsql.Snapshot) {
-	if slices.ContainsFunc(r.tables, func(t *table) bool { return t.state == store.Following && t.detail.Shape.Parted }) {
-		r.verifier.backlog.snapshot = first
+func (v *verifier) expectBacklog(first pgsql.Snapshot) {
+	if slices.ContainsFunc(v.tables.all,
+		func(t *table) bool { return t.state == store.Following && t.detail.Shape.Parted }) {
+		v.backlog.snapshot = first
 	}
 }
 
-func (r *run) endBacklog() {
-	if b := &r.verifier.backlog; b.snapshot.Valid() {
+func (v *verifier) endBacklog() {
+	if b := &v.backlog; b.snapshot.Valid() {
 		*b = backlog{}
-		r.withholdTables()
+		v.withholdTables()
 	}
 }
 
 // noteCommit keeps the current transaction out of the cut until it is verified.
-func (r *run) noteCommit(end lsn) {
-	v, x := &r.verifier, &r.transaction
-	r.committed, r.clockMs = end, max(r.clockMs, x.TimeUs/1000)
+func (v *verifier) noteCommit(end lsn) {
+	x := v.tx
+	v.committed, v.clockMs = end, max(v.clockMs, x.TimeUs/1000)
 	if !v.reviewed.Sees(x.xid) {
-		r.position.Unverified = append(r.position.Unverified, x.xid)
+		v.progress.position.Unverified = append(v.progress.position.Unverified, x.xid)
 	}
 	switch b := &v.backlog; {
 	case x.stored >= x.changes: // an earlier run has stored it
 	case !b.snapshot.Sees(x.xid):
-		r.endBacklog()
+		v.endBacklog()
 	case !b.entered:
 		b.entered = true
-		r.withholdTables()
+		v.withholdTables()
 	}
 }
 
 // noteSample lets the next check verify a sample, because the cut's clock claims that nothing before it is missing.
-func (r *run) noteSample(s sample) error {
-	v := &r.verifier
+func (v *verifier) noteSample(s sample) error {
 	v.sample = &s
 	needsPolls := func(t *table) bool { return t.seen.Problem != "" || t.seen.InsertOnly }
-	v.needsPolls.Store(slices.ContainsFunc(r.tables, needsPolls))
+	v.needsPolls.Store(slices.ContainsFunc(v.tables.all, needsPolls))
 	if v.outdated {
-		return r.save()
+		return v.progress.save()
 	}
 	return nil
 }
@@ -172,61 +196,58 @@ func (r *run) noteSample(s sample) error {
 // offerCut is called between two transactions. The cut moves there with the next mark, or after a check.
 //
 // The tables are not observed while there is a suspicion, because each further change would prolong it.
-func (r *run) offerCut() error {
-	v := &r.verifier
-	r.noteCut()
-	if !v.outdated || r.hasSuspects() {
+func (v *verifier) offerCut() error {
+	v.noteCut()
+	if !v.outdated || v.hasSuspects() {
 		return nil
 	}
-	seen, state, err := r.observeAll()
+	seen, state, err := v.observeAll()
 	if err == nil {
-		err = r.review(seen)
+		err = v.review(seen)
 	}
 	if err != nil {
 		return err
 	}
-	r.trustObservation(state)
-	r.noteCut()
+	v.trustObservation(state)
+	v.noteCut()
 	return nil
 }
 
-func (r *run) noteCut() {
-	if r.hasPassedSample() {
-		r.clockMs, r.sample = max(r.clockMs, r.sample.timeMs), nil
-		r.endBacklog()
+func (v *verifier) noteCut() {
+	if v.hasPassedSample() {
+		v.clockMs, v.verifiedSample = max(v.clockMs, v.verifiedSample.timeMs), nil
+		v.endBacklog()
 	}
-	r.endMigrations() // a client that awaits this cut expects the new columns
-	r.resolveSuspicions()
-	if b := &r.verifier.backlog; !r.hasSuspects() && (!b.snapshot.Valid() || b.entered) {
-		r.Writer.NoteCut(r.clockMs, uint64(r.committed))
-		r.verifier.noted = true
-		r.approveCut()
+	v.endMigrations() // a client that awaits this cut expects the new columns
+	v.resolveSuspicions()
+	if b := &v.backlog; !v.hasSuspects() && (!b.snapshot.Valid() || b.entered) {
+		v.writer.NoteCut(v.clockMs, uint64(v.committed))
+		v.noted = true
+		v.approveCut()
 	}
 }
 
 // approveCut approves the newest cut that is verified, and reports whether there was one.
-func (r *run) approveCut() bool {
-	v := &r.verifier
-	if v.noted && len(r.position.Unverified) == 0 {
-		r.proposeCut()
+func (v *verifier) approveCut() bool {
+	if v.noted && len(v.progress.position.Unverified) == 0 {
+		v.proposeCut()
 	}
 	if !v.proposed || len(v.awaited) > 0 {
 		return false
 	}
-	r.Writer.ApproveCut()
+	v.writer.ApproveCut()
 	v.proposed = false
 	return true
 }
 
-func (r *run) proposeCut() {
-	r.Writer.ProposeCut()
-	r.verifier.noted, r.verifier.proposed = false, true
+func (v *verifier) proposeCut() {
+	v.writer.ProposeCut()
+	v.noted, v.proposed = false, true
 }
 
 // scheduleCheck begins a check if one is needed. If it is too early for that, the result says when to call it again.
-func (r *run) scheduleCheck() <-chan time.Time {
-	v := &r.verifier
-	if v.checking || v.outdated || len(r.position.Unverified) == 0 && v.sample == nil {
+func (v *verifier) scheduleCheck() <-chan time.Time {
+	if v.checking || v.outdated || len(v.progress.position.Unverified) == 0 && v.sample == nil {
 		return nil
 	}
 	if wait := time.Until(v.next); wait > 0 {
@@ -234,15 +255,15 @@ func (r *run) scheduleCheck() <-chan time.Time {
 	}
 	// A proposal stays until it is verified. Under a constant load, the newest transactions are never visible yet.
 	if len(v.awaited) == 0 {
-		v.awaited, v.since = r.position.Unverified, time.Now()
+		v.awaited, v.since = v.progress.position.Unverified, time.Now()
 		if v.noted {
-			r.proposeCut()
+			v.proposeCut()
 		}
 	}
 	v.checking = true
 	watch, results, sample := v.watch, v.results, v.sample
-	r.background(func() error {
-		state, err := watch.Check(r.ctx)
+	v.background(func() error {
+		state, err := watch.Check(v.ctx)
 		if err == nil {
 			results <- checkResult{state, sample} // it has room for one
 		}
@@ -254,45 +275,46 @@ func (r *run) scheduleCheck() <-chan time.Time {
 // isBehind reports whether the stream has to wait for the result of a check.
 func (v *verifier) isBehind(p position) bool { return v.checking && len(p.Unverified) > mostUnverified }
 
-func (r *run) finishCheck(result checkResult) error {
-	v := &r.verifier
+func (v *verifier) finishCheck(result checkResult) error {
 	v.checking = false
 	v.oids = v.oids[:0]
-	for _, t := range r.tables {
+	for _, t := range v.tables.all {
 		v.oids = append(v.oids, t.seen.OID)
 	}
-	v.outdated = result.Changed || !v.watch.Covers(v.oids, r.vacatedNames())
+	v.outdated = result.Changed || !v.watch.Covers(v.oids, v.vacatedNames())
 	if v.outdated {
-		return r.save()
+		return v.progress.save()
 	}
-	r.trust(result)
-	rest, due := checkRest, r.approveCut() || result.sample != nil
+	v.trust(result)
+	rest, due := checkRest, v.approveCut() || result.sample != nil
 	if len(v.awaited) > 0 {
 		waited := time.Since(v.since)
-		rest, due = min(waited/4, longestCheckRest), due || waited > storeDelay && r.Writer.Unmarked() > 0
+		rest, due = min(waited/4, longestCheckRest), due || waited > storeDelay && v.writer.Unmarked() > 0
 		if waited > reportDelay && !v.reported {
 			v.reported = true
-			r.reportInvisible(v.awaited[0])
+			v.reportInvisible(v.awaited[0])
 		}
 	}
 	v.next = time.Now().Add(rest)
 	if !due {
 		return nil
 	}
-	return r.save()
+	return v.progress.save()
 }
 
-func (r *run) reportInvisible(xid uint32) {
-	r.Report(fmt.Sprintf("the source waits for transaction %d, which is committed but not visible yet: "+
+func (v *verifier) reportInvisible(xid uint32) {
+	v.report(fmt.Sprintf("the source waits for transaction %d, which is committed but not visible yet: "+
 		"Postgres is probably waiting for a synchronous standby", xid))
 }
 
-func (r *run) hasPassedSample() bool { return r.sample != nil && r.reached >= r.sample.flushed }
+func (v *verifier) hasPassedSample() bool {
+	return v.verifiedSample != nil && v.progress.reached >= v.verifiedSample.flushed
+}
 
 // vacatedNames returns the names of the renamed tables, as a JSON array. Another table may take one at any time.
-func (r *run) vacatedNames() string {
+func (v *verifier) vacatedNames() string {
 	var names []string
-	for _, t := range r.tables {
+	for _, t := range v.tables.all {
 		if t.seen.Trace.Renamed != "" {
 			names = append(names, t.Name)
 		}
