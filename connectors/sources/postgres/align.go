@@ -14,9 +14,9 @@ import (
 
 // alignment is a list of columns that a table may have had during its migration.
 type alignment struct {
-	numbers []int16
-	certain bool // no other list has the same length
-	timely  bool // the IDs of the transactions suggest it; their order is not always that of their commits
+	numbers  []int16
+	unique   bool // no other list has the same length
+	fitsXids bool // the IDs of the transactions suggest it; their order is not always that of their commits
 }
 
 // align returns the columns of a description in the stream. from is the shape before it, and xid its transaction. ok is
@@ -28,13 +28,13 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 	for _, a := range m.alignments(from, len(described), xid) {
 		if types, names := m.compare(a, described); types {
 			typed = append(typed, a)
-			if names || a.certain {
+			if names || a.unique {
 				named = append(named, a)
 			}
 		}
 	}
 	// Names alone prove nothing, because a column may have had any name between two observations.
-	if len(named) != 1 || len(typed) > 1 && !named[0].timely {
+	if len(named) != 1 || len(typed) > 1 && !named[0].fitsXids {
 		return nil, false
 	}
 	for i, number := range named[0].numbers {
@@ -61,21 +61,21 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 	for _, c := range from.Columns {
 		numbers = append(numbers, c.Number)
 	}
-	for number := from.Numbers + 1; number <= m.numbers; number++ {
+	for number := from.MaxNumber + 1; number <= m.maxNumber; number++ {
 		if indexOfNumber(m.columns, number) >= 0 || m.isDropped(number) {
 			numbers = append(numbers, number)
 		}
 	}
 	drops := slices.DeleteFunc(slices.Clone(m.drops), func(d drop) bool { return !slices.Contains(numbers, d.number) })
 	old := len(from.Columns) // of numbers
-	certain := len(drops) == 0 || length == len(numbers) || old == len(numbers) && length == old-len(drops)
+	unique := len(drops) == 0 || length == len(numbers) || old == len(numbers) && length == old-len(drops)
 	for done := range len(drops) + 1 {
-		timely := done == len(drops) || int32(xid-drops[done].xid) < 0
+		fitsXids := done == len(drops) || int32(xid-drops[done].xid) < 0
 		if done > 0 {
 			last := drops[done-1]
 			numbers = slices.DeleteFunc(slices.Clone(numbers), func(number int16) bool { return number == last.number })
-			timely = timely && int32(xid-last.xid) > 0
-			if last.number <= from.Numbers {
+			fitsXids = fitsXids && int32(xid-last.xid) > 0
+			if last.number <= from.MaxNumber {
 				old--
 			}
 		}
@@ -83,9 +83,9 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 			continue
 		}
 		if n := len(all); n > 0 && slices.Equal(all[n-1].numbers, numbers[:length]) {
-			all[n-1].timely = all[n-1].timely || timely
+			all[n-1].fitsXids = all[n-1].fitsXids || fitsXids
 		} else {
-			all = append(all, alignment{numbers[:length], certain, timely})
+			all = append(all, alignment{numbers[:length], unique, fitsXids})
 		}
 	}
 	return all
@@ -100,7 +100,7 @@ func (m *migration) compare(a alignment, described []*pglogrepl.RelationMessageC
 		if at < 0 {
 			continue
 		}
-		if !sameTexts(m.known[at].TypeOID, described[i].DataType) {
+		if !keepsText(m.known[at].TypeOID, described[i].DataType) {
 			return false, false
 		}
 		names = names && slices.ContainsFunc(m.known[at:], func(c introspect.Column) bool {

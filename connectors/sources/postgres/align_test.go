@@ -26,8 +26,8 @@ func (h *columnHistory) alter(xid uint32) {
 	isFree := !slices.ContainsFunc(h.columns, func(c introspect.Column) bool { return c.Name == name })
 	switch choice := h.random.IntN(3); {
 	case choice == 0 && isFree:
-		h.numbers++
-		c := introspect.Column{Number: h.numbers, TypeOID: []uint32{pgtype.Int4OID, pgtype.TextOID}[h.random.IntN(2)]}
+		h.maxNumber++
+		c := introspect.Column{Number: h.maxNumber, TypeOID: []uint32{pgtype.Int4OID, pgtype.TextOID}[h.random.IntN(2)]}
 		c.Name = name
 		h.columns = append(h.columns, c)
 	case choice == 1 && isFree:
@@ -42,11 +42,11 @@ func TestColumnsAreNeverMistakenForOthers(t *testing.T) {
 	t.Parallel()
 	random, identified, total := testenv.Rand(t), 0, 0
 	for range 5000 {
-		h := columnHistory{random, migration{columns: []introspect.Column{{Number: 1}}, numbers: 1}}
+		h := columnHistory{random, migration{columns: []introspect.Column{{Number: 1}}, maxNumber: 1}}
 		for range 12 {
 			h.alter(1)
 		}
-		from, changes := shape{Columns: h.columns, Numbers: h.numbers}, map[uint32][]introspect.Column{}
+		from, changes := shape{Columns: h.columns, MaxNumber: h.maxNumber}, map[uint32][]introspect.Column{}
 		for step := range uint32(8) {
 			h.alter(10 + 2*step)
 			changes[10+2*step+random.Uint32N(2)] = h.columns // in the same transaction or in the next one

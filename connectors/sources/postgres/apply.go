@@ -37,9 +37,9 @@ type applierEnv struct {
 	rows     *rowWriter
 	verifier *verifier
 
-	startOver      func(reason string) error
-	messageArrived func(m *pglogrepl.LogicalDecodingMessage) error
-	dropTruncated  func()
+	restartWithNewSlot func(reason string) error
+	messageArrived     func(m *pglogrepl.LogicalDecodingMessage) error
+	dropTruncated      func()
 }
 
 func (ap *applier) applyBatch(batch []byte) (err error) {
@@ -108,7 +108,7 @@ func (ap *applier) commit(end lsn) error {
 	x := ap.tx
 	x.open = false
 	if x.stored != math.MaxUint64 && x.changes < x.stored {
-		return ap.startOver("Postgres has sent a transaction again with fewer changes")
+		return ap.restartWithNewSlot("Postgres has sent a transaction again with fewer changes")
 	}
 	// Before version 15, the stream also has the transactions of other tables, without their changes.
 	if x.changes == 0 {
@@ -145,7 +145,7 @@ func (ap *applier) change(message []byte) (err error) {
 		return nil
 	}
 	if kind == pglogrepl.MessageTypeTruncate || kind == pglogrepl.MessageTypeMessage {
-		err = ap.rareChange(message)
+		err = ap.applyTruncateOrMessage(message)
 	} else {
 		err = ap.rows.changeRow(kind, message)
 	}
@@ -166,7 +166,7 @@ func (ap *applier) firstChange() error {
 			x.stored = p.Changes
 		}
 	case ap.progress.expectsLast || x.LSN < p.LSN:
-		return ap.startOver(otherHistory)
+		return ap.restartWithNewSlot(otherHistory)
 	default:
 		*p = position{
 			Origin: p.Origin, LSN: x.LSN, Last: x.commit, Partial: true, Unverified: p.Unverified, Switchover: p.Switchover,
@@ -175,7 +175,7 @@ func (ap *applier) firstChange() error {
 	return nil
 }
 
-func (ap *applier) rareChange(message []byte) error {
+func (ap *applier) applyTruncateOrMessage(message []byte) error {
 	parsed, err := pglogrepl.Parse(message)
 	if err != nil {
 		return fmt.Errorf("%w: %w", replication.ErrMalformed, err)

@@ -150,8 +150,8 @@ func (bf *backfiller) endMigrations() {
 	}
 }
 
-// backfillDue returns a channel that is ready if it is time for backfillNext, and otherwise nil.
-func (bf *backfiller) backfillDue() <-chan struct{} {
+// backfillReady returns a channel that is ready if it is time for backfillNext, and otherwise nil.
+func (bf *backfiller) backfillReady() <-chan struct{} {
 	if len(bf.changing) == 0 || !slices.ContainsFunc(bf.changing, bf.canBackfill) ||
 		bf.hasInput() && time.Now().Before(bf.backfillAfter) {
 		return nil
@@ -202,7 +202,7 @@ func (bf *backfiller) backfillSome(t *table) (err error) {
 				return
 			}
 			if bf.values, ok = t.splitRecord(bf.values[:0], record.Offset, record.Value); !ok {
-				bf.tables.copyAgain(t, columnsChanged)
+				bf.tables.recopy(t, columnsChanged)
 				return
 			}
 			bf.row = t.layout.AppendRow(bf.row[:0], nothing, bf.values)

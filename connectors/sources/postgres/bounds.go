@@ -19,8 +19,8 @@ import (
 // the key, so it says which keys of the topic belong to the partition, also after that has been dropped.
 
 const (
-	// mostBounds limits the partitions of a region, because Postgres compares each key with each of them.
-	mostBounds = 256
+	// maxBounds limits the partitions of a region, because Postgres compares each key with each of them.
+	maxBounds = 256
 	// boundsPerQuery limits the locks that one statement takes.
 	boundsPerQuery = 100
 )
@@ -32,13 +32,13 @@ type region struct {
 }
 
 func (g *region) add(bound string) {
-	if !slices.Contains(g.bounds, bound) && len(g.bounds) <= mostBounds {
+	if !slices.Contains(g.bounds, bound) && len(g.bounds) <= maxBounds {
 		g.bounds = append(g.bounds, bound)
 	}
 }
 
 func (g *region) isUsable() bool {
-	return len(g.bounds) <= mostBounds && !slices.Contains(g.bounds, "")
+	return len(g.bounds) <= maxBounds && !slices.Contains(g.bounds, "")
 }
 
 // anyOf returns the condition for the rows within one of some bounds, or "" if there are none.
@@ -68,29 +68,29 @@ func (p *partitions) checkNames(s shape) bool {
 
 // forgetBounds drops the bounds that are outdated in an observation.
 func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
-	sameSet := maps.EqualFunc(was.Files, o.Versions.Files, isSame)
+	sameSet := maps.EqualFunc(was.Files, o.Versions.Files, stayedAttached)
 	maps.DeleteFunc(p.Bounds, func(oid uint32, _ string) bool {
-		return !isSame(was.Files[oid], o.Versions.Files[oid]) || !sameSet && o.Storage[oid].Default
+		return !stayedAttached(was.Files[oid], o.Versions.Files[oid]) || !sameSet && o.Storage[oid].Default
 	})
 }
 
 // loadBounds stores the bounds that a table lacks. The observation has the partitions of its shape.
 func (ex *examiner) loadBounds(t *table, o catalog.Observed) error {
 	d := &t.detail
-	if !d.Shape.Parted || len(d.Shape.Key) == 0 {
+	if !d.Shape.Partitioned || len(d.Shape.Key) == 0 {
 		return nil
 	}
-	d.Parts.checkNames(d.Shape)
+	d.Partitions.checkNames(d.Shape)
 	var missing []uint32
 	for oid, f := range o.Versions.Files {
-		if _, has := d.Parts.Bounds[oid]; !has && f.Node != 0 {
+		if _, has := d.Partitions.Bounds[oid]; !has && f.Node != 0 {
 			missing = append(missing, oid)
 		}
 	}
 	bounds, err := ex.readBounds(o, missing)
 	if len(bounds) > 0 {
-		maps.Copy(bounds, d.Parts.Bounds)
-		d.Parts.Bounds = bounds
+		maps.Copy(bounds, d.Partitions.Bounds)
+		d.Partitions.Bounds = bounds
 		t.describe(nil)
 	}
 	return err

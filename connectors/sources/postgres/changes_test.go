@@ -30,7 +30,7 @@ func changeTests() []sharedTest {
 }
 
 func testCopyAndFollow(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders", "customers").follow()
+	s := newFixture(t, server, orders+customers, "orders", "customers").follow()
 	before := pgsql.ParseLSN(s.sql("SELECT pg_current_wal_insert_lsn()"))
 	s.sql(`INSERT INTO orders VALUES (3, NULL); UPDATE orders SET total = 11 WHERE id = 1;
 		UPDATE orders SET id = 4 WHERE id = 2; DELETE FROM customers`)
@@ -48,7 +48,7 @@ func testCopyAndFollow(t *testing.T, server *testenv.Postgres) {
 }
 
 func testLongValues(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, notes+`CREATE TABLE whole (LIKE notes INCLUDING ALL); ALTER TABLE whole REPLICA IDENTITY FULL;
+	s := newFixture(t, server, notes+`CREATE TABLE whole (LIKE notes INCLUDING ALL); ALTER TABLE whole REPLICA IDENTITY FULL;
 		CREATE TABLE keyed (k text PRIMARY KEY, n int); ALTER TABLE keyed ALTER k SET STORAGE EXTERNAL;
 		INSERT INTO notes VALUES (1, 0, `+long("'a'")+`); INSERT INTO whole TABLE notes;
 		INSERT INTO keyed VALUES (repeat('k', 2500), 0)`, "notes", "whole", "keyed").follow()
@@ -67,7 +67,7 @@ func testLongValues(t *testing.T, server *testenv.Postgres) {
 }
 
 func testTruncate(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+parts, "orders", "parts").follow()
+	s := newFixture(t, server, orders+parts, "orders", "parts").follow()
 	s.sql("INSERT INTO orders VALUES (3, 30); TRUNCATE orders, parts; INSERT INTO orders VALUES (1, 1)")
 	s.awaitEqual()
 	s.stop() // the next run sees the new files before the statements
@@ -81,7 +81,7 @@ func testTruncate(t *testing.T, server *testenv.Postgres) {
 // The spec changes while a part of the transaction is stored, which must not change what is skipped.
 func testHugeTransaction(t *testing.T, server *testenv.Postgres) {
 	const rows = 20000
-	s := newScene(t, server, notes+orders+customers, "notes", "orders").follow()
+	s := newFixture(t, server, notes+orders+customers, "notes", "orders").follow()
 	s.killAt(hasRecords)
 	s.sql(fmt.Sprintf(`UPDATE orders SET total = 0;
 		INSERT INTO notes SELECT i, i, repeat('x', 200) FROM generate_series(1, %d) i`, rows))
@@ -103,7 +103,7 @@ func testHugeTransaction(t *testing.T, server *testenv.Postgres) {
 }
 
 func testSameText(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TABLE odd (id int PRIMARY KEY, "a ""b""" text, e text, z text, t timestamptz,
+	s := newFixture(t, server, `CREATE TABLE odd (id int PRIMARY KEY, "a ""b""" text, e text, z text, t timestamptz,
 		i interval, f float8, b bytea, j json, l text[]);
 		INSERT INTO odd VALUES (1, E'\t\n\r\b\f\013\\ \\N é', '', NULL, '2026-03-05 09:30+02', '1 day', 0.1, '\x005c',
 		'{"a": "\\"}', '{"x\\y",NULL}')`, "odd")
@@ -120,8 +120,8 @@ func testSameText(t *testing.T, server *testenv.Postgres) {
 }
 
 func testLargeRow(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, notes+orders, "notes", "orders")
-	s.most = 1000
+	s := newFixture(t, server, notes+orders, "notes", "orders")
+	s.maxRecordBytes = 1000
 	s.follow()
 	s.sql("INSERT INTO notes VALUES (7, 0, " + long("'a'") + "); UPDATE orders SET total = 0")
 	for range 2 { // in the stream, and then in the copy
@@ -141,7 +141,7 @@ func testLargeRow(t *testing.T, server *testenv.Postgres) {
 }
 
 func testGeneratedColumns(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TABLE g (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED, n int);
+	s := newFixture(t, server, `CREATE TABLE g (id int PRIMARY KEY, twice int GENERATED ALWAYS AS (id * 2) STORED, n int);
 		ALTER TABLE g REPLICA IDENTITY FULL; INSERT INTO g (id) VALUES (1)`, "g")
 	query := "SELECT id, n FROM g"
 	if introspect.MajorVersion(s.conn) >= publications.GeneratedVersion {

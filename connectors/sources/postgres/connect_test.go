@@ -15,7 +15,7 @@ import (
 
 // Beside the stream and the control connection, release 0.4 needs a connection only to copy and to measure.
 func testConnectionLimit(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, "", "orders")
+	s := newFixture(t, server, "", "orders")
 	s.sql(strings.ReplaceAll(`CREATE ROLE @ LOGIN REPLICATION CONNECTION LIMIT 1; GRANT ALL ON SCHEMA @ TO @;
 		GRANT CREATE ON DATABASE `+s.sql("SELECT current_database()")+` TO @; SET ROLE @;`+orders+"RESET ROLE",
 		"@", s.schema))

@@ -98,9 +98,9 @@ type copierEnv struct {
 	background      func(work func() error)
 	addRow          func(t *table, headers log.Headers, row []byte) bool
 	reportInvisible func(xid uint32)
-	inspect         func(*table) error
+	observeTable    func(*table) error
 	reviewVersions  func(*table)
-	awaitsRenewal   func(*table) bool
+	awaitsReconnect func(*table) bool
 }
 
 // scheduleCopy starts the next copy or the next step of the current one, if it is time for that.
@@ -111,7 +111,7 @@ func (cp *copier) scheduleCopy() error {
 			cp.idle = cp.tables.epoch
 			break
 		}
-		if cp.awaitsRenewal(t) {
+		if cp.awaitsReconnect(t) {
 			break
 		}
 		if err := cp.newCopy(t); err != nil {
@@ -148,14 +148,14 @@ func (cp *copier) nextToCopy() *table {
 
 // newCopy sets r.copy, unless the table turns out to have a problem or to need a new stream.
 func (cp *copier) newCopy(t *table) error {
-	if err := cp.inspect(t); err != nil || t.state == store.Stopped || cp.awaitsRenewal(t) {
+	if err := cp.observeTable(t); err != nil || t.state == store.Stopped || cp.awaitsReconnect(t) {
 		return err
 	}
 	c := &tableCopy{table: t, shape: t.detail.Shape, from: t.seen.Name, ahead: map[string]int{}, allAhead: 1, needed: 1}
 	if t.state == store.Waiting {
 		c.shape = shapeOf(t.seen)
 	}
-	if !c.shape.Parted {
+	if !c.shape.Partitioned {
 		c.from = "ONLY " + c.from
 	}
 	var err error
@@ -237,7 +237,7 @@ func (cp *copier) startReader() {
 		Filter: t.seen.Filter, AwaitsAll: cp.lacksInserts(t),
 	}
 	if t.state == store.Copying {
-		what.Layout, what.Within = t.layout, anyOf(t.detail.Parts.Copying)
+		what.Layout, what.Within = t.layout, anyOf(t.detail.Partitions.Copying)
 	}
 	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, pieces) })
 }
@@ -285,14 +285,14 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 	switch {
 	case p.Problem != "":
 		from := c.from
-		if err := cp.inspect(t); err != nil {
+		if err := cp.observeTable(t); err != nil {
 			return err
 		}
 		if c.from != from { // the table has been renamed, and the next reader uses the new name
 			return cp.progress.save()
 		}
 		if cp.current == c && t.isPartlyCopied() {
-			cp.tables.copyAgain(t, partitionsChanged)
+			cp.tables.recopy(t, partitionsChanged)
 		} else if cp.current == c { // the catalogs do not explain it
 			cp.tables.stop(t, p.Problem)
 		}
@@ -334,7 +334,7 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 // emitForCopy writes the message that begins or ends the copy, if the table is still as the copy expects.
 func (cp *copier) emitForCopy() error {
 	c := cp.current
-	if err := cp.inspect(c.table); err != nil {
+	if err := cp.observeTable(c.table); err != nil {
 		return err
 	}
 	if cp.current == c {
@@ -378,8 +378,8 @@ func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 	cp.endCopy()
 	d := t.detail
 	t.state = store.Following
-	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Parts: d.Parts, Enums: d.Enums}
-	t.detail.Parts.Copying = nil
+	t.detail = detail{Shape: d.Shape, Truncated: d.Truncated, Horizon: d.Horizon, Partitions: d.Partitions, Enums: d.Enums}
+	t.detail.Partitions.Copying = nil
 	if t.suspicion == nil {
 		t.keepIdentity(t.seen)
 	}

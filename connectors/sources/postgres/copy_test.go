@@ -41,7 +41,7 @@ func copyTests() []sharedTest {
 const manyNotes = notes + "INSERT INTO notes SELECT i, 0, repeat('x', 1500) FROM generate_series(1, 3000) i;"
 
 func testCopyContinues(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, manyNotes, "notes")
+	s := newFixture(t, server, manyNotes, "notes")
 	s.config.ChunkBytes = 300 << 10
 	s.killAt(hasRecords)
 	s.start()
@@ -56,7 +56,7 @@ func testCopyContinues(t *testing.T, server *testenv.Postgres) {
 }
 
 func testKeyOrders(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad');
+	s := newFixture(t, server, `CREATE EXTENSION citext; CREATE TYPE mood AS ENUM ('sad', 'ok', 'glad');
 		CREATE DOMAIN feeling AS mood; CREATE TYPE pair AS (a int, b text);
 		CREATE TABLE words AS SELECT unnest(ARRAY['a', 'B', 'c', 'D', 'it''s', '\', '', E'\t']) w;
 		CREATE TABLE folded (k citext PRIMARY KEY); INSERT INTO folded TABLE words;
@@ -78,7 +78,7 @@ func testKeyOrders(t *testing.T, server *testenv.Postgres) {
 }
 
 func testTemporalKey(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, "", "stays")
+	s := newFixture(t, server, "", "stays")
 	if introspect.MajorVersion(s.conn) < 18 {
 		t.Skip("SKIPPED, keys WITHOUT OVERLAPS need Postgres 18: name its programs in LEAT_TEST_POSTGRES")
 	}
@@ -114,7 +114,7 @@ func (c *slowStream) Read(p []byte) (int, error) {
 }
 
 // slowDown lets the test hold back the stream of later runs, until it calls the function that hold returns.
-func (s *scene) slowDown() (hold func() (release func())) {
+func (s *fixture) slowDown() (hold func() (release func())) {
 	held, connect := new(sync.RWMutex), s.config.Connect
 	s.config.Connect = func(name string) (*pgx.ConnConfig, bool) {
 		config, ok := connect(name)
@@ -134,7 +134,7 @@ func (s *scene) slowDown() (hold func() (release func())) {
 // The chunks are ahead of the stream when row 3000 moves, so the record of its old key is that of the next row there.
 // By the time that the source asks the table instead, the row is newer than the message that was to end the copy.
 func testMovedDuringCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, manyNotes+"UPDATE notes SET body = "+long("'first'")+" WHERE id >= 2999", "notes")
+	s := newFixture(t, server, manyNotes+"UPDATE notes SET body = "+long("'first'")+" WHERE id >= 2999", "notes")
 	s.config.ChunkBytes = 100 << 10
 	cuts, holdStream := s.watchCuts(), s.slowDown()
 	wait, releaseRecords := s.holdRecords()
@@ -164,7 +164,7 @@ func testMovedDuringCopy(t *testing.T, server *testenv.Postgres) {
 
 // A query for each update is far slower than the stream, which would keep the copy of a busy table from ending.
 func testUpdatedAheadOfCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, manyNotes+`INSERT INTO notes SELECT id + 3000, n, body FROM notes;
+	s := newFixture(t, server, manyNotes+`INSERT INTO notes SELECT id + 3000, n, body FROM notes;
 		UPDATE notes SET body = `+long("id")+" WHERE id > 5950", "notes")
 	s.config.ChunkBytes = 100 << 10
 	holdStream := s.slowDown()
@@ -192,7 +192,7 @@ func testUpdatedAheadOfCopy(t *testing.T, server *testenv.Postgres) {
 }
 
 func testRowSecurity(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders", "customers")
+	s := newFixture(t, server, orders+customers, "orders", "customers")
 	s.sql(strings.ReplaceAll(`CREATE ROLE $ LOGIN REPLICATION; GRANT USAGE ON SCHEMA $ TO $;
 		GRANT SELECT (id, total) ON orders TO $; GRANT SELECT ON customers TO $;
 		ALTER TABLE orders ENABLE ROW LEVEL SECURITY; CREATE POLICY p ON orders USING (id = 1);
@@ -208,7 +208,7 @@ func testRowSecurity(t *testing.T, server *testenv.Postgres) {
 }
 
 // commitInvisibly commits a statement while a synchronous standby is absent. show makes the commit visible.
-func (s *scene) commitInvisibly(sql string) (process string, show func()) {
+func (s *fixture) commitInvisibly(sql string) (process string, show func()) {
 	conn := s.session()
 	s.in(conn, "SET synchronous_commit = on")
 	process = fmt.Sprint(conn.PID())
@@ -223,7 +223,7 @@ func (s *scene) commitInvisibly(sql string) (process string, show func()) {
 }
 
 func testInvisibleBeforeCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	process, show := s.commitInvisibly("UPDATE orders SET total = 0")
 	s.catchUp()
 	s.source.Tables[0].Request++
@@ -235,7 +235,7 @@ func testInvisibleBeforeCopy(t *testing.T, server *testenv.Postgres) {
 }
 
 func testInvisibleDuringCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, manyNotes+"UPDATE notes SET body = "+long("'a'")+" WHERE id = 2999", "notes")
+	s := newFixture(t, server, manyNotes+"UPDATE notes SET body = "+long("'a'")+" WHERE id = 2999", "notes")
 	s.config.ChunkBytes = 100 << 10
 	wait, release := s.holdRecords()
 	s.start()
@@ -258,7 +258,7 @@ func testInvisibleDuringCopy(t *testing.T, server *testenv.Postgres) {
 }
 
 func testWriterBeforePublication(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders").follow()
+	s := newFixture(t, server, orders+customers, "orders").follow()
 	writer := s.session()
 	s.in(writer, "BEGIN; INSERT INTO customers VALUES ('bob')")
 	s.add("customers")

@@ -10,7 +10,7 @@ import (
 )
 
 func testEnumOrder(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TYPE level AS ENUM ('low', 'high'); CREATE DOMAIN grade AS level;
+	s := newFixture(t, server, `CREATE TYPE level AS ENUM ('low', 'high'); CREATE DOMAIN grade AS level;
 		CREATE TYPE pair AS (l level); CREATE TABLE notes (id int PRIMARY KEY, a level, b grade, c grade[], p pair);
 		INSERT INTO notes VALUES (1, 'low')`, "notes").follow()
 	await := func(columns, labels string) {

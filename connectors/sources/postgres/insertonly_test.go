@@ -18,19 +18,19 @@ import (
 const historyTable = "CREATE TABLE history (n int); INSERT INTO history VALUES (1), (1), (NULL);"
 
 // ownPublications returns the number of publications that the source has created.
-func (s *scene) ownPublications() string {
+func (s *fixture) ownPublications() string {
 	return s.sql("SELECT count(*) FROM pg_publication WHERE " + publications.OwnSQL(slots.Name(s.source), ""))
 }
 
 // inSession runs statements in a session that ends afterwards, so that Postgres counts them in its statistics at once.
-func (s *scene) inSession(sql string) {
+func (s *fixture) inSession(sql string) {
 	conn := s.session()
 	s.in(conn, sql)
 	pgsession.Disconnect(conn)
 }
 
 func testInsertOnly(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, historyTable+orders+strings.Replace(parts, "PRIMARY KEY", "", 1), "history", "orders", "parts")
+	s := newFixture(t, server, historyTable+orders+strings.Replace(parts, "PRIMARY KEY", "", 1), "history", "orders", "parts")
 	s.source.Tables[1].InsertOnly, s.source.Tables[2].InsertOnly = true, true
 	s.config.Poll = 500 * time.Millisecond // each poll observes all tables
 	s.start()
@@ -77,14 +77,14 @@ func testInsertOnly(t *testing.T, server *testenv.Postgres) {
 	}
 }
 
-func (s *scene) insertsName() string {
+func (s *fixture) insertsName() string {
 	return s.sql(fmt.Sprint("SELECT pubname FROM pg_publication WHERE oid = ", s.position().Origin.Inserts))
 }
 
 // The stream has changes from before the second publication, among them those of a transaction that outlasts its
 // creation. Before version 18, a stream that named that publication would fail at them.
 func testInsertOnlyAdded(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, historyTable+orders, "orders").follow()
+	s := newFixture(t, server, historyTable+orders, "orders").follow()
 	s.stop()
 	if s.ownPublications() != "1" {
 		t.Fatalf("there are %s publications", s.ownPublications())

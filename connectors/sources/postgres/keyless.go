@@ -40,11 +40,11 @@ func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	s := &rw.scratch
 	removes, adds := kind != pglogrepl.MessageTypeInsert, kind != pglogrepl.MessageTypeDelete
 	if removes && t.detail.Shape.InsertOnly { // its keys may be those of rows with earlier columns
-		rw.tables.miss(t, t.modified())
+		rw.tables.dropChange(t, t.modified())
 		return nil
 	}
 	if removes && len(s.before.Texts) == 0 || len(s.before.Unchanged)+len(s.after.Unchanged) > 0 {
-		rw.tables.miss(t, oldRowIncomplete)
+		rw.tables.dropChange(t, oldRowIncomplete)
 		return nil
 	}
 	s.row = s.row[:0]
@@ -71,7 +71,7 @@ func (rw *rowWriter) removeRow(t *table, d store.Digest) (ok bool, err error) {
 		return true, rw.copier.current.keyless.removed.Append(d)
 	}
 	if ok, err = t.writer.Remove(rw.headers(store.OpDelete), d, rw.progress.position); !ok && err == nil {
-		rw.tables.miss(t, oldRowUnknown)
+		rw.tables.dropChange(t, oldRowUnknown)
 	}
 	return ok, err
 }
@@ -87,7 +87,7 @@ func (rw *rowWriter) addRow(t *table, headers log.Headers, row []byte) bool {
 }
 
 // rowTooLarge is like tooLarge for a row without a key.
-func rowTooLarge(row []byte, size, most int) string {
+func rowTooLarge(row []byte, size, limit int) string {
 	return fmt.Sprintf("the row that begins with %.100s has %d bytes, and --max-record-bytes is %d: make the row "+
-		"smaller or delete it, or raise the limit on all nodes", row, size, most)
+		"smaller or delete it, or raise the limit on all nodes", row, size, limit)
 }

@@ -42,7 +42,7 @@ func oneOf(condition string) string {
 }
 
 func testEqualRows(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, visits+"INSERT INTO visits VALUES ('a', 1), ('a', 1), (NULL, NULL), (NULL, NULL)", "visits")
+	s := newFixture(t, server, visits+"INSERT INTO visits VALUES ('a', 1), ('a', 1), (NULL, NULL), (NULL, NULL)", "visits")
 	s.follow().take("visits", []step{
 		{"INSERT INTO visits VALUES ('a', 1), ('b', 1), ('', NULL)", ""},
 		{"DELETE FROM visits WHERE " + oneOf("page = 'a'"), ""},
@@ -66,14 +66,14 @@ func testEqualRows(t *testing.T, server *testenv.Postgres) {
 	s.sql("ALTER TABLE visits ADD page text DEFAULT 'a'")
 	s.awaitEqual()
 	s.source.Tables[0].Request++
-	s.most = 200
+	s.maxRecordBytes = 200
 	s.follow()
 	s.sql("INSERT INTO visits VALUES (repeat('p', 200))")
 	s.awaitState("visits", store.Stopped, `the row that begins with {"page":"ppp`)
 }
 
 func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, strings.Replace(parts, "PRIMARY KEY", "", 1)+`INSERT INTO parts TABLE parts;
+	s := newFixture(t, server, strings.Replace(parts, "PRIMARY KEY", "", 1)+`INSERT INTO parts TABLE parts;
 		ALTER TABLE low REPLICA IDENTITY FULL; ALTER TABLE high REPLICA IDENTITY FULL;
 		INSERT INTO low SELECT 5, 5 FROM generate_series(1, 500)`, "parts")
 	s.config.ChunkBytes = 1 // a block in each chunk
@@ -91,7 +91,7 @@ func testKeylessPartitions(t *testing.T, server *testenv.Postgres) {
 }
 
 func testKeyComesAndGoes(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+"ALTER TABLE orders REPLICA IDENTITY FULL", "orders").follow()
+	s := newFixture(t, server, orders+"ALTER TABLE orders REPLICA IDENTITY FULL", "orders").follow()
 	s.sql("ALTER TABLE orders DROP CONSTRAINT orders_pkey")
 	for _, step := range []struct{ sql, key string }{
 		{"INSERT INTO orders TABLE orders", ""},
@@ -109,7 +109,7 @@ func testKeyComesAndGoes(t *testing.T, server *testenv.Postgres) {
 // The first changes are in the snapshot of the copy and reach the source after it. The others are not in it, and are
 // about rows before and after the place at which the copy is.
 func testKeylessCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, manyVisits, "visits").follow()
+	s := newFixture(t, server, manyVisits, "visits").follow()
 	s.stop()
 	s.sql("INSERT INTO visits VALUES ('b', 1); DELETE FROM visits WHERE " + oneOf("n = 7"))
 	s.source.Tables[0].Request++
@@ -129,7 +129,7 @@ func testKeylessCopy(t *testing.T, server *testenv.Postgres) {
 }
 
 func testKeylessCopyAndRewrite(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, manyVisits+"DELETE FROM visits WHERE n < 20", "visits")
+	s := newFixture(t, server, manyVisits+"DELETE FROM visits WHERE n < 20", "visits")
 	s.config.ChunkBytes, s.config.Poll = 100<<10, testenv.Patience
 	wait, release := s.holdRecords()
 	s.start()
@@ -140,7 +140,7 @@ func testKeylessCopyAndRewrite(t *testing.T, server *testenv.Postgres) {
 }
 
 func testKeylessInvisible(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, visits+"INSERT INTO visits VALUES ('a')", "visits").follow()
+	s := newFixture(t, server, visits+"INSERT INTO visits VALUES ('a')", "visits").follow()
 	first, showFirst := s.commitInvisibly("INSERT INTO visits VALUES ('a')")
 	s.source.Tables[0].Request++
 	s.start()
@@ -158,7 +158,7 @@ func testRandomKeyless(t *testing.T, server *testenv.Postgres) {
 	const digest = `SELECT md5(coalesce(string_agg(r, E'\n' ORDER BY r), ''))
 		FROM (SELECT row_to_json(notes)::text COLLATE "C" r FROM notes) r`
 	random := testenv.Rand(t)
-	s := newScene(t, server, strings.ReplaceAll(visits, "visits", "notes")+`CREATE TABLE ledger (step int, i int,
+	s := newFixture(t, server, strings.ReplaceAll(visits, "visits", "notes")+`CREATE TABLE ledger (step int, i int,
 		PRIMARY KEY (step, i)); INSERT INTO notes SELECT 'a', i % 5, repeat('x', 900) FROM generate_series(1, 40) i`,
 		"ledger", "notes")
 	s.config.ChunkBytes = 1

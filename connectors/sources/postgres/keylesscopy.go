@@ -105,7 +105,7 @@ func (cp *copier) finishKeyless() (ok bool, err error) {
 		return false, fmt.Errorf("delete the rows that %s has lost during its copy: %w", t.Name, err)
 	}
 	if !ok {
-		cp.tables.copyAgain(t, oldRowUnknown)
+		cp.tables.recopy(t, oldRowUnknown)
 	}
 	return ok, nil
 }

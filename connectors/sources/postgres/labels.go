@@ -17,11 +17,11 @@ func (rw *rowWriter) checkLabels(t *table) error {
 		return nil
 	}
 	if !t.seen.Snapshot.Sees(rw.tx.xid) {
-		if err := rw.inspect(t); err != nil || !t.storesAll() || rw.knowsLabels(t) {
+		if err := rw.observeTable(t); err != nil || !t.storesAll() || rw.knowsLabels(t) {
 			return err
 		}
 	}
-	rw.tables.copyAgain(t, typesChanged)
+	rw.tables.recopy(t, typesChanged)
 	return nil
 }
 

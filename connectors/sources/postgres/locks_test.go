@@ -12,7 +12,7 @@ import (
 
 // The log takes no records, so the reader stands still in a chunk that is larger than all buffers.
 func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TABLE big (id int PRIMARY KEY, body text);
+	s := newFixture(t, server, `CREATE TABLE big (id int PRIMARY KEY, body text);
 		INSERT INTO big SELECT i, repeat('x', 500000) FROM generate_series(1, 80) i`, "big")
 	wait, release := s.holdRecords()
 	s.start()
@@ -30,7 +30,7 @@ func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
 // The source reports a lock that a migration holds, and does not stay in the queue for it. The migration can then take
 // its locks in the opposite order of the copy.
 func testNoDeadlock(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, parts+orders, "parts").follow()
+	s := newFixture(t, server, parts+orders, "parts").follow()
 	migration := s.session()
 	s.stop()
 	s.in(migration, "BEGIN; LOCK orders")

@@ -31,8 +31,8 @@ import (
 // migration leads from the shape of a table to the columns that were observed last. It is not stored, because the
 // next run finds it again.
 type migration struct {
-	columns []introspect.Column
-	numbers int16 // see shape
+	columns   []introspect.Column
+	maxNumber int16 // see shape
 	// known has all descriptions of the columns that the table has had in an observation, the newest first.
 	known []introspect.Column
 	drops []drop // the oldest first, as far as the IDs of their transactions show
@@ -78,7 +78,7 @@ func (mg *migrator) trackColumns(t *table) error {
 	switch {
 	case err != nil:
 	case !ok:
-		mg.tables.copyAgain(t, columnsChanged)
+		mg.tables.recopy(t, columnsChanged)
 	case t.isChangingColumns():
 		mg.queueBackfill(t)
 	}
@@ -89,20 +89,20 @@ func (mg *migrator) trackColumns(t *table) error {
 func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	s, seen, m := &t.detail.Shape, &t.seen, t.migration
 	same := slices.EqualFunc(s.Columns, seen.Columns, sameColumn)
-	if same && s.Numbers == 0 { // release 0.4 has stored the shape
-		s.Numbers = s.Columns[len(s.Columns)-1].Number
+	if same && s.MaxNumber == 0 { // release 0.4 has stored the shape
+		s.MaxNumber = s.Columns[len(s.Columns)-1].Number
 		t.describe(nil)
 	}
 	switch {
-	case m == nil && same && s.Numbers == seen.Numbers:
+	case m == nil && same && s.MaxNumber == seen.MaxNumber:
 		return true, nil
-	case s.Numbers == 0 || s.Versions == nil || mg.neverMigrates:
+	case s.MaxNumber == 0 || s.Versions == nil || mg.neverMigrates:
 		return same, nil
 	case !slices.Equal(s.keyIn(seen.Columns), seen.Key) || !s.keepsKeys(seen.Columns):
 		return false, nil
 	case len(t.addedColumns()) > 0 && !sameFiles(s.Versions.Files, seen.Versions.Files):
 		return false, nil // a rewrite may have given each row another value, and it clears the common one
-	case m != nil && m.numbers == seen.Numbers && slices.EqualFunc(m.columns, seen.Columns, sameColumn):
+	case m != nil && m.maxNumber == seen.MaxNumber && slices.EqualFunc(m.columns, seen.Columns, sameColumn):
 		m.columns = seen.Columns
 		return true, nil
 	}
@@ -114,7 +114,7 @@ func (t *table) observedShape() shape {
 	s := shapeOf(t.seen)
 	present := &t.detail.Shape
 	if t.migration != nil {
-		s.Columns, s.Key, s.Numbers = present.Columns, present.Key, present.Numbers
+		s.Columns, s.Key, s.MaxNumber = present.Columns, present.Key, present.MaxNumber
 	}
 	return s
 }
@@ -123,9 +123,9 @@ func sameColumn(a, b introspect.Column) bool {
 	return a.Name == b.Name && a.Number == b.Number && a.TypeOID == b.TypeOID && a.Modifier == b.Modifier
 }
 
-// sameTexts reports whether all values keep their texts when ALTER TYPE changes a type without a rewrite. A modifier,
+// keepsText reports whether all values keep their texts when ALTER TYPE changes a type without a rewrite. A modifier,
 // such as the length of a varchar or the precision of a numeric, only limits the values.
-func sameTexts(a, b uint32) bool {
+func keepsText(a, b uint32) bool {
 	isText := func(oid uint32) bool { return oid == pgtype.TextOID || oid == pgtype.VarcharOID }
 	return a == b || isText(a) && isText(b)
 }
@@ -153,7 +153,7 @@ func (s *shape) keepsKeys(columns []introspect.Column) bool {
 // addedColumns returns the observed columns that the stream has yet to reach.
 func (t *table) addedColumns() []introspect.Column {
 	return slices.DeleteFunc(slices.Clone(t.seen.Columns), func(c introspect.Column) bool {
-		return c.Number <= t.detail.Shape.Numbers
+		return c.Number <= t.detail.Shape.MaxNumber
 	})
 }
 
@@ -170,7 +170,7 @@ func sameFiles(was, now map[uint32]introspect.File) bool {
 // planMigration sets t.migration, unless the table needs a copy.
 func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 	s := &t.detail.Shape
-	m := &migration{columns: t.seen.Columns, numbers: t.seen.Numbers, known: slices.Concat(t.seen.Columns, s.Columns)}
+	m := &migration{columns: t.seen.Columns, maxNumber: t.seen.MaxNumber, known: slices.Concat(t.seen.Columns, s.Columns)}
 	if t.migration != nil {
 		m.known = slices.Concat(m.columns, t.migration.known)
 	}
@@ -181,7 +181,7 @@ func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 	if !ok {
 		return false, err
 	}
-	if m.drops, err = mg.readDrops(s.OID, m.numbers); err != nil {
+	if m.drops, err = mg.readDrops(s.OID, m.maxNumber); err != nil {
 		return false, err
 	}
 	for _, c := range s.Columns {
@@ -207,8 +207,8 @@ func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 func (m *migration) keepsValues(s *shape) bool {
 	return !slices.ContainsFunc(m.known, func(c introspect.Column) bool {
 		i := indexOfNumber(m.columns, c.Number)
-		return i >= 0 && (!sameTexts(c.TypeOID, m.columns[i].TypeOID) || c.Text != m.columns[i].Text ||
-			c.Number <= s.Numbers && indexOfNumber(s.Columns, c.Number) < 0) // it was there, but not in the stream
+		return i >= 0 && (!keepsText(c.TypeOID, m.columns[i].TypeOID) || c.Text != m.columns[i].Text ||
+			c.Number <= s.MaxNumber && indexOfNumber(s.Columns, c.Number) < 0) // it was there, but not in the stream
 	})
 }
 
@@ -243,7 +243,7 @@ func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, er
 			result = conn.ExecParams(ctx, missingSQL, args, nil, nil, nil).Read()
 			return result.Err
 		})
-		if err != nil && !pgerror.IsRefusal(err) {
+		if err != nil && !pgerror.IsStatementError(err) {
 			return nil, false, fmt.Errorf("read the value of a new column of %s: %w", t.Name, err)
 		}
 		if err != nil || len(result.Rows) != 1 {
@@ -260,11 +260,11 @@ func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, er
 		missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, text))
 	}
 	// The values are newer than the observation, so a rewrite may have cleared them in between.
-	again, err := mg.observer.Observe(mg.ctx, t.index)
+	later, err := mg.observer.Observe(mg.ctx, t.index)
 	if err != nil {
 		return nil, false, err
 	}
-	return missing, again.Tables[0].OID == s.OID && sameFiles(s.Versions.Files, again.Tables[0].Versions.Files), nil
+	return missing, later.Tables[0].OID == s.OID && sameFiles(s.Versions.Files, later.Tables[0].Versions.Files), nil
 }
 
 // watchLabel makes a label of an enum part of the shape, so that review notices if it is renamed. It returns true.
@@ -277,10 +277,10 @@ func (s *shape) watchLabel(l introspect.Label) bool {
 }
 
 // readDrops returns the dropped columns of a table, up to a number.
-func (mg *migrator) readDrops(oid uint32, numbers int16) (drops []drop, err error) {
+func (mg *migrator) readDrops(oid uint32, maxNumber int16) (drops []drop, err error) {
 	rows, err := mg.control.Query(mg.ctx, `SELECT attnum, xmin FROM pg_attribute
 		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, cmin::text::bigint`,
-		fmt.Sprint(oid), fmt.Sprint(numbers))
+		fmt.Sprint(oid), fmt.Sprint(maxNumber))
 	if err != nil {
 		return nil, fmt.Errorf("read the dropped columns: %w", err)
 	}
@@ -296,11 +296,11 @@ func (mg *migrator) awaitAlteration(t *table, rel *relation) error {
 	if t.state != store.Following || t.migration == nil && rel.fits(t.detail.Shape) {
 		return nil
 	}
-	for attempt := range pgsession.PatientAttempts {
+	for attempt := range pgsession.ShortWaitAttempts {
 		if now, err := mg.control.CurrentSnapshot(mg.ctx); err != nil || now.Sees(mg.tx.xid) {
 			return err
 		}
-		if err := pgsession.Pause(mg.ctx, attempt); err != nil {
+		if err := pgsession.Backoff(mg.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -331,21 +331,21 @@ func (mg *migrator) migrateTo(t *table, rel *relation) bool {
 func (mg *migrator) endMigration(t *table) {
 	if m := t.migration; m != nil && mg.progress.reached >= m.until {
 		t.migration = nil
-		mg.takeColumns(t, m.columns, m.numbers)
+		mg.takeColumns(t, m.columns, m.maxNumber)
 	}
 }
 
 // takeColumns makes the further records of a table have other columns. numbers is shape.Numbers, or 0 if not known.
-func (mg *migrator) takeColumns(t *table, columns []introspect.Column, numbers int16) {
+func (mg *migrator) takeColumns(t *table, columns []introspect.Column, maxNumber int16) {
 	s := t.detail.Shape
-	numbers = cmp.Or(numbers, max(s.Numbers, columns[len(columns)-1].Number))
-	if numbers == s.Numbers && slices.Equal(s.Columns, columns) {
+	maxNumber = cmp.Or(maxNumber, max(s.MaxNumber, columns[len(columns)-1].Number))
+	if maxNumber == s.MaxNumber && slices.Equal(s.Columns, columns) {
 		return
 	}
 	if t.markPending(columns) {
 		t.detail.Backfill.endRange(s.Columns, t.writer.Next())
 	}
-	s.Key, s.Columns, s.Numbers = s.keyIn(columns), columns, numbers
+	s.Key, s.Columns, s.MaxNumber = s.keyIn(columns), columns, maxNumber
 	t.detail.Shape, t.layout = s, newLayout(s)
 	mg.tables.epoch++
 	t.describe(nil)

@@ -77,7 +77,7 @@ func (c migrationCase) setup() string {
 }
 
 // migrate runs the transactions of a case, and returns the rows that its table has had.
-func (s *scene) migrate(c migrationCase, afterEach func()) (states [][]string) {
+func (s *fixture) migrate(c migrationCase, afterEach func()) (states [][]string) {
 	for sql := range strings.SplitSeq("SELECT | "+c.transactions, " | ") {
 		if strings.TrimSpace(sql) != "" {
 			s.sql(strings.ReplaceAll(sql, "@", c.name))
@@ -88,8 +88,8 @@ func (s *scene) migrate(c migrationCase, afterEach func()) (states [][]string) {
 	return states
 }
 
-func newMigrationScene(t *testing.T, server *testenv.Postgres, cases ...migrationCase) *scene {
-	s := newScene(t, server, "CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE size AS ENUM ('big')")
+func newMigrationScene(t *testing.T, server *testenv.Postgres, cases ...migrationCase) *fixture {
+	s := newFixture(t, server, "CREATE TYPE mood AS ENUM ('sad'); CREATE TYPE size AS ENUM ('big')")
 	for _, c := range cases {
 		s.sql(strings.ReplaceAll(c.setup(), "@", c.name))
 		s.add(c.name)
@@ -132,7 +132,7 @@ func testMigrationsInAPause(t *testing.T, server *testenv.Postgres) {
 
 // checkStates checks that a table has one of the states in each cut, apart from the pending columns. It reports
 // whether the table has left the cut.
-func (s *scene) checkStates(name string, cuts []bus.Cut, states [][]string) (left bool) {
+func (s *fixture) checkStates(name string, cuts []bus.Cut, states [][]string) (left bool) {
 	s.Helper()
 	topic, _ := s.bus.Topic("shop." + name)
 	records, checked := s.records(name), map[string]bool{}
@@ -152,7 +152,7 @@ func (s *scene) checkStates(name string, cuts []bus.Cut, states [][]string) (lef
 }
 
 // without returns a text that is the same for rows which differ only in some columns, or in their order.
-func (s *scene) without(columns, rows []string) string {
+func (s *fixture) without(columns, rows []string) string {
 	var texts []string
 	for _, row := range rows {
 		var members map[string]json.RawMessage
@@ -166,7 +166,7 @@ func (s *scene) without(columns, rows []string) string {
 
 func testInterruptedBackfill(t *testing.T, server *testenv.Postgres) {
 	const rows = 600
-	s := newScene(t, server, notes+fmt.Sprintf("INSERT INTO notes SELECT i, i, %s FROM generate_series(1, %d) i",
+	s := newFixture(t, server, notes+fmt.Sprintf("INSERT INTO notes SELECT i, i, %s FROM generate_series(1, %d) i",
 		long("i"), rows), "notes").follow()
 	s.sql("UPDATE notes SET n = 0 WHERE id = 5; DELETE FROM notes WHERE id = 6")
 	s.awaitEqual()
@@ -190,7 +190,7 @@ func testInterruptedBackfill(t *testing.T, server *testenv.Postgres) {
 		t.Fatalf("the table has been copied again: %s", s.table("notes").Reason)
 	}
 
-	s.most = 5000
+	s.maxRecordBytes = 5000
 	s.start()
 	s.sql("ALTER TABLE notes ADD wide text DEFAULT repeat('x', 2000)")
 	s.awaitState("notes", store.Stopped, "--max-record-bytes")
@@ -198,7 +198,7 @@ func testInterruptedBackfill(t *testing.T, server *testenv.Postgres) {
 
 // The stream describes the new column exactly like the old one, and the catalogs do not show it yet.
 func testInvisibleReplacement(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	_, show := s.commitInvisibly("ALTER TABLE orders DROP total, ADD total int DEFAULT 5; " +
 		"UPDATE orders SET total = 6 WHERE id = 1")
 	s.awaitTrue("the update is stored", func() bool { return len(s.records("orders")) > 2 })

@@ -21,7 +21,7 @@ func testMoney(t *testing.T, server *testenv.Postgres) {
 	server.AddCurrency(t, "yen", 0)
 	server.AddCurrency(t, "euro", 2)
 	server.AddCurrency(t, "dinar", 3)
-	s := newScene(t, server, orders+`CREATE DOMAIN price AS money;
+	s := newFixture(t, server, orders+`CREATE DOMAIN price AS money;
 		CREATE TABLE prices (id money PRIMARY KEY, one price, many price[]);
 		INSERT INTO prices VALUES (1234.5, -0.07, '{{10,NULL},{1000,0}}'), (2000, NULL, '{}')`, "orders", "prices")
 	s.config.ChunkBytes = 1 // the copy continues after a key
@@ -89,7 +89,7 @@ func testMoney(t *testing.T, server *testenv.Postgres) {
 // With three decimal places, the key of the high partition reads like an amount of the low one.
 func testMoneyAsPartitionKey(t *testing.T, server *testenv.Postgres) {
 	server.AddCurrency(t, "rial", 3)
-	s := newScene(t, server, `SET lc_monetary = 'C'; CREATE DOMAIN price AS money;
+	s := newFixture(t, server, `SET lc_monetary = 'C'; CREATE DOMAIN price AS money;
 		CREATE TABLE fees (id price PRIMARY KEY) PARTITION BY RANGE (id);
 		CREATE TABLE low PARTITION OF fees FOR VALUES FROM (0) TO (5);
 		CREATE TABLE high PARTITION OF fees FOR VALUES FROM (5) TO (50); INSERT INTO fees VALUES (1), (10)`, "fees")

@@ -15,8 +15,8 @@ import (
 // A description has only the names of the columns, and a migration can give the name of a stored column to one that is
 // left out. So a description counts only if it has the names in an order that the catalogs have shown.
 
-// rememberedOrders limits omission.orders. A stream that is further behind the catalogs causes a copy.
-const rememberedOrders = 16
+// maxOrders limits omission.orders. A stream that is further behind the catalogs causes a copy.
+const maxOrders = 16
 
 // omission is the part of a table that leaves columns out.
 type omission struct {
@@ -54,7 +54,7 @@ func (o *omission) remember(s shape) {
 	}
 	slices.SortFunc(order, func(a, b sentColumn) int { return cmp.Compare(a.number, b.number) })
 	if n := len(o.orders); order != nil && (n == 0 || !slices.Equal(o.orders[n-1], order)) {
-		o.orders = append(o.orders[max(0, n+1-rememberedOrders):], order)
+		o.orders = append(o.orders[max(0, n+1-maxOrders):], order)
 	}
 }
 
@@ -86,7 +86,7 @@ func (ma *matcher) hideOmitted(rel *relation, t *table) bool {
 	order, spec := t.omission.orderOf(rel.sent), introspect.Selection{Columns: t.Columns, Exclude: t.Exclude}
 	isUnknown := func(c *pglogrepl.RelationMessageColumn) bool { return !spec.Omits(c.Name) }
 	if order == nil || !t.storesAll() || slices.ContainsFunc(rel.sent[len(order):], isUnknown) {
-		ma.tables.miss(t, columnsChanged)
+		ma.tables.dropChange(t, columnsChanged)
 		return false
 	}
 	rel.Columns, t.omission.hidden = nil, make([]bool, len(rel.sent))

@@ -23,7 +23,7 @@ var users = `CREATE TABLE users (id int PRIMARY KEY, password text, bio text, n 
 	INSERT INTO users VALUES (1, ` + long("'swordfish'") + `, ` + long("'b'") + `, 0), (2, 'swordfish', '', 0);`
 
 // wantNoSecret checks the records of users from a position on.
-func (s *scene) wantNoSecret(from int) {
+func (s *fixture) wantNoSecret(from int) {
 	s.Helper()
 	for _, r := range s.records("users")[from:] {
 		if strings.Contains(r.row, "swordfish") {
@@ -33,7 +33,7 @@ func (s *scene) wantNoSecret(from int) {
 }
 
 func testOmittedColumns(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, users, "users")
+	s := newFixture(t, server, users, "users")
 	s.source.Tables[0].Exclude = []string{"password"}
 	s.note("(password)")
 	s.start()
@@ -101,7 +101,7 @@ func testOmittedColumns(t *testing.T, server *testenv.Postgres) {
 }
 
 func testChangedSelection(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, users, "users").follow()
+	s := newFixture(t, server, users, "users").follow()
 	s.stop()
 	from := len(s.records("users"))
 	s.sql(strings.ReplaceAll(`UPDATE users SET n = 1; DELETE FROM users WHERE id = 2;
@@ -126,7 +126,7 @@ func testChangedSelection(t *testing.T, server *testenv.Postgres) {
 }
 
 func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, users+parts+`CREATE TABLE log AS SELECT generate_series(1, 3) n;
+	s := newFixture(t, server, users+parts+`CREATE TABLE log AS SELECT generate_series(1, 3) n;
 		ALTER TABLE log REPLICA IDENTITY FULL; INSERT INTO users SELECT generate_series(3, 40), 'swordfish'`,
 		"users", "parts", "log")
 	if introspect.MajorVersion(s.conn) < 15 {
@@ -160,7 +160,7 @@ func testRestrictedPublication(t *testing.T, server *testenv.Postgres) {
 
 // followRemedies takes users out of the publication of testRestrictedPublication in several ways. The SQL that the
 // source advises has to bring back its column list and its row filter.
-func (s *scene) followRemedies() {
+func (s *fixture) followRemedies() {
 	const swap = `CREATE TABLE new (LIKE users INCLUDING ALL); INSERT INTO new TABLE users; DROP TABLE users;
 		ALTER TABLE new RENAME TO users`
 	published := func() string {

@@ -34,13 +34,13 @@ func publicationTests() []sharedTest {
 
 // newDatabase returns the address of a new database of a server, and its name.
 func newDatabase(t *testing.T, server *testenv.Postgres) (*testenv.Postgres, string) {
-	s := newScene(t, server, "")
+	s := newFixture(t, server, "")
 	s.sql("CREATE DATABASE " + s.schema + " TEMPLATE template0")
 	return &testenv.Postgres{Address: server.Address + "&dbname=" + s.schema}, s.schema
 }
 
 // restart starts another run, and waits until that has prepared the database.
-func (s *scene) restart() {
+func (s *fixture) restart() {
 	s.Helper()
 	s.stop()
 	s.waiting = "starting"
@@ -53,13 +53,13 @@ func (s *scene) restart() {
 }
 
 // publications returns the number of publications in the database, and that of their tables.
-func (s *scene) publications() string {
+func (s *fixture) publications() string {
 	return s.sql("SELECT count(*), (SELECT count(*) FROM pg_publication_rel) FROM pg_publication")
 }
 
 func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 	database, _ := newDatabase(t, server)
-	s := newScene(t, database, orders+customers, "orders", "customers").follow()
+	s := newFixture(t, database, orders+customers, "orders", "customers").follow()
 	programs, dump := s.sql("SELECT setting FROM pg_config WHERE name = 'BINDIR'"), filepath.Join(t.TempDir(), "dump")
 	run := func(script string) { s.shell(`PATH="$1:$PATH"; `+script, programs, s.address, dump) }
 	run(`pg_dump -Fc --inserts -f "$3" "$2"`)
@@ -100,7 +100,7 @@ func testRestoredDump(t *testing.T, server *testenv.Postgres) {
 }
 
 // statementsOf returns the statements that restore a dump with --clean, without those that change settings.
-func (s *scene) statementsOf(programs, dump string) (all []string) {
+func (s *fixture) statementsOf(programs, dump string) (all []string) {
 	text, err := exec.Command(filepath.Join(programs, "pg_restore"), "--clean", "-f", "-", dump).Output()
 	s.check(err)
 	for _, statement := range regexp.MustCompile(`(?m)^(ALTER|CREATE|DROP|INSERT)[^;]*`).FindAll(text, -1) {
@@ -111,7 +111,7 @@ func (s *scene) statementsOf(programs, dump string) (all []string) {
 
 func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 	database, name := newDatabase(t, server)
-	s, admin := newScene(t, database, orders, "orders").follow(), newScene(t, server, "")
+	s, admin := newFixture(t, database, orders, "orders").follow(), newFixture(t, server, "")
 	s.pause()
 	pgsession.Disconnect(s.conn)
 	admin.sql("CREATE DATABASE clone TEMPLATE " + name)
@@ -126,7 +126,7 @@ func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 }
 
 // note returns the note of Check that has a text.
-func (s *scene) note(text string) string {
+func (s *fixture) note(text string) string {
 	s.Helper()
 	found, err := New(s.config).Check(s.Context(), s.source)
 	s.check(err)
@@ -140,7 +140,7 @@ func (s *scene) note(text string) string {
 }
 
 func testNotes(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	const migration = `; ALTER TABLE orders DROP CONSTRAINT orders_pkey; UPDATE orders SET id = id + 10;
 		ALTER TABLE orders ADD PRIMARY KEY (id);`
 	if err := s.conn.Exec(t.Context(), migration).Close(); pgerror.SQLState(err) != "55000" {
@@ -157,7 +157,7 @@ func testNotes(t *testing.T, server *testenv.Postgres) {
 }
 
 func testRemedies(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.address = strings.Replace(server.Address, "leat@", s.schema+"@", 1)
 	for _, step := range []struct{ sql, address, want string }{
 		{address: server.Address + "&dbname=absent", want: "correct the address"},

@@ -8,13 +8,13 @@ import (
 
 const partitionsCopied = "a partition has been attached, detached, dropped or truncated, so only its rows are copied"
 
-func (t *table) hasQueuedCopy() bool { return len(t.detail.Parts.Queued) > 0 }
+func (t *table) hasQueuedCopy() bool { return len(t.detail.Partitions.Queued) > 0 }
 
 // isChangingColumns reports whether a partial copy has to wait, because it would leave other rows with old columns.
 func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
 
 // isPartlyCopied reports whether the copy that is in progress has only some partitions.
-func (t *table) isPartlyCopied() bool { return len(t.detail.Parts.Copying) > 0 }
+func (t *table) isPartlyCopied() bool { return len(t.detail.Partitions.Copying) > 0 }
 
 // beginQueuedCopy begins r.copy for a table in the state Following. A whole copy includes the partitions in the queue.
 func (cp *copier) beginQueuedCopy() {
@@ -23,8 +23,8 @@ func (cp *copier) beginQueuedCopy() {
 		cp.endCopy()
 		return
 	}
-	p := &t.detail.Parts
-	queued, usable := p.Queued, p.checkNames(t.detail.Shape) && len(p.Queued) <= mostBounds
+	p := &t.detail.Partitions
+	queued, usable := p.Queued, p.checkNames(t.detail.Shape) && len(p.Queued) <= maxBounds
 	p.Queued = nil
 	switch {
 	case t.isRequested():
@@ -44,12 +44,12 @@ func (cp *copier) deleteOldKeys(t *table) (ok bool, err error) {
 	if !t.isPartlyCopied() {
 		return true, t.writer.DeleteBefore(t.detail.Start, headers, cp.progress.position)
 	}
-	ok, err = cp.examiner.keysWithin(t, t.detail.Parts.Copying, 0, t.detail.Start, func(key []byte) bool {
+	ok, err = cp.examiner.keysWithin(t, t.detail.Partitions.Copying, 0, t.detail.Start, func(key []byte) bool {
 		t.writer.Put(headers, key, nil)
 		return true
 	})
 	if !ok && err == nil {
-		cp.tables.copyAgain(t, partitionsChanged)
+		cp.tables.recopy(t, partitionsChanged)
 	}
 	return ok, err
 }
@@ -58,19 +58,19 @@ func (cp *copier) deleteOldKeys(t *table) (ok bool, err error) {
 // may be detached again before the next observation.
 func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 	isNew := func(oid uint32) bool {
-		_, changed := t.detail.Parts.FirstChanges[oid]
+		_, changed := t.detail.Partitions.FirstChanges[oid]
 		return !changed && t.detail.Shape.Versions.Files[oid].Node == 0
 	}
 	if !slices.ContainsFunc(oids, isNew) {
 		return nil
 	}
-	if err := cp.inspect(t); err != nil || t.state != store.Copying {
+	if err := cp.observeTable(t); err != nil || t.state != store.Copying {
 		return err
 	}
 	for _, oid := range oids {
 		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
 			// The ID is that of a transaction that the observation has seen.
-			t.detail.Parts.note(oid, firstChange{Xid: uint32(t.seen.Horizon - 1), Offset: t.writer.Next()})
+			t.detail.Partitions.note(oid, firstChange{Xid: uint32(t.seen.Horizon - 1), Offset: t.writer.Next()})
 		}
 	}
 	t.describe(nil)

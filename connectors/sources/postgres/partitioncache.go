@@ -23,8 +23,8 @@ type partitionSets map[uint32]map[uint32]introspect.File
 // partitionCache is what a run knows about the decisions that Postgres has cached.
 type partitionCache struct {
 	partitionCacheEnv
-	// right has partitions for which the decisions are right. It is passed on to the next run.
-	right partitionSets
+	// valid has partitions for which the decisions are right. It is passed on to the next run.
+	valid partitionSets
 	stale bool
 	// The stream has to pass until, which is 0 before a message has been written. passed is right from there on.
 	until  lsn
@@ -44,22 +44,22 @@ type partitionCacheEnv struct {
 // reviewAttachments notes whether partitions of a table have been attached or removed. Creating one does no harm.
 func (c *partitionCache) reviewAttachments(t *table) {
 	o := t.seen
-	if c.serverVersion >= attachVersion || !o.Parted {
+	if c.serverVersion >= attachVersion || !o.Partitioned {
 		return
 	}
-	was, known := c.right[o.OID]
+	was, known := c.valid[o.OID]
 	if s := t.detail.Shape; !known && t.storesAll() && s.OID == o.OID && s.Versions != nil {
 		was = s.Versions.Files
 	}
 	for oid, f := range was {
-		c.stale = c.stale || !isSame(f, o.Versions.Files[oid])
+		c.stale = c.stale || !stayedAttached(f, o.Versions.Files[oid])
 	}
 	for oid := range o.Versions.Files {
 		_, had := was[oid]
 		c.stale = c.stale || !had && o.Storage[oid].Creator == 0
 	}
 	if !c.stale {
-		c.right[o.OID] = o.Versions.Files
+		c.valid[o.OID] = o.Versions.Files
 	}
 }
 
@@ -72,21 +72,21 @@ func (c *partitionCache) reviewPartitionOf(t *table, root, part *relation) {
 	}
 	c.stale = true
 	// DETACH makes Postgres describe the table again. Its rows can then be outside of the bounds that it had.
-	if part != nil && part.again && t.storesAll() {
-		c.tables.copyAgain(t, partitionsChanged)
+	if part != nil && part.redescribed && t.storesAll() {
+		c.tables.recopy(t, partitionsChanged)
 	}
 }
 
-// needsRenewal reports whether the run is going to reconnect.
-func (c *partitionCache) needsRenewal() bool { return c.stale }
+// needsReconnect reports whether the run is going to reconnect.
+func (c *partitionCache) needsReconnect() bool { return c.stale }
 
-// awaitsRenewal reports whether the copy of a table has to wait for the next connection. A copy that an earlier run has
-// begun does not, because the changes of a table in the state Copying can only be applied together with r.copy.
-func (c *partitionCache) awaitsRenewal(t *table) bool { return c.stale && t.state != store.Copying }
+// awaitsReconnect reports whether the copy of a table has to wait for the next connection. A copy that an earlier run
+// has begun does not, because the changes of a table in the state Copying can only be applied together with r.copy.
+func (c *partitionCache) awaitsReconnect(t *table) bool { return c.stale && t.state != store.Copying }
 
-// renewStream returns errReconnect if the stream has passed the migrations that need a new connection. It is called
-// between two transactions.
-func (c *partitionCache) renewStream() (err error) {
+// reconnectIfStale returns errReconnect if the stream has passed the migrations that need a new connection. It is
+// called between two transactions.
+func (c *partitionCache) reconnectIfStale() (err error) {
 	switch {
 	case !c.stale:
 		return nil
@@ -100,6 +100,6 @@ func (c *partitionCache) renewStream() (err error) {
 	case c.progress.position.Last.LSN < c.until: // the next stream repeats the last transaction
 		return nil
 	}
-	maps.Copy(c.right, c.passed)
+	maps.Copy(c.valid, c.passed)
 	return c.progress.reconnect()
 }

@@ -14,7 +14,7 @@ import (
 // A change of any publication would empty that cache, so the test runs alone.
 func testCachedPartitions(t *testing.T, server *testenv.Postgres) {
 	named := strings.NewReplacer("@", "sales").Replace
-	s := newScene(t, server, named(ranged+"CREATE TABLE @_2 (LIKE @); CREATE TABLE @_3 (LIKE @)"), "sales").follow()
+	s := newFixture(t, server, named(ranged+"CREATE TABLE @_2 (LIKE @); CREATE TABLE @_3 (LIKE @)"), "sales").follow()
 	for _, step := range []struct{ migration, later string }{
 		{"INSERT INTO @_2 VALUES (21, 1);" + attach, "INSERT INTO @ VALUES (22, 1)"},
 		{"ALTER TABLE @ DETACH PARTITION @_2", "UPDATE @_2 SET n = 2"},
@@ -35,7 +35,7 @@ func testCachedPartitions(t *testing.T, server *testenv.Postgres) {
 // The run ends in the middle of a copy. The next one finds a new partition of another table, and changes of the first.
 func testCopyBeforeRenewal(t *testing.T, server *testenv.Postgres) {
 	named := strings.NewReplacer("@", "sales").Replace
-	s := newScene(t, server, named(ranged+`CREATE TABLE @_2 (LIKE @);
+	s := newFixture(t, server, named(ranged+`CREATE TABLE @_2 (LIKE @);
 		CREATE TABLE notes (id int PRIMARY KEY); INSERT INTO notes VALUES (1), (2), (3)`), "sales").follow()
 	s.stop()
 	s.add("notes")

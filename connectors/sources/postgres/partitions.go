@@ -14,8 +14,8 @@ import (
 // Otherwise the table gets a partial copy. That copies the rows within the bounds of these partitions, and it ends
 // by deleting only keys within these bounds. Postgres skips the other partitions, unless they are partitioned by hash.
 
-// comparedRows is the greatest number of rows that are compared with the topic.
-const comparedRows = 10_000
+// maxComparedRows is the greatest number of rows that are compared with the topic.
+const maxComparedRows = 10_000
 
 // partitions is the part of detail for a partitioned table.
 type partitions struct {
@@ -46,7 +46,7 @@ func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	var row []byte
 	ok, err := ex.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", chunks.ColumnList(t.detail.Shape.Columns),
 		t.seen.Name,
-		anyOf(g.bounds), comparedRows+1), func(texts [][]byte) {
+		anyOf(g.bounds), maxComparedRows+1), func(texts [][]byte) {
 		keyTexts, _ := l.KeyTexts(nil, texts)
 		if len(keyTexts) < l.KeyColumns() {
 			c.rows[""] = [sha256.Size]byte{} // no record has this key
@@ -55,7 +55,7 @@ func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 		row = l.AppendRow(row[:0], texts, nil)
 		c.rows[string(l.AppendKey(nil, keyTexts))] = sha256.Sum256(row)
 	})
-	if !ok || len(c.rows) > comparedRows {
+	if !ok || len(c.rows) > maxComparedRows {
 		return nil, err
 	}
 	return c, nil

@@ -31,8 +31,8 @@ type Config struct {
 	Timeout time.Duration
 	// ChunkBytes is about how much a copy reads in one transaction.
 	ChunkBytes int
-	// MuchWALBytes is the size of the retained WAL from which Measure warns.
-	MuchWALBytes int64
+	// WarnWALBytes is the size of the retained WAL from which Measure warns.
+	WarnWALBytes int64
 
 	// neverMigrates is for tests: each change of a column causes a copy, as one does that cannot be followed.
 	neverMigrates bool
@@ -43,7 +43,7 @@ type Kind struct {
 	config  Config
 	dialer  *pgsession.Dialer
 	monitor slots.Monitor
-	askers  sync.Map // an *asker for the token and the connection of each source
+	probes  sync.Map // an *asker for the token and the connection of each source
 }
 
 var _ cdc.Database = (*Kind)(nil)
@@ -52,9 +52,9 @@ var _ cdc.Database = (*Kind)(nil)
 func New(c Config) *Kind {
 	c.Tick, c.Poll = cmp.Or(c.Tick, time.Second), cmp.Or(c.Poll, 5*time.Second)
 	c.Timeout = cmp.Or(c.Timeout, time.Minute)
-	c.ChunkBytes, c.MuchWALBytes = cmp.Or(c.ChunkBytes, 16<<20), cmp.Or(c.MuchWALBytes, 1<<30)
+	c.ChunkBytes, c.WarnWALBytes = cmp.Or(c.ChunkBytes, 16<<20), cmp.Or(c.WarnWALBytes, 1<<30)
 	dialer := &pgsession.Dialer{Lookup: c.Connect, Timeout: c.Timeout}
-	monitor := slots.Monitor{Dialer: dialer, MuchWALBytes: c.MuchWALBytes, CleanupSQL: dropSQL}
+	monitor := slots.Monitor{Dialer: dialer, WarnWALBytes: c.WarnWALBytes, CleanupSQL: dropSQL}
 	return &Kind{config: c, dialer: dialer, monitor: monitor}
 }
 

@@ -31,15 +31,15 @@ SELECT own::text::bigint + 1 FROM pg_current_xact_id_if_assigned() own
 	WHERE own = pg_snapshot_xmin(pg_current_snapshot());
 COMMIT; SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)`
 
-// askerIdleTime is how long an asker keeps a connection that it does not use.
-const askerIdleTime = 10 * time.Second
+// probeIdleTimeout is how long an asker keeps a connection that it does not use.
+const probeIdleTimeout = 10 * time.Second
 
-// asker asks for the present of one source, on one connection. The calls that arrive during a question share the
-// answer to the next one.
-type asker struct {
+// positionProbe asks for the present of one source, on one connection. The calls that arrive during a question share
+// the answer to the next one.
+type positionProbe struct {
 	asked atomic.Uint64 // the number of the last question that has begun
 
-	turn     chan struct{}  // its one element locks the fields below
+	lock     chan struct{}  // its one element locks the fields below
 	conn     *pgconn.PgConn // nil if there is none
 	idle     *time.Timer    // closes conn
 	answered uint64         // the number of the question that answer and err belong to
@@ -51,12 +51,12 @@ type asker struct {
 
 // Present implements cdc.Database.
 func (k *Kind) Present(ctx context.Context, s cdc.Source, reached uint64) (cdc.Point, error) {
-	found, _ := k.askers.LoadOrStore([2]string{s.Token, s.Connection}, &asker{turn: make(chan struct{}, 1)})
-	a := found.(*asker)
+	found, _ := k.probes.LoadOrStore([2]string{s.Token, s.Connection}, &positionProbe{lock: make(chan struct{}, 1)})
+	a := found.(*positionProbe)
 	earlier := a.asked.Load()
 	select {
-	case a.turn <- struct{}{}:
-		defer func() { <-a.turn }()
+	case a.lock <- struct{}{}:
+		defer func() { <-a.lock }()
 	case <-ctx.Done():
 		return cdc.Point{}, context.Cause(ctx)
 	}
@@ -75,7 +75,7 @@ func (k *Kind) Present(ctx context.Context, s cdc.Source, reached uint64) (cdc.P
 }
 
 // ask runs presentSQL. After an error the asker has no connection.
-func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p cdc.Point, err error) {
+func (a *positionProbe) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p cdc.Point, err error) {
 	if a.conn == nil {
 		if a.conn, err = k.dialer.Connect(ctx, s.Connection, nil); err != nil {
 			return p, err
@@ -90,9 +90,9 @@ func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p 
 		return p, fmt.Errorf("write a logical message: %w", err)
 	}
 	if a.idle == nil {
-		a.idle = time.AfterFunc(askerIdleTime, a.rest)
+		a.idle = time.AfterFunc(probeIdleTimeout, a.closeIdle)
 	}
-	a.idle.Reset(askerIdleTime)
+	a.idle.Reset(probeIdleTimeout)
 	if rows := results[2].Rows; len(rows) > 0 {
 		a.quietXmax = pgsql.ParseInt(string(rows[0][0]))
 	}
@@ -100,13 +100,13 @@ func (a *asker) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p 
 	return cdc.Point{Position: uint64(pgsql.ParseLSN(position)), ClockMs: pgsql.ParseInt(clock)}, nil
 }
 
-func (a *asker) rest() {
-	a.turn <- struct{}{}
-	defer func() { <-a.turn }()
+func (a *positionProbe) closeIdle() {
+	a.lock <- struct{}{}
+	defer func() { <-a.lock }()
 	a.disconnect()
 }
 
-func (a *asker) disconnect() {
+func (a *positionProbe) disconnect() {
 	if a.conn != nil {
 		pgsession.Disconnect(a.conn)
 		a.conn = nil

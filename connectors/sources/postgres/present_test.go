@@ -9,7 +9,7 @@ import (
 )
 
 // awaitPresent waits until the cut has reached the present, and reports whether that took a new message.
-func (s *scene) awaitPresent() (wrote bool) {
+func (s *fixture) awaitPresent() (wrote bool) {
 	reached := s.cut().Position
 	now, err := s.kind.Present(s.Context(), s.source, reached)
 	s.check(err)
@@ -21,7 +21,7 @@ func (s *scene) awaitPresent() (wrote bool) {
 func TestPresentAfterInvisibleMigration(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
-	s := newScene(t, startServer(t), orders+"; CREATE TABLE other ()", "orders").follow()
+	s := newFixture(t, startServer(t), orders+"; CREATE TABLE other ()", "orders").follow()
 	isIdle := func() bool { return !s.awaitPresent() }
 	s.awaitTrue("an idle database gets no message", isIdle)
 	_, show := s.commitInvisibly("ALTER TABLE other ADD extra int")

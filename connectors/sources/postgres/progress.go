@@ -26,10 +26,10 @@ type progressEnv struct {
 	writer *store.Writer
 	tx     *transaction
 
-	enableConfirming func()
-	startOver        func(reason string) error
-	offerCut         func() error
-	renewStream      func() error
+	enableConfirming   func()
+	restartWithNewSlot func(reason string) error
+	offerCut           func() error
+	reconnectIfStale   func() error
 }
 
 // reach notes that the stream has had all transactions before a position.
@@ -39,7 +39,7 @@ func (pr *progress) reach(at lsn) error {
 		return nil
 	}
 	if pr.expectsLast && pr.reached > pr.position.Last.LSN {
-		return pr.startOver(otherHistory)
+		return pr.restartWithNewSlot(otherHistory)
 	}
 	if !pr.expectsLast && pr.reached >= pr.position.LSN {
 		pr.resuming = false
@@ -66,7 +66,7 @@ func (pr *progress) advance() error {
 	if err := pr.offerCut(); err != nil {
 		return err
 	}
-	return pr.renewStream()
+	return pr.reconnectIfStale()
 }
 
 // mark tells the Writer that the records so far belong to the position, so that it can store them.

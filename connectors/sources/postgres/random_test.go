@@ -42,7 +42,7 @@ func testRandomChanges(t *testing.T, server *testenv.Postgres) {
 			FROM (SELECT row_to_json(notes)::text COLLATE "C" r FROM notes) r`
 	)
 	random := testenv.Rand(t)
-	s := newScene(t, server, notes+`CREATE TABLE ledger (step int, i int, filler text, PRIMARY KEY (step, i));
+	s := newFixture(t, server, notes+`CREATE TABLE ledger (step int, i int, filler text, PRIMARY KEY (step, i));
 		INSERT INTO notes SELECT i, 0, `+long("i")+" FROM generate_series(0, 39) i", "ledger", "notes")
 	s.config.ChunkBytes = 20 << 10
 	cuts, states, entries := s.watchCuts(), []string{s.sql(digest)}, 0
@@ -89,7 +89,7 @@ func testRandomChanges(t *testing.T, server *testenv.Postgres) {
 	s.checkCuts(*cuts, states)
 }
 
-func (s *scene) checkCuts(cuts []bus.Cut, states []string) {
+func (s *fixture) checkCuts(cuts []bus.Cut, states []string) {
 	ledgerTopic, _ := s.bus.Topic("shop.ledger")
 	notesTopic, _ := s.bus.Topic("shop.notes")
 	ledger, notes := s.records("ledger"), s.records("notes")

@@ -16,10 +16,10 @@ import (
 type relation struct {
 	*pglogrepl.RelationMessage
 	// partition is the OID of the partition whose change has caused the description, 0 if there was none.
-	partition uint32
-	again     bool   // the stream has described the table before
-	epoch     uint64 // of the run in which table was determined; 0 before the first change
-	table     *table // that stores its changes; nil if they are ignored
+	partition   uint32
+	redescribed bool   // the stream has described the table before
+	epoch       uint64 // of the run in which table was determined; 0 before the first change
+	table       *table // that stores its changes; nil if they are ignored
 
 	sent []*pglogrepl.RelationMessageColumn // Columns with those that the table leaves out; nil before the first change
 }
@@ -36,7 +36,7 @@ type matcherEnv struct {
 
 	tables *tableSet
 
-	inspect           func(*table) error
+	observeTable      func(*table) error
 	reviewVersions    func(*table)
 	reviewPartitionOf func(t *table, root, part *relation)
 	awaitAlteration   func(t *table, rel *relation) error
@@ -44,7 +44,7 @@ type matcherEnv struct {
 }
 
 func (ma *matcher) describeRelation(m *pglogrepl.RelationMessage) {
-	rel, described := &relation{RelationMessage: m, again: ma.relations[m.RelationID] != nil}, &ma.tx.described
+	rel, described := &relation{RelationMessage: m, redescribed: ma.relations[m.RelationID] != nil}, &ma.tx.described
 	ma.relations[m.RelationID], described[0], described[1] = rel, described[1], rel
 	if ma.tx.descriptions == nil {
 		ma.tx.descriptions = map[uint32]int{}
@@ -71,7 +71,7 @@ func (ma *matcher) tableFor(oid uint32) (*table, error) {
 // match finds the table for a relation, and takes it out of the cut if the relation is not what it expects.
 func (ma *matcher) match(rel *relation) (*table, error) {
 	if rel.epoch == 0 && rel.partition != 0 {
-		ma.noteDiverted(rel)
+		ma.recopyFormerPartition(rel)
 	}
 	t := ma.findTable(rel)
 	if t == nil {
@@ -86,7 +86,7 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 		if err := ma.awaitAlteration(t, rel); err != nil {
 			return nil, err
 		}
-		if err := ma.inspect(t); err != nil || t.state == store.Stopped {
+		if err := ma.observeTable(t); err != nil || t.state == store.Stopped {
 			return nil, err
 		}
 	}
@@ -98,12 +98,12 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 	if t.state != store.Waiting {
 		switch {
 		case rel.RelationID != s.OID:
-			ma.tables.copyAgain(t, replaced)
+			ma.tables.recopy(t, replaced)
 		case rel.epoch == 0 && !ma.migrateTo(t, rel) || !rel.fits(t.detail.Shape):
-			ma.tables.copyAgain(t, columnsChanged)
+			ma.tables.recopy(t, columnsChanged)
 		case rel.epoch == 0 && !ma.hadKey(rel, t.detail.Shape):
-			ma.tables.copyAgain(t, keyReplaced)
-		case rel.epoch == 0 && s.Parted && rel.partition != 0:
+			ma.tables.recopy(t, keyReplaced)
+		case rel.epoch == 0 && s.Partitioned && rel.partition != 0:
 			ma.noteFirstChange(t, rel.partition)
 		}
 	}
@@ -118,12 +118,12 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 	return nil, nil
 }
 
-// noteDiverted has a table copied whose change the stream has sent as one of another table. It has been a partition of
-// that table then, and may have been detached since.
-func (ma *matcher) noteDiverted(root *relation) {
+// recopyFormerPartition has a table copied whose change the stream has sent as one of another table. It has been a
+// partition of that table then, and may have been detached since.
+func (ma *matcher) recopyFormerPartition(root *relation) {
 	for _, t := range ma.tables.all {
 		if t.detail.Shape.OID == root.partition && t.storesAll() {
-			ma.tables.copyAgain(t, membershipChanged)
+			ma.tables.recopy(t, membershipChanged)
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (ma *matcher) noteDiverted(root *relation) {
 // the version of the key do not show that.
 func (ma *matcher) hadKey(rel *relation, s shape) bool {
 	part := ma.relations[rel.partition]
-	if !s.Parted || part == nil { // with FULL, an index without a constraint may have been missing
+	if !s.Partitioned || part == nil { // with FULL, an index without a constraint may have been missing
 		return rel.ReplicaIdentity != 'f' || s.isKeyless() || s.Versions.Key != 0
 	}
 	inIdentity := func(c *pglogrepl.RelationMessageColumn) bool { return c.Flags&1 != 0 }
@@ -170,7 +170,7 @@ func (rel *relation) fits(s shape) bool {
 	if rel.RelationID != s.OID || !slices.EqualFunc(rel.Columns, s.Columns, same) {
 		return false
 	}
-	if s.Parted || rel.ReplicaIdentity == 'f' { // partitions have their own identities, and FULL has any key
+	if s.Partitioned || rel.ReplicaIdentity == 'f' { // partitions have their own identities, and FULL has any key
 		return true
 	}
 	for i, c := range rel.Columns {
@@ -183,7 +183,7 @@ func (rel *relation) fits(s shape) bool {
 
 // noteFirstChange notes that the stream has described a partition of a table for a change.
 func (ma *matcher) noteFirstChange(t *table, oid uint32) {
-	x, parts := ma.tx, &t.detail.Parts
+	x, parts := ma.tx, &t.detail.Partitions
 	m, changed := parts.FirstChanges[oid]
 	switch _, known := t.detail.Shape.Versions.Files[oid]; {
 	case changed && m.Xid == x.xid:
@@ -192,7 +192,7 @@ func (ma *matcher) noteFirstChange(t *table, oid uint32) {
 	default:
 		return
 	}
-	m.Again = x.descriptions[oid] > 1
+	m.DescribedTwice = x.descriptions[oid] > 1
 	parts.note(oid, m)
 	t.describe(nil)
 	ma.reviewVersions(t)

@@ -24,7 +24,7 @@ func (t *table) upgradeShape() string {
 	case slices.ContainsFunc(s.Labels, gone):
 		return typesChanged
 	case s.Identity.Table == o.Identity.Table || o.Identity.Extends(s.Identity):
-	case s.Parted && s.Identity.Root == o.Identity.Root:
+	case s.Partitioned && s.Identity.Root == o.Identity.Root:
 		return partitionsChanged
 	default:
 		return membershipChanged
@@ -37,7 +37,7 @@ func (t *table) upgradeShape() string {
 			v.Types[uint32(pgsql.ParseInt(oid))] = version
 		}
 	}
-	if s.Parted {
+	if s.Partitioned {
 		nodes := s.Identity.Nodes()
 		maps.DeleteFunc(v.Files, func(oid uint32, _ introspect.File) bool { _, had := nodes[oid]; return !had })
 		for oid, f := range v.Files {

@@ -28,7 +28,7 @@ func tableTests() []sharedTest {
 }
 
 func testRenamedTable(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.config.Poll = time.Hour
 	s.follow()
 	s.sql("CREATE SCHEMA a" + s.schema)
@@ -63,7 +63,7 @@ func testRenamedTable(t *testing.T, server *testenv.Postgres) {
 }
 
 func testEditAfterRename(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+parts, "orders", "parts").follow()
+	s := newFixture(t, server, orders+parts, "orders", "parts").follow()
 	s.stop()
 	s.sql(`ALTER TABLE orders RENAME TO sold; INSERT INTO sold VALUES (3, 30); CREATE TABLE orders (n int PRIMARY KEY);
 		ALTER TABLE parts RENAME TO pieces; DELETE FROM pieces WHERE id = 1`)
@@ -74,7 +74,7 @@ func testEditAfterRename(t *testing.T, server *testenv.Postgres) {
 }
 
 func testSwappedNames(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (LIKE a INCLUDING ALL);
+	s := newFixture(t, server, `CREATE TABLE a (id int PRIMARY KEY); CREATE TABLE b (LIKE a INCLUDING ALL);
 		INSERT INTO a VALUES (1); INSERT INTO b VALUES (2)`, "b", "a").follow()
 	s.sql("ALTER TABLE a RENAME TO x; ALTER TABLE b RENAME TO a; ALTER TABLE x RENAME TO b; INSERT INTO a VALUES (3)")
 	s.awaitEqual()
@@ -88,7 +88,7 @@ func testSwappedNames(t *testing.T, server *testenv.Postgres) {
 }
 
 func testRenameDuringCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, notes+"INSERT INTO notes SELECT i, i, repeat('x', 1500) FROM generate_series(1, 3000) i",
+	s := newFixture(t, server, notes+"INSERT INTO notes SELECT i, i, repeat('x', 1500) FROM generate_series(1, 3000) i",
 		"notes")
 	s.config.ChunkBytes = 256 << 10
 	wait, release := s.holdRecords()
@@ -103,7 +103,7 @@ func testRenameDuringCopy(t *testing.T, server *testenv.Postgres) {
 }
 
 func testDiscover(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, "CREATE TABLE theirs (id int PRIMARY KEY)")
+	s := newFixture(t, server, "CREATE TABLE theirs (id int PRIMARY KEY)")
 	s.sql(strings.ReplaceAll(`CREATE ROLE @ LOGIN REPLICATION; GRANT ALL ON SCHEMA @ TO @; GRANT SELECT ON theirs TO @;
 		GRANT CREATE ON DATABASE `+s.sql("SELECT current_database()")+` TO @; SET ROLE @;`+orders+parts+`
 		CREATE TABLE keyless (n int); CREATE VIEW seen AS SELECT 1; CREATE TABLE tmp_1 (LIKE orders INCLUDING ALL);
@@ -162,7 +162,7 @@ func testLookalikes(t *testing.T, server *testenv.Postgres) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newScene(t, server, users+other, "users")
+			s := newFixture(t, server, users+other, "users")
 			s.source.Schemas = []string{s.schema}
 			s.source.Tables[0].Columns, s.source.Tables[0].Exclude = c.table.Columns, c.table.Exclude
 			s.start()
@@ -182,7 +182,7 @@ func testLookalikes(t *testing.T, server *testenv.Postgres) {
 }
 
 func testWithheld(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TABLE users (id int PRIMARY KEY, name text, pin text);
+	s := newFixture(t, server, `CREATE TABLE users (id int PRIMARY KEY, name text, pin text);
 		CREATE TABLE backup (LIKE users INCLUDING ALL); CREATE TABLE keys (id int PRIMARY KEY, secret text);
 		CREATE TABLE keys_used (id int PRIMARY KEY, at date); CREATE TABLE sales (LIKE keys INCLUDING ALL);
 		CREATE TABLE sales_archive (LIKE keys INCLUDING ALL);

@@ -27,14 +27,14 @@ type reviewerEnv struct {
 	examiner *examiner
 	copier   *copier
 
-	startOver         func(reason string) error
-	suspect           func(*table)
-	reviewAttachments func(*table)
-	trackColumns      func(*table) error
+	restartWithNewSlot func(reason string) error
+	suspect            func(*table)
+	reviewAttachments  func(*table)
+	trackColumns       func(*table) error
 }
 
-// inspect observes one table now, and acts on the result.
-func (rv *reviewer) inspect(t *table) error {
+// observeTable observes one table now, and acts on the result.
+func (rv *reviewer) observeTable(t *table) error {
 	seen, err := rv.observer.Observe(rv.ctx, t.index)
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (rv *reviewer) inspect(t *table) error {
 // leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
 func (rv *reviewer) review(seen catalog.Observation) error {
 	if seen.Publications.OID != rv.progress.position.Origin.Publication || seen.Publications.InsertsDropped {
-		return rv.startOver("the publication has been dropped")
+		return rv.restartWithNewSlot("the publication has been dropped")
 	}
 	for _, o := range seen.Tables {
 		if t := rv.tables.all[o.Index]; o.Serial > t.seen.Serial {
@@ -80,10 +80,10 @@ func (rv *reviewer) reviewTable(t *table) {
 	case problem != "":
 		if t.state != store.Stopped || t.writer.Table().Reason != problem {
 			rv.logger.Warn("a table has stopped", "table", t.Name, "reason", problem)
-			rv.tables.leave(t, store.Stopped, problem, false)
+			rv.tables.removeFromCut(t, store.Stopped, problem, false)
 		}
 	case t.state == store.Stopped:
-		rv.tables.copyAgain(t, "the table had stopped, and can be followed again")
+		rv.tables.recopy(t, "the table had stopped, and can be followed again")
 	case t.state == store.Waiting: // its copy will begin with the shape that was seen last
 		c := rv.copier.copyOf(t)
 		if c != nil && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
@@ -98,7 +98,7 @@ func (rv *reviewer) reviewTable(t *table) {
 			reason = versionsDifference(*t.detail.Shape.Versions, t.seen.Versions)
 		}
 		if reason != "" {
-			rv.tables.copyAgain(t, reason)
+			rv.tables.recopy(t, reason)
 			break
 		}
 		// Changes such as NOT NULL leave the rows alone.
@@ -137,7 +137,7 @@ func (rv *reviewer) reviewVersions(t *table) {
 	}
 	d := &t.detail
 	changed := !d.Shape.Versions.Equal(t.seen.Versions)
-	for _, m := range d.Parts.FirstChanges {
+	for _, m := range d.Partitions.FirstChanges {
 		changed = changed || t.seen.Snapshot.Sees(m.Xid)
 	}
 	if changed {
@@ -179,7 +179,7 @@ func (rv *reviewer) reviewMoney(t *table) {
 		if now.Text.Money && slices.ContainsFunc(stored, func(was introspect.Column) bool {
 			return was.Number == now.Number && was.TypeOID == now.TypeOID && was.Text.MoneyShift != now.Text.MoneyShift
 		}) {
-			rv.tables.copyAgain(t, currencyChanged)
+			rv.tables.recopy(t, currencyChanged)
 			return
 		}
 	}
@@ -190,7 +190,7 @@ func (rv *reviewer) reviewKeyless(t *table) {
 	switch o, s := &t.seen, &t.detail.Shape; {
 	case o.Problem != "" || len(o.Key) > 0:
 	case s.isKeyless() && s.InsertOnly != o.InsertOnly && (t.state == store.Following || t.state == store.Copying):
-		rv.tables.copyAgain(t, "the replica identity of the table or its declaration as insert-only has changed")
+		rv.tables.recopy(t, "the replica identity of the table or its declaration as insert-only has changed")
 	case o.InsertOnly && s.InsertOnly && t.state == store.Following:
 		rv.reviewModifications(t)
 	}
@@ -204,7 +204,7 @@ func (rv *reviewer) reviewModifications(t *table) {
 		*was = now
 		t.describe(nil)
 	case now > *was:
-		rv.tables.copyAgain(t, t.modified())
+		rv.tables.recopy(t, t.modified())
 	}
 }
 

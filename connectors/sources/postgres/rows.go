@@ -28,16 +28,16 @@ type rowWriterEnv struct {
 	tables   *tableSet
 	copier   *copier
 
-	tableFor func(oid uint32) (*table, error)
-	inspect  func(*table) error
+	tableFor     func(oid uint32) (*table, error)
+	observeTable func(*table) error
 }
 
 // scratch has the memory that is reused for each change.
 type scratch struct {
-	before, after     replication.Tuple
-	keyTexts, members [][]byte
-	key, oldKey, row  []byte
-	oldRow            []byte
+	before, after    replication.Tuple
+	keyTexts, values [][]byte
+	key, oldKey, row []byte
+	oldRow           []byte
 
 	headers   log.Headers
 	operation string // that headers has; "" if they are not those of the current transaction
@@ -73,11 +73,11 @@ func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error
 		return rw.changeKeyless(t, kind)
 	}
 	if hasBefore && !s.setKey(&s.oldKey, t.layout, &s.before) || hasAfter && !s.setKey(&s.key, t.layout, &s.after) {
-		rw.tables.miss(t, "the stream had a change without the key of its row")
+		rw.tables.dropChange(t, "the stream had a change without the key of its row")
 		return nil
 	}
 	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 { // Postgres has made it of an update
-		rw.tables.miss(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
+		rw.tables.dropChange(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
 		return nil
 	}
 	moved := hasBefore && (!hasAfter || !bytes.Equal(s.oldKey, s.key))

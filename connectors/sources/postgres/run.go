@@ -86,16 +86,16 @@ func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets)
 		err = r.follow()
 	}
 	r.tasks.fail(err)
-	return r.explain(context.Cause(r.tasks.ctx))
+	return r.finalError(context.Cause(r.tasks.ctx))
 }
 
-// explain returns the error of a run that has ended with a cause. It gives up a slot that cannot be read any further,
-// because that would stop all tables and retain the WAL for ever.
-func (r *run) explain(cause error) error {
+// finalError returns the error of a run that has ended with a cause. It gives up a slot that cannot be read any
+// further, because that would stop all tables and retain the WAL for ever.
+func (r *run) finalError(cause error) error {
 	switch e, ok := errors.AsType[replication.StreamError](cause); {
 	case ok && e.IsPermanent():
-		return r.slotKeeper.startOver(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.Cause.Message))
-	case ok && (pgerror.IsRefusal(e) || e.Cause.Code == pgerror.UndefinedFile) ||
+		return r.slotKeeper.restartWithNewSlot(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.Cause.Message))
+	case ok && (pgerror.IsStatementError(e) || e.Cause.Code == pgerror.UndefinedFile) ||
 		errors.Is(cause, replication.ErrMalformed):
 		return pgerror.Advised(fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
 			"again: %s", cause, slots.DropSQL(r.slot)))
@@ -130,7 +130,7 @@ func (r *run) prepare() (err error) {
 	if err := r.reviewer.review(seen); err != nil {
 		return err
 	}
-	r.verifier.trustObservation(state)
+	r.verifier.acceptObservation(state)
 	r.verifier.expectBacklog(state.Snapshot)
 	if err := r.progress.mark(); err != nil {
 		return err
@@ -169,7 +169,7 @@ func (r *run) startStream() error {
 		return err
 	}
 	if s.Confirmed > r.progress.position.LSN {
-		return r.slotKeeper.startOver(slotAhead)
+		return r.slotKeeper.restartWithNewSlot(slotAhead)
 	}
 	r.progress.resuming, r.progress.expectsLast = true, s.Confirmed <= last
 	r.tasks.background(func() error { return r.stream.Receive(r.tasks.ctx) })
@@ -195,30 +195,30 @@ func (r *run) follow() (err error) {
 			return err
 		}
 		var pieces <-chan *chunks.Piece
-		var overdue <-chan time.Time
+		var urgentTimeout <-chan time.Time
 		received := r.stream.Batches()
 		if c := r.copier.current; c != nil {
 			pieces = c.pieces
 			if c.urgent {
-				received, overdue = nil, time.After(time.Until(c.lastPiece.Add(urgentWait)))
+				received, urgentTimeout = nil, time.After(time.Until(c.lastPiece.Add(urgentWait)))
 			}
 		}
-		rested := r.verifier.scheduleCheck()
+		checkTimer := r.verifier.scheduleCheck()
 		if r.verifier.isBehind(r.progress.position) {
 			received = nil
 		}
 		select {
-		case <-rested:
+		case <-checkTimer:
 		case result := <-r.verifier.results:
 			err = r.verifier.finishCheck(result)
-		case <-overdue:
+		case <-urgentTimeout:
 			r.copier.current.urgent = false
 		case batch := <-received:
 			err = r.applier.applyBatch(batch)
 			r.stream.Recycle(batch)
 		case p := <-pieces:
 			err = r.copier.storePiece(p)
-		case <-r.backfiller.backfillDue():
+		case <-r.backfiller.backfillReady():
 			err = r.backfiller.backfillNext()
 		case s := <-samples:
 			err = r.verifier.noteSample(s)

@@ -45,7 +45,7 @@ func schemaTests() []sharedTest {
 type step struct{ sql, reason string }
 
 // take makes changes, and after each waits until the topic of a table is right.
-func (s *scene) take(table string, steps []step) {
+func (s *fixture) take(table string, steps []step) {
 	s.Helper()
 	copies := func() (n int) {
 		for _, r := range s.records(table) {
@@ -71,7 +71,7 @@ func (s *scene) take(table string, steps []step) {
 }
 
 func testSilentChanges(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.config.neverMigrates = true
 	s.follow().take("orders", []step{
 		{"ALTER TABLE orders ADD note text DEFAULT 'none'", "columns"},
@@ -93,7 +93,7 @@ func testSilentChanges(t *testing.T, server *testenv.Postgres) {
 }
 
 func testAlteredTypes(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN moods AS mood[];
+	s := newFixture(t, server, `CREATE TYPE mood AS ENUM ('sad'); CREATE DOMAIN moods AS mood[];
 		CREATE TYPE pair AS (m moods); CREATE TABLE typed (id int PRIMARY KEY, p pair);
 		INSERT INTO typed VALUES (1, '({sad})')`, "typed")
 	s.start()
@@ -110,7 +110,7 @@ func testAlteredTypes(t *testing.T, server *testenv.Postgres) {
 
 // There is no poll, and each transaction changes one of two rows in the stream and both of them silently.
 func testAnnouncedChanges(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.config.Poll = time.Hour
 	s.config.neverMigrates = true
 	s.follow()
@@ -138,7 +138,7 @@ func testAnnouncedChanges(t *testing.T, server *testenv.Postgres) {
 }
 
 // wholeStates returns the rows of a table in each of the cuts that have it.
-func (s *scene) wholeStates(name string, cuts []bus.Cut) map[log.Offset]map[string]string {
+func (s *fixture) wholeStates(name string, cuts []bus.Cut) map[log.Offset]map[string]string {
 	topic, _ := s.bus.Topic("shop." + name)
 	records, states := s.records(name), map[log.Offset]map[string]string{}
 	for _, cut := range cuts {
@@ -150,7 +150,7 @@ func (s *scene) wholeStates(name string, cuts []bus.Cut) map[log.Offset]map[stri
 }
 
 // watchCuts collects the cuts that are stored from now on. They may be read once the source has been stopped.
-func (s *scene) watchCuts() *[]bus.Cut {
+func (s *fixture) watchCuts() *[]bus.Cut {
 	var cuts []bus.Cut
 	s.bus.Watch(func(t bus.Txn) {
 		for _, doc := range t.Puts {
@@ -163,7 +163,7 @@ func (s *scene) watchCuts() *[]bus.Cut {
 }
 
 func testPartitions(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, parts+"ALTER TABLE high REPLICA IDENTITY FULL", "parts").follow()
+	s := newFixture(t, server, parts+"ALTER TABLE high REPLICA IDENTITY FULL", "parts").follow()
 	s.take("parts", []step{
 		{"INSERT INTO low VALUES (2, 2); UPDATE parts SET id = 12 WHERE id = 1; UPDATE high SET n = 0", ""},
 		{"CREATE TABLE top PARTITION OF parts FOR VALUES FROM (20) TO (30); INSERT INTO parts VALUES (21, 0)", ""},
@@ -179,7 +179,7 @@ func testPartitions(t *testing.T, server *testenv.Postgres) {
 }
 
 func testStoppedTables(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders", "customers").follow()
+	s := newFixture(t, server, orders+customers, "orders", "customers").follow()
 	s.sql("DROP TABLE customers; UPDATE orders SET total = 0")
 	s.awaitState("customers", store.Stopped, "create it again")
 	s.awaitRows("orders", "TABLE orders")
@@ -199,7 +199,7 @@ func testStoppedTables(t *testing.T, server *testenv.Postgres) {
 }
 
 func testNamedPublication(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers+parts, "orders").follow()
+	s := newFixture(t, server, orders+customers+parts, "orders").follow()
 	name := `It's "` + s.schema + `"`
 	s.source.Options = map[string]string{publications.Option: name}
 	s.start()

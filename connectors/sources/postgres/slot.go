@@ -69,7 +69,7 @@ func (sk *slotKeeper) prepareSlot(publication uint32) error {
 	for _, t := range sk.tables.all {
 		// Chunks are ahead of the position, so they may have rows that the new primary has never had.
 		if t.state == store.Copying && now.Timeline != sk.progress.position.Origin.Timeline {
-			sk.tables.copyAgain(t, "the database has failed over during the copy")
+			sk.tables.recopy(t, "the database has failed over during the copy")
 		}
 	}
 	now.Inserts = sk.progress.position.Origin.Inserts
@@ -136,7 +136,7 @@ func (sk *slotKeeper) abandonSlot(reason string) error {
 	for _, t := range sk.tables.all {
 		if t.state != store.Stopped {
 			t.detail.Truncated = 0
-			sk.tables.copyAgain(t, reason)
+			sk.tables.recopy(t, reason)
 		}
 	}
 	sk.progress.position = position{Publication: sk.progress.position.publication(sk.slot),
@@ -144,8 +144,8 @@ func (sk *slotKeeper) abandonSlot(reason string) error {
 	return sk.progress.flush()
 }
 
-// startOver ends a run that has found a gap in its stream. The next run creates a new slot.
-func (sk *slotKeeper) startOver(reason string) error {
+// restartWithNewSlot ends a run that has found a gap in its stream. The next run creates a new slot.
+func (sk *slotKeeper) restartWithNewSlot(reason string) error {
 	if err := sk.abandonSlot(reason); err != nil {
 		return err
 	}

@@ -35,14 +35,14 @@ func slotTests() []sharedTest {
 	}...)
 }
 
-func (s *scene) measure() source.Health {
+func (s *fixture) measure() source.Health {
 	s.Helper()
 	h, err := New(s.config).Measure(s.Context(), s.source, s.storedPosition())
 	s.check(err)
 	return h
 }
 
-func (s *scene) wantWarning(text string) string {
+func (s *fixture) wantWarning(text string) string {
 	s.Helper()
 	got := strings.Join(s.measure().Warnings, "\n")
 	if !strings.Contains(got, text) || text == "" && got != "" {
@@ -52,7 +52,7 @@ func (s *scene) wantWarning(text string) string {
 }
 
 func testIdle(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders").follow()
+	s := newFixture(t, server, orders+customers, "orders").follow()
 	s.sql("INSERT INTO customers VALUES ('bob')")
 	s.awaitSlot("confirmed_flush_lsn >= '" + s.sql("SELECT pg_current_wal_flush_lsn()") + "'")
 	h := s.measure()
@@ -72,7 +72,7 @@ func testIdle(t *testing.T, server *testenv.Postgres) {
 }
 
 func testConfirmation(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	wait, _ := s.holdRecords()
 	inside := s.sql("UPDATE orders SET total = 0 WHERE id = 1 RETURNING pg_current_wal_insert_lsn()")
 	wait()
@@ -85,13 +85,13 @@ func testConfirmation(t *testing.T, server *testenv.Postgres) {
 }
 
 // pause stops the source, and waits until Postgres has noticed.
-func (s *scene) pause() {
+func (s *fixture) pause() {
 	s.stop()
 	s.awaitSlot("NOT active")
 }
 
 func testSlotGaps(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	s.pause()
 	s.sql("DELETE FROM orders WHERE id = 1")
 	s.slot("pg_replication_slot_advance(slot_name, pg_current_wal_flush_lsn())")
@@ -110,7 +110,7 @@ func testSlotGaps(t *testing.T, server *testenv.Postgres) {
 
 // In both cases, the cause is gone by the time that Postgres decodes the change.
 func testUnsendableChange(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	s.pause()
 	s.sql(strings.ReplaceAll("ALTER PUBLICATION $ RENAME TO $_; UPDATE orders SET total = 0; "+
 		"ALTER PUBLICATION $_ RENAME TO $", "$", slots.Name(s.source)))
@@ -123,7 +123,7 @@ func testUnsendableChange(t *testing.T, server *testenv.Postgres) {
 	// The byte 0x81 stands for no character in this encoding.
 	s.sql("CREATE DATABASE " + s.schema + " TEMPLATE template0 ENCODING 'WIN1252' LOCALE 'C'")
 	other := &testenv.Postgres{Address: server.Address + "&dbname=" + s.schema}
-	s = newScene(t, other, orders+customers, "orders", "customers").follow()
+	s = newFixture(t, other, orders+customers, "orders", "customers").follow()
 	s.sql(`INSERT INTO customers VALUES (convert_from('\x81', 'WIN1252')); UPDATE orders SET total = 0`)
 	s.failure()
 	s.start()
@@ -133,7 +133,7 @@ func testUnsendableChange(t *testing.T, server *testenv.Postgres) {
 }
 
 func testOldConnection(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
+	s := newFixture(t, server, orders, "orders").follow()
 	s.pause()
 	old, err := replication.Open(t.Context(), New(s.config).dialer, "db")
 	s.check(err)
@@ -144,8 +144,8 @@ func testOldConnection(t *testing.T, server *testenv.Postgres) {
 }
 
 func testRestoredCluster(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders").follow()
-	restored := newScene(t, server, "")
+	s := newFixture(t, server, orders, "orders").follow()
+	restored := newFixture(t, server, "")
 	backup, err := s.bus.Restored()
 	s.check(err)
 	restored.source, restored.bus, restored.gate.Documents = s.source, backup, backup
@@ -166,7 +166,7 @@ func testRestoredCluster(t *testing.T, server *testenv.Postgres) {
 }
 
 func testNoPassword(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.address = strings.Replace(s.address, "leat@", "nobody:swordfish@", 1)
 	s.address = strings.Replace(s.address, "sslmode=disable", "sslmode=prefer", 1) // two attempts
 	s.start()
@@ -178,7 +178,7 @@ func testNoPassword(t *testing.T, server *testenv.Postgres) {
 }
 
 func testBlockedSlot(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders")
+	s := newFixture(t, server, orders+customers, "orders")
 	s.sql("BEGIN; INSERT INTO customers VALUES ('bob'); PREPARE TRANSACTION 'forgotten'")
 	s.start()
 	report := s.awaitReport("ROLLBACK PREPARED 'forgotten'")
@@ -193,7 +193,7 @@ func testBlockedSlot(t *testing.T, server *testenv.Postgres) {
 }
 
 func testMissingStandby(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	if introspect.MajorVersion(s.conn) < replication.FailoverVersion {
 		t.Skip("SKIPPED, synchronized standbys need Postgres 17 or later: name its programs in LEAT_TEST_POSTGRES")
 	}
@@ -213,7 +213,7 @@ func testMissingStandby(t *testing.T, server *testenv.Postgres) {
 }
 
 // crash crashes the server of the scene, calls meanwhile with its data directory, and starts it again.
-func (s *scene) crash(meanwhile func(directory string)) {
+func (s *fixture) crash(meanwhile func(directory string)) {
 	directory := s.sql("SHOW data_directory")
 	s.server.Crash(s.T)
 	s.stop()
@@ -223,14 +223,14 @@ func (s *scene) crash(meanwhile func(directory string)) {
 }
 
 // shell runs a script with the arguments $1, $2 and so on.
-func (s *scene) shell(script string, args ...string) {
+func (s *fixture) shell(script string, args ...string) {
 	if text, err := exec.Command("sh", append([]string{"-ec", script, "sh"}, args...)...).CombinedOutput(); err != nil {
 		s.Fatalf("%s: %v\n%s", script, err, text)
 	}
 }
 
 // promote gives the server a new timeline, as a standby gets one. The standby has the slot.
-func (s *scene) promote(before func(directory string)) {
+func (s *fixture) promote(before func(directory string)) {
 	s.crash(func(directory string) {
 		before(directory)
 		s.check(os.WriteFile(filepath.Join(directory, "standby.signal"), nil, 0o644))
@@ -240,7 +240,7 @@ func (s *scene) promote(before func(directory string)) {
 }
 
 func testOtherHistories(t *testing.T, another *testenv.Postgres) {
-	s := newScene(t, startServer(t, "max_slot_wal_keep_size=32MB"), orders+notes, "orders").follow()
+	s := newFixture(t, startServer(t, "max_slot_wal_keep_size=32MB"), orders+notes, "orders").follow()
 	saved := filepath.Join(t.TempDir(), "saved")
 	save := func(directory string) { s.shell(`rm -rf "$2"; cp -a "$1" "$2"`, directory, saved) }
 
@@ -290,18 +290,18 @@ func testOtherHistories(t *testing.T, another *testenv.Postgres) {
 }
 
 // loseSlot lets a paused source fall behind by more than max_slot_wal_keep_size.
-func (s *scene) loseSlot() {
+func (s *fixture) loseSlot() {
 	s.pause()
 	const reminders = 1 // of the last failover
 	if warnings := s.measure().Warnings; len(warnings) != reminders {
 		s.Fatalf("the warnings are %q", warnings)
 	}
-	s.config.MuchWALBytes = 1
+	s.config.WarnWALBytes = 1
 	s.wantWarning("resume the source")
 	if s.measure().LeftBytes == nil {
 		s.Fatal("the room that is left is unknown")
 	}
-	s.config.MuchWALBytes = 0
+	s.config.WarnWALBytes = 0
 	for len(s.measure().Warnings) == reminders {
 		s.sql("UPDATE orders SET total = total + 1; SELECT pg_switch_wal()")
 	}

@@ -38,7 +38,7 @@ type suspicionsEnv struct {
 	fail           func(error)
 	emit           func(content string) (lsn, error)
 	reviewVersions func(*table)
-	needsRenewal   func() bool
+	needsReconnect func() bool
 }
 
 func (su *suspicions) suspect(t *table) {
@@ -56,7 +56,7 @@ func (su *suspicions) clearSuspicion(t *table) {
 // resolveSuspicions settles those that the stream has passed. It is called between two transactions. An error ends the
 // run and leaves the suspicion in place.
 func (su *suspicions) resolveSuspicions() {
-	if len(su.suspects) == 0 || su.needsRenewal() {
+	if len(su.suspects) == 0 || su.needsReconnect() {
 		return
 	}
 	var (
@@ -91,10 +91,10 @@ func (su *suspicions) settle(t *table) (err error) {
 			return err
 		}
 		if reason != "" {
-			su.tables.copyAgain(t, reason)
+			su.tables.recopy(t, reason)
 			return nil
 		}
-		if len(wrong.bounds) > 0 && t.state == store.Following && len(t.detail.Parts.Queued) == 0 {
+		if len(wrong.bounds) > 0 && t.state == store.Following && len(t.detail.Partitions.Queued) == 0 {
 			if s.comparison, err = su.examiner.beginComparison(t, wrong); s.comparison != nil || err != nil {
 				s.until = 0
 				return err
@@ -126,8 +126,8 @@ func (t *table) adopt(o catalog.Observed) {
 			now.Types[oid] = version
 		}
 	}
-	d.Parts.forgetBounds(*was, o)
-	maps.DeleteFunc(d.Parts.FirstChanges, func(_ uint32, m firstChange) bool { return o.Snapshot.Sees(m.Xid) })
+	d.Partitions.forgetBounds(*was, o)
+	maps.DeleteFunc(d.Partitions.FirstChanges, func(_ uint32, m firstChange) bool { return o.Snapshot.Sees(m.Xid) })
 	if o.Snapshot.Sees(d.Truncated) {
 		d.Truncated = 0
 	}
@@ -141,7 +141,7 @@ func (su *suspicions) queueCopy(t *table, bounds []string) {
 		return
 	}
 	su.logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
-	p := &t.detail.Parts
+	p := &t.detail.Partitions
 	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
 	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
 	su.tables.epoch++

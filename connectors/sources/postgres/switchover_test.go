@@ -13,7 +13,7 @@ import (
 )
 
 func testSwitchover(t *testing.T, _ *testenv.Postgres) {
-	s, old := newScene(t, startServer(t), orders, "orders").follow(), startServer(t)
+	s, old := newFixture(t, startServer(t), orders, "orders").follow(), startServer(t)
 	oldDirectory := s.in(s.sessionOn(old), "SHOW data_directory")
 	old.Crash(t)
 	s.wantWarning("")

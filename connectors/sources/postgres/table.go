@@ -42,8 +42,8 @@ type detail struct {
 	// Truncated is the ID of the last transaction that has truncated the table, until Shape has the new files.
 	Truncated uint32 `json:"truncated,omitempty"`
 	// Horizon is that of an observation with the files of Shape, or 0. So any later rewrite has at least this ID.
-	Horizon uint64     `json:"horizon,omitempty"`
-	Parts   partitions `json:"parts,omitzero"`
+	Horizon    uint64     `json:"horizon,omitempty"`
+	Partitions partitions `json:"parts,omitzero"`
 
 	// Start is the offset at which the copy has begun. After has the texts of the key of its last row, and Read means
 	// that there are no further rows.
@@ -66,12 +66,12 @@ type detail struct {
 
 // shape is the definition of a table that its records were made with.
 type shape struct {
-	OID      uint32              `json:"oid"`
-	Parted   bool                `json:"parted,omitempty"`
-	Columns  []introspect.Column `json:"columns"`
-	Key      []int               `json:"key"`
-	Identity introspect.Identity `json:"identity"`
-	Labels   []string            `json:"labels,omitempty"` // see catalog.Observed
+	OID         uint32              `json:"oid"`
+	Partitioned bool                `json:"parted,omitempty"`
+	Columns     []introspect.Column `json:"columns"`
+	Key         []int               `json:"key"`
+	Identity    introspect.Identity `json:"identity"`
+	Labels      []string            `json:"labels,omitempty"` // see catalog.Observed
 
 	Omitted     []introspect.Omitted   `json:"omitted,omitempty"`
 	Restriction introspect.Restriction `json:"restriction,omitzero"`
@@ -81,7 +81,7 @@ type shape struct {
 	Modifications int64 `json:"modifications,omitempty"`
 
 	// Numbers is the highest number that a column has had so far, or 0 if release 0.4 has stored the shape.
-	Numbers int16 `json:"numbers,omitempty"`
+	MaxNumber int16 `json:"numbers,omitempty"`
 	// Versions is nil if release 0.4 has stored the shape. Only review replaces it, together with Identity and Labels,
 	// once it has explained every difference. Code that gives a followed table other columns keeps all three.
 	Versions *introspect.Versions `json:"versions,omitempty"`
@@ -89,9 +89,9 @@ type shape struct {
 
 func shapeOf(o catalog.Observed) shape {
 	return shape{
-		OID: o.OID, Parted: o.Parted, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.Labels,
+		OID: o.OID, Partitioned: o.Partitioned, Columns: o.Columns, Key: o.Key, Identity: o.Identity, Labels: o.Labels,
 		InsertOnly: o.InsertOnly, Modifications: o.Modifications,
-		Versions: new(o.Versions), Omitted: o.Omitted, Restriction: o.Restriction, Numbers: o.Numbers,
+		Versions: new(o.Versions), Omitted: o.Omitted, Restriction: o.Restriction, MaxNumber: o.MaxNumber,
 	}
 }
 
@@ -137,7 +137,7 @@ func loadTable(index int, spec cdc.Table, w *store.TableWriter) (*table, error) 
 				"add it again", spec.Name, err))
 		}
 	}
-	if t.detail.Parts.Idle {
+	if t.detail.Partitions.Idle {
 		t.state = store.Following
 	}
 	if t.detail.Shape.OID != 0 {
@@ -156,9 +156,9 @@ func (t *table) isRequested() bool { return t.Request > t.writer.Table().Request
 func (t *table) describe(change func(*store.Table)) {
 	d := t.writer.Table()
 	d.NewNames = newNames(d, t.detail.Shape)
-	t.detail.Parts.Idle = t.state == store.Following && t.hasQueuedCopy()
+	t.detail.Partitions.Idle = t.state == store.Following && t.hasQueuedCopy()
 	d.Name, d.State, d.Detail = t.Name, t.state, bus.EncodeDoc(t.detail)
-	if t.detail.Parts.Idle {
+	if t.detail.Partitions.Idle {
 		d.State = store.Copying
 	}
 	if s := t.detail.Shape; s.OID != 0 {

@@ -35,7 +35,7 @@ func (ts *tableSet) loadTables(specs []cdc.Table, writers []*store.TableWriter) 
 		}
 		ts.all = append(ts.all, t)
 		if t.isRequested() && t.state != store.Following {
-			ts.copyAgain(t, requested)
+			ts.recopy(t, requested)
 		}
 	}
 	return nil
@@ -49,20 +49,20 @@ func (ts *tableSet) reshape(t *table, s shape) {
 	ts.epoch++
 }
 
-// copyAgain takes a table out of the cut until a new copy has ended.
-func (ts *tableSet) copyAgain(t *table, reason string) {
+// recopy takes a table out of the cut until a new copy has ended.
+func (ts *tableSet) recopy(t *table, reason string) {
 	ts.logger.Info("a table will be copied again", "table", t.Name, "reason", reason)
-	ts.leave(t, store.Waiting, reason, false)
+	ts.removeFromCut(t, store.Waiting, reason, false)
 }
 
 // stop takes a table out of the cut and ignores its changes, until the user requests a copy.
 func (ts *tableSet) stop(t *table, reason string) {
 	reason += "; then run " + howto.CopyTable.For(ts.source, t.Topic)
 	ts.logger.Warn("a table has stopped", "table", t.Name, "reason", reason)
-	ts.leave(t, store.Stopped, reason, true)
+	ts.removeFromCut(t, store.Stopped, reason, true)
 }
 
-func (ts *tableSet) leave(t *table, state store.State, reason string, needsRequest bool) {
+func (ts *tableSet) removeFromCut(t *table, state store.State, reason string, needsRequest bool) {
 	ts.endCopyOf(t)
 	ts.clearSuspicion(t)
 	t.state, t.migration = state, nil
@@ -73,9 +73,9 @@ func (ts *tableSet) leave(t *table, state store.State, reason string, needsReque
 	ts.epoch++
 }
 
-// miss notes that a change of a table cannot be stored.
-func (ts *tableSet) miss(t *table, reason string) {
+// dropChange notes that a change of a table cannot be stored.
+func (ts *tableSet) dropChange(t *table, reason string) {
 	if t.state != store.Waiting {
-		ts.copyAgain(t, reason)
+		ts.recopy(t, reason)
 	}
 }

@@ -24,15 +24,15 @@ import (
 // hardly needs any. If the rows differ, all tables are observed between two transactions.
 
 const (
-	// checkRest is the time between two checks, so that a constant load does not keep a process of Postgres busy.
-	checkRest = time.Millisecond
+	// checkInterval is the time between two checks, so that a constant load does not keep a process of Postgres busy.
+	checkInterval = time.Millisecond
 	// While a transaction stays invisible, its records are stored without a cut after storeDelay, and the source says
-	// what it waits for after reportDelay. The pause between two checks grows to longestCheckRest.
+	// what it waits for after reportDelay. The pause between two checks grows to maxCheckInterval.
 	storeDelay       = 10 * time.Millisecond
 	reportDelay      = time.Second
-	longestCheckRest = 250 * time.Millisecond
-	// mostUnverified is the length of position.Unverified from which the stream waits for the running check.
-	mostUnverified = 10_000
+	maxCheckInterval = 250 * time.Millisecond
+	// maxUnverified is the length of position.Unverified from which the stream waits for the running check.
+	maxUnverified = 10_000
 	// pollsPerObservation says how often the tables are observed without a sign of a change, in units of Config.Poll.
 	pollsPerObservation = 12
 )
@@ -102,7 +102,7 @@ type checkResult struct {
 }
 
 // observeAll observes all tables, and watches their rows from before that moment on. So a change in between makes the
-// next check fail. The caller reviews the observation, and then calls trustObservation.
+// next check fail. The caller reviews the observation, and then calls acceptObservation.
 func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, err error) {
 	oids := make([]uint32, len(v.tables.all))
 	for i, t := range v.tables.all {
@@ -120,14 +120,14 @@ func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, 
 	return seen, state, err
 }
 
-// trustObservation gives up the cuts that were waiting, because the review may have raised a suspicion about them.
-func (v *verifier) trustObservation(state catalog.State) {
+// acceptObservation gives up the cuts that were waiting, because the review may have raised a suspicion about them.
+func (v *verifier) acceptObservation(state catalog.State) {
 	v.outdated, v.noted, v.proposed = false, false, false
-	v.trust(checkResult{state, v.sample})
+	v.acceptSnapshot(checkResult{state, v.sample})
 }
 
-// trust takes note of a snapshot in which the catalogs are as they have been reviewed.
-func (v *verifier) trust(result checkResult) {
+// acceptSnapshot takes note of a snapshot in which the catalogs are as they have been reviewed.
+func (v *verifier) acceptSnapshot(result checkResult) {
 	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.Snapshot.Sees) }
 	v.reviewed, v.altering = result.Snapshot, result.Altering
 	v.awaited, v.progress.position.Unverified = unseen(v.awaited), unseen(v.progress.position.Unverified)
@@ -146,14 +146,14 @@ func (v *verifier) trust(result checkResult) {
 
 func (v *verifier) withholdTables() {
 	for i, t := range v.tables.all {
-		t.writer.Withhold(slices.Contains(v.altering, i) || v.backlog.entered && t.detail.Shape.Parted)
+		t.writer.Withhold(slices.Contains(v.altering, i) || v.backlog.entered && t.detail.Shape.Partitioned)
 	}
 }
 
 // expectBacklog is called with the snapshot of the first observation.
 func (v *verifier) expectBacklog(first pgsql.Snapshot) {
 	if slices.ContainsFunc(v.tables.all,
-		func(t *table) bool { return t.state == store.Following && t.detail.Shape.Parted }) {
+		func(t *table) bool { return t.state == store.Following && t.detail.Shape.Partitioned }) {
 		v.backlog.snapshot = first
 	}
 }
@@ -208,7 +208,7 @@ func (v *verifier) offerCut() error {
 	if err != nil {
 		return err
 	}
-	v.trustObservation(state)
+	v.acceptObservation(state)
 	v.noteCut()
 	return nil
 }
@@ -273,7 +273,7 @@ func (v *verifier) scheduleCheck() <-chan time.Time {
 }
 
 // isBehind reports whether the stream has to wait for the result of a check.
-func (v *verifier) isBehind(p position) bool { return v.checking && len(p.Unverified) > mostUnverified }
+func (v *verifier) isBehind(p position) bool { return v.checking && len(p.Unverified) > maxUnverified }
 
 func (v *verifier) finishCheck(result checkResult) error {
 	v.checking = false
@@ -285,18 +285,18 @@ func (v *verifier) finishCheck(result checkResult) error {
 	if v.outdated {
 		return v.progress.save()
 	}
-	v.trust(result)
-	rest, due := checkRest, v.approveCut() || result.sample != nil
+	v.acceptSnapshot(result)
+	interval, needsSave := checkInterval, v.approveCut() || result.sample != nil
 	if len(v.awaited) > 0 {
 		waited := time.Since(v.since)
-		rest, due = min(waited/4, longestCheckRest), due || waited > storeDelay && v.writer.Unmarked() > 0
+		interval, needsSave = min(waited/4, maxCheckInterval), needsSave || waited > storeDelay && v.writer.Unmarked() > 0
 		if waited > reportDelay && !v.reported {
 			v.reported = true
 			v.reportInvisible(v.awaited[0])
 		}
 	}
-	v.next = time.Now().Add(rest)
-	if !due {
+	v.next = time.Now().Add(interval)
+	if !needsSave {
 		return nil
 	}
 	return v.progress.save()

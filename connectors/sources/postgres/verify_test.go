@@ -41,15 +41,15 @@ const (
 // history has the rows that a table had after each migration, and compares the cuts with them. A row in the table steps
 // follows each migration, so the number of these rows says which rows a cut must have.
 type history struct {
-	*scene
+	*fixture
 	name, query string
 	cuts        *[]bus.Cut
 	migrations  []string
 	states      []string
 }
 
-func (s *scene) newHistory(table, query string) *history {
-	h := &history{scene: s, name: table, query: query, cuts: s.watchCuts(), migrations: []string{"nothing"}}
+func (s *fixture) newHistory(table, query string) *history {
+	h := &history{fixture: s, name: table, query: query, cuts: s.watchCuts(), migrations: []string{"nothing"}}
 	h.noteState()
 	return h
 }
@@ -116,7 +116,7 @@ func testCutsAfterMigrations(t *testing.T, server *testenv.Postgres) {
 		}},
 	} {
 		t.Run(c.table, func(t *testing.T) {
-			s := newScene(t, server, steps+c.setup, "steps", c.table)
+			s := newFixture(t, server, steps+c.setup, "steps", c.table)
 			s.config.Poll = time.Hour
 			s.start()
 			s.awaitRows("steps", "TABLE steps")
@@ -136,7 +136,7 @@ func testCutsAfterMigrations(t *testing.T, server *testenv.Postgres) {
 
 // The source is killed early, so the next run begins where the table had the partition.
 func testPartitionDuringPause(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, steps+parts+customers, "steps", "parts", "customers")
+	s := newFixture(t, server, steps+parts+customers, "steps", "parts", "customers")
 	s.sql("ALTER TABLE parts DETACH PARTITION high")
 	h := s.follow().newHistory("parts", "TABLE parts")
 	s.stop()
@@ -156,7 +156,7 @@ func testPartitionDuringPause(t *testing.T, server *testenv.Postgres) {
 }
 
 func testClockAfterMigration(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.config.Poll = time.Hour
 	cuts := s.follow().watchCuts()
 	before := s.cutOf("orders").End
@@ -174,7 +174,7 @@ func testClockAfterMigration(t *testing.T, server *testenv.Postgres) {
 
 // A tick, or a commit that stays invisible on a busy machine, stores records before their cut. So half are enough.
 func testOneWrite(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, steps, "steps").follow()
+	s := newFixture(t, server, steps, "steps").follow()
 	topic, _ := s.bus.Topic("shop.steps")
 	var stored, together atomic.Int64
 	s.bus.Watch(func(txn bus.Txn) {
@@ -196,7 +196,7 @@ func testOneWrite(t *testing.T, server *testenv.Postgres) {
 }
 
 func testLostRole(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders, "orders")
+	s := newFixture(t, server, orders, "orders")
 	s.sql(strings.ReplaceAll(`CREATE ROLE $ LOGIN REPLICATION; CREATE ROLE $_readers ROLE $;
 		GRANT USAGE ON SCHEMA $ TO $; GRANT SELECT ON orders TO $_readers; CREATE PUBLICATION $ FOR TABLE orders`,
 		"$", s.schema))
@@ -210,14 +210,14 @@ func testLostRole(t *testing.T, server *testenv.Postgres) {
 }
 
 // awaitTicks waits until the source has had the time to publish a cut that it must not publish.
-func (s *scene) awaitTicks() {
+func (s *fixture) awaitTicks() {
 	for range 3 {
 		s.catchUp()
 	}
 }
 
 // showCommitsAtEnd keeps a failed test from leaving an invisible commit, for which all later slots would wait.
-func (s *scene) showCommitsAtEnd() {
+func (s *fixture) showCommitsAtEnd() {
 	s.Cleanup(func() {
 		s.check(s.conn.Exec(context.Background(),
 			"SELECT pg_cancel_backend(pid) FROM pg_stat_activity WHERE wait_event = 'SyncRep'").Close())
@@ -225,7 +225,7 @@ func (s *scene) showCommitsAtEnd() {
 }
 
 func testInvisibleMigration(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, steps+orders+customers, "steps", "orders", "customers").follow()
+	s := newFixture(t, server, steps+orders+customers, "steps", "orders", "customers").follow()
 	h := s.newHistory("orders", "TABLE orders")
 	s.showCommitsAtEnd()
 	_, show := s.commitInvisibly(h.step("ALTER TABLE orders ALTER total TYPE int USING total + 1"))
@@ -248,7 +248,7 @@ func testInvisibleMigration(t *testing.T, server *testenv.Postgres) {
 }
 
 func testEarlierCut(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, steps, "steps").follow()
+	s := newFixture(t, server, steps, "steps").follow()
 	s.showCommitsAtEnd()
 	_, showFirst := s.commitInvisibly("INSERT INTO steps VALUES (1)")
 	s.awaitTicks()
@@ -263,7 +263,7 @@ func testEarlierCut(t *testing.T, server *testenv.Postgres) {
 }
 
 func testOpenMigrations(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, steps+items, "steps", "items").follow()
+	s := newFixture(t, server, steps+items, "steps", "items").follow()
 	migrator := s.session()
 	for i, c := range []struct {
 		sql   string

@@ -161,21 +161,21 @@ func partitionAlterations() []alteration {
 }
 
 func testVersions(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, "")
+	s := newFixture(t, server, "")
 	s.alter(slices.Concat(tableAlterations(), typeAlterations(), partitionAlterations()), nil)
 }
 
 // The new partition has too many rows for a comparison, so any doubt about it would cost a copy. The test runs alone:
 // a change of any publication during the load makes Postgres describe the partition again, as a TRUNCATE does.
 func testLoadedPartition(t *testing.T, server *testenv.Postgres) {
-	load := fmt.Sprintf("INSERT INTO @ SELECT generate_series(100, %d), 1", 100+comparedRows)
+	load := fmt.Sprintf("INSERT INTO @ SELECT generate_series(100, %d), 1", 100+maxComparedRows)
 	sql := "CREATE TABLE @_2 PARTITION OF @ DEFAULT;" + load + "\nVACUUM FULL @_0"
-	newScene(t, server, "").alter([]alteration{{setup: ranged, sql: sql}}, nil)
+	newFixture(t, server, "").alter([]alteration{{setup: ranged, sql: sql}}, nil)
 }
 
 // Postgres lets a table become unlogged or leave its schema if the publication does not name it.
 func testVersionsInSchema(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, "")
+	s := newFixture(t, server, "")
 	s.source.Options = map[string]string{publications.Option: s.schema}
 	const unlogged = "ALTER TABLE @ SET UNLOGGED; UPDATE @ SET n = 3\nALTER TABLE @ SET LOGGED"
 	cases := []alteration{
@@ -201,7 +201,7 @@ func testVersionsInSchema(t *testing.T, server *testenv.Postgres) {
 }
 
 // alter gives each case a table, follows them, alters them during a pause, and compares the results. paused may be nil.
-func (s *scene) alter(cases []alteration, paused func()) {
+func (s *fixture) alter(cases []alteration, paused func()) {
 	s.Helper()
 	s.config.Poll = time.Hour
 	cases = slices.DeleteFunc(cases, func(c alteration) bool { return c.since > introspect.MajorVersion(s.conn) })
@@ -268,7 +268,7 @@ func copiedKeys(records []record) string {
 
 // The run ends after each piece of the copy. An update of a long value in another partition arrives meanwhile.
 func testPartialCopy(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TABLE notes (id int PRIMARY KEY, n int, body text) PARTITION BY RANGE (id);
+	s := newFixture(t, server, `CREATE TABLE notes (id int PRIMARY KEY, n int, body text) PARTITION BY RANGE (id);
 		ALTER TABLE notes ALTER body SET STORAGE EXTERNAL; CREATE TABLE low PARTITION OF notes FOR VALUES FROM (0) TO (10);
 		CREATE TABLE high (LIKE notes); INSERT INTO high VALUES (11), (12), (13);
 		INSERT INTO notes VALUES (1, 1, `+long("'x'")+"), (2, 2, '')", "notes")
@@ -296,7 +296,7 @@ func testPartialCopy(t *testing.T, server *testenv.Postgres) {
 }
 
 func testBorrowedName(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, orders+customers, "orders", "customers").follow()
+	s := newFixture(t, server, orders+customers, "orders", "customers").follow()
 	s.stop()
 	s.sql("ALTER TABLE customers RENAME TO old; CREATE TABLE customers AS TABLE old")
 	s.sql("INSERT INTO customers VALUES ('bob'); INSERT INTO orders VALUES (3, 30)")
@@ -313,7 +313,7 @@ func testBorrowedName(t *testing.T, server *testenv.Postgres) {
 }
 
 func testShapesOf04(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, "")
+	s := newFixture(t, server, "")
 	s.alter([]alteration{
 		{setup: moody, sql: "ALTER TYPE @_e ADD VALUE 'b'\nUPDATE @ SET n = 'b'"},
 		{setup: flat, sql: "TRUNCATE @"},
@@ -327,7 +327,7 @@ func testShapesOf04(t *testing.T, server *testenv.Postgres) {
 			var d detail
 			s.check(json.Unmarshal(stored.Detail, &d))
 			was := shape{
-				OID: d.Shape.OID, Parted: d.Shape.Parted, Columns: d.Shape.Columns, Key: d.Shape.Key,
+				OID: d.Shape.OID, Partitioned: d.Shape.Partitioned, Columns: d.Shape.Columns, Key: d.Shape.Key,
 				Identity: d.Shape.Identity, Labels: d.Shape.Labels,
 			}
 			for i := range was.Columns {
@@ -344,7 +344,7 @@ func testShapesOf04(t *testing.T, server *testenv.Postgres) {
 
 // testColumnsOf05: a table that release 0.5 has described gets its families and labels without a copy.
 func testColumnsOf05(t *testing.T, server *testenv.Postgres) {
-	s := newScene(t, server, `CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE notes (id int PRIMARY KEY, m mood);
+	s := newFixture(t, server, `CREATE TYPE mood AS ENUM ('sad'); CREATE TABLE notes (id int PRIMARY KEY, m mood);
 		INSERT INTO notes VALUES (1, 'sad')`, "notes").follow()
 	s.pause()
 	topic, _ := s.bus.Topic("shop.notes")

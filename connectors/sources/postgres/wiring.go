@@ -19,7 +19,7 @@ func (r *run) connectParts(d *pgsession.Dialer, partitions partitionSets) {
 	r.tables.epoch = 1
 	r.matcher.relations = map[uint32]*relation{}
 	r.verifier.results = make(chan checkResult, 1)
-	r.partitionCache.right = partitions
+	r.partitionCache.valid = partitions
 	r.connectStream(r.tasks.ctx)
 	r.connectReview(r.tasks.ctx)
 	r.connectRepairs(r.tasks.ctx, d)
@@ -29,8 +29,9 @@ func (r *run) connectParts(d *pgsession.Dialer, partitions partitionSets) {
 func (r *run) connectStream(ctx context.Context) {
 	r.tasks.tasksEnv = tasksEnv{logger: r.Logger, source: r.Name}
 	r.progress.progressEnv = progressEnv{
-		writer: r.Writer, tx: &r.tx, enableConfirming: r.stream.EnableConfirming, startOver: r.slotKeeper.startOver,
-		offerCut: r.verifier.offerCut, renewStream: r.partitionCache.renewStream,
+		writer: r.Writer, tx: &r.tx, enableConfirming: r.stream.EnableConfirming,
+		restartWithNewSlot: r.slotKeeper.restartWithNewSlot, offerCut: r.verifier.offerCut,
+		reconnectIfStale: r.partitionCache.reconnectIfStale,
 	}
 	r.tables.tableSetEnv = tableSetEnv{
 		logger: r.Logger, source: r.Name, clearSuspicion: r.suspicions.clearSuspicion, endCopyOf: r.copier.endCopyOf,
@@ -42,17 +43,17 @@ func (r *run) connectStream(ctx context.Context) {
 	}
 	r.applier.applierEnv = applierEnv{
 		writer: r.Writer, tx: &r.tx, progress: &r.progress, matcher: &r.matcher, rows: &r.rows, verifier: &r.verifier,
-		startOver: r.slotKeeper.startOver, messageArrived: r.copier.messageArrived,
+		restartWithNewSlot: r.slotKeeper.restartWithNewSlot, messageArrived: r.copier.messageArrived,
 		dropTruncated: r.copier.dropTruncated,
 	}
 	r.matcher.matcherEnv = matcherEnv{
-		tx: &r.tx, tables: &r.tables, inspect: r.reviewer.inspect, reviewVersions: r.reviewer.reviewVersions,
+		tx: &r.tx, tables: &r.tables, observeTable: r.reviewer.observeTable, reviewVersions: r.reviewer.reviewVersions,
 		reviewPartitionOf: r.partitionCache.reviewPartitionOf, awaitAlteration: r.migrator.awaitAlteration,
 		migrateTo: r.migrator.migrateTo,
 	}
 	r.rows.rowWriterEnv = rowWriterEnv{
 		maxRecordBytes: r.MaxRecordBytes, tx: &r.tx, progress: &r.progress, tables: &r.tables, copier: &r.copier,
-		tableFor: r.matcher.tableFor, inspect: r.reviewer.inspect,
+		tableFor: r.matcher.tableFor, observeTable: r.reviewer.observeTable,
 	}
 }
 
@@ -70,12 +71,13 @@ func (r *run) connectReview(ctx context.Context) {
 	}
 	r.reviewer.reviewerEnv = reviewerEnv{
 		ctx: ctx, observer: r.observer, logger: r.Logger, progress: &r.progress, tables: &r.tables,
-		examiner: &r.examiner, copier: &r.copier, startOver: r.slotKeeper.startOver, suspect: r.suspicions.suspect,
-		reviewAttachments: r.partitionCache.reviewAttachments, trackColumns: r.migrator.trackColumns,
+		examiner: &r.examiner, copier: &r.copier, restartWithNewSlot: r.slotKeeper.restartWithNewSlot,
+		suspect: r.suspicions.suspect, reviewAttachments: r.partitionCache.reviewAttachments,
+		trackColumns: r.migrator.trackColumns,
 	}
 	r.suspicions.suspicionsEnv = suspicionsEnv{
 		logger: r.Logger, progress: &r.progress, tables: &r.tables, examiner: &r.examiner, fail: r.tasks.fail,
-		emit: r.emit, reviewVersions: r.reviewer.reviewVersions, needsRenewal: r.partitionCache.needsRenewal,
+		emit: r.emit, reviewVersions: r.reviewer.reviewVersions, needsReconnect: r.partitionCache.needsReconnect,
 	}
 	r.examiner.examinerEnv = examinerEnv{ctx: ctx, control: r.control, logger: r.Logger, progress: &r.progress}
 	r.partitionCache.partitionCacheEnv = partitionCacheEnv{
@@ -97,8 +99,8 @@ func (r *run) connectRepairs(ctx context.Context, d *pgsession.Dialer) {
 		ctx: ctx, control: r.control, publications: r.publications, slot: r.slot, writer: r.Writer, logger: r.Logger,
 		readerConfig: r.readerConfig(d), tx: &r.tx, progress: &r.progress, tables: &r.tables, examiner: &r.examiner,
 		report: r.Report, emit: r.emit, background: r.tasks.background, addRow: r.rows.addRow,
-		reportInvisible: r.verifier.reportInvisible, inspect: r.reviewer.inspect,
-		reviewVersions: r.reviewer.reviewVersions, awaitsRenewal: r.partitionCache.awaitsRenewal,
+		reportInvisible: r.verifier.reportInvisible, observeTable: r.reviewer.observeTable,
+		reviewVersions: r.reviewer.reviewVersions, awaitsReconnect: r.partitionCache.awaitsReconnect,
 	}
 }
 

@@ -48,7 +48,8 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.dialer.Timeout)
 	defer cancel()
 	rows, err := pgsession.Query(ctx, conn, `SELECT scale(1::money::numeric)`)
-	if pgerror.IsRefusal(err) { // the encoding lacks the currency's symbol, so applications have to use another locale too
+	// the encoding lacks the currency's symbol, so applications have to use another locale too
+	if pgerror.IsStatementError(err) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err

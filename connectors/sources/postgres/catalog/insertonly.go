@@ -32,32 +32,32 @@ func (ob *Observer) readInserts(
 		state.InsertsDropped, state.InsertsAltered = len(rows) == 0, len(rows) > 0 && rows[0][0] != "t"
 	}
 	var (
-		places []int
-		names  []string
-		oids   []uint32
-		chosen []introspect.Selection
+		indexes []int
+		names   []string
+		oids    []uint32
+		chosen  []introspect.Selection
 	)
 	for i, r := range relations {
 		if r.InsertOnly {
-			places, chosen = append(places, i), append(chosen, selections[i])
+			indexes, chosen = append(indexes, i), append(chosen, selections[i])
 			names, oids = append(names, r.Name), append(oids, r.OID)
 		}
 	}
-	if places == nil {
+	if indexes == nil {
 		return state, nil
 	}
 	if inserts.OID != 0 {
-		again, err := introspect.Describe(ctx, conn, names, inserts.Name, chosen...)
+		described, err := introspect.Describe(ctx, conn, names, inserts.Name, chosen...)
 		if err != nil {
 			return state, err
 		}
-		for k, i := range places {
-			relations[i] = again[k]
+		for k, i := range indexes {
+			relations[i] = described[k]
 		}
 	}
 	rows, err := pgsession.Query(ctx, conn, modificationsSQL, pgsql.OIDArray(oids))
 	for k, row := range rows {
-		relations[places[k]].Modifications = pgsql.ParseInt(row[0])
+		relations[indexes[k]].Modifications = pgsql.ParseInt(row[0])
 	}
 	return state, err
 }

@@ -220,7 +220,7 @@ func (ob *Observer) readFilters(ctx context.Context, relations []introspect.Rela
 		}
 		rows, err := ob.control.Script(ctx, fmt.Sprintf(`SELECT set_config('lock_timeout', '1ms', true);
 			SELECT pg_get_expr(prqual, prrelid) FROM pg_publication_rel WHERE oid = %d`, r.Filter))
-		if err != nil && !pgerror.IsRefusal(err) {
+		if err != nil && !pgerror.IsStatementError(err) {
 			return fmt.Errorf("read the row filter of %s: %w", r.Name, err)
 		}
 		if len(rows) > 0 && rows[0][0] != nil {

@@ -44,7 +44,7 @@ func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 	case <-c.ctx.Done():
 		return c.ctx.Err()
 	}
-	for attempt := range pgsession.PatientAttempts {
+	for attempt := range pgsession.ShortWaitAttempts {
 		results, err := conn.Exec(c.ctx, "BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT pg_current_snapshot(); "+
 			"SET LOCAL enable_seqscan = off; SAVEPOINT chunk").ReadAll()
 		if err != nil {
@@ -58,7 +58,7 @@ func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 		if err := conn.Exec(c.ctx, "ROLLBACK").Close(); err != nil {
 			return err
 		}
-		if err := pgsession.Pause(c.ctx, attempt); err != nil {
+		if err := pgsession.Backoff(c.ctx, attempt); err != nil {
 			return err
 		}
 	}

@@ -39,16 +39,16 @@ func (c *reader) awaitLocks(modes string) error {
 		if awaited = writers; len(awaited) == 0 {
 			return nil
 		}
-		if attempt == pgsession.PatientAttempts {
+		if attempt == pgsession.ShortWaitAttempts {
 			defer c.Report("")
 		}
-		if attempt >= pgsession.PatientAttempts {
+		if attempt >= pgsession.ShortWaitAttempts {
 			if err := c.Control.ReportBlockers(c.RunCtx, c.Report, "to copy "+c.Name, `(SELECT $1::int)`,
 				awaited[0][1]); err != nil {
 				return err
 			}
 		}
-		if err := pgsession.Pause(c.ctx, attempt); err != nil {
+		if err := pgsession.Backoff(c.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -67,15 +67,15 @@ func (c *reader) awaitAll() error {
 		if err != nil || len(ended) > 0 {
 			return err
 		}
-		if attempt == pgsession.PatientAttempts {
+		if attempt == pgsession.ShortWaitAttempts {
 			defer c.Report("")
 		}
-		if attempt >= pgsession.PatientAttempts {
+		if attempt >= pgsession.ShortWaitAttempts {
 			if err := c.Control.ReportBlockers(c.RunCtx, c.Report, "to copy "+c.Name, older, now); err != nil {
 				return err
 			}
 		}
-		if err := pgsession.Pause(c.ctx, attempt); err != nil {
+		if err := pgsession.Backoff(c.ctx, attempt); err != nil {
 			return err
 		}
 	}
@@ -84,15 +84,15 @@ func (c *reader) awaitAll() error {
 // blockingInterval is how often a copy looks for transactions that wait for it.
 const blockingInterval = 100 * time.Millisecond
 
-// giveWaySQL ends the process $1 if it keeps another one from getting a lock. Canceling its statement would not be
+// yieldSQL ends the process $1 if it keeps another one from getting a lock. Canceling its statement would not be
 // enough, because a process that waits for its client to read does not notice that.
-const giveWaySQL = `
+const yieldSQL = `
 SELECT pg_terminate_backend($1) WHERE EXISTS (
 	SELECT FROM pg_locks WHERE CASE WHEN NOT granted THEN $1 = ANY (pg_blocking_pids(pid)) END)`
 
-// giveWay ends a process of the source as soon as another transaction waits for it. stop has to be called before the
-// connection of the process is closed, and reports whether the process has been ended.
-func (c *reader) giveWay(process string) (stop func() (ended bool)) {
+// yieldToWaiters ends a process of the source as soon as another transaction waits for it. stop has to be called before
+// the connection of the process is closed, and reports whether the process has been ended.
+func (c *reader) yieldToWaiters(process string) (stop func() (ended bool)) {
 	stopping, done, ended := make(chan struct{}), make(chan struct{}), false
 	c.Go(func() error {
 		defer close(done)
@@ -102,7 +102,7 @@ func (c *reader) giveWay(process string) (stop func() (ended bool)) {
 			case <-stopping:
 				return nil
 			}
-			rows, err := c.Control.Query(c.RunCtx, giveWaySQL, process)
+			rows, err := c.Control.Query(c.RunCtx, yieldSQL, process)
 			if err != nil {
 				return fmt.Errorf("look for transactions that wait for the copy: %w", err)
 			}

@@ -103,7 +103,7 @@ func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) err
 	case err == nil || ctx.Err() != nil:
 	case isRow:
 		c.send(&Piece{Problem: string(row)})
-	case pgerror.IsRefusal(err):
+	case pgerror.IsStatementError(err):
 		c.send(&Piece{Problem: pgerror.Unreadable(err)})
 	default:
 		return fmt.Errorf("copy %s: %w", c.Name, err)
@@ -115,8 +115,8 @@ func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) err
 // then continues with the next row.
 func (c *reader) readChunks() error {
 	for attempt := 0; ; attempt++ {
-		gaveWay, err := c.readOnConnection()
-		if err == nil || !gaveWay && pgerror.SQLState(err) != pgerror.LockNotAvailable {
+		yielded, err := c.readOnConnection()
+		if err == nil || !yielded && pgerror.SQLState(err) != pgerror.LockNotAvailable {
 			return err
 		}
 		if len(c.Order) == 0 { // its snapshot has ended with the connection
@@ -129,7 +129,7 @@ func (c *reader) readChunks() error {
 			}
 			attempt = 0
 		}
-		if err := pgsession.Pause(c.ctx, pgsession.PatientAttempts/2+attempt); err != nil {
+		if err := pgsession.Backoff(c.ctx, pgsession.ShortWaitAttempts/2+attempt); err != nil {
 			return err
 		}
 		if err := c.awaitLocks(exclusiveModes); err != nil {
@@ -138,9 +138,9 @@ func (c *reader) readChunks() error {
 	}
 }
 
-// readOnConnection reads chunks until the table ends or there is an error. gaveWay means that the source has ended the
+// readOnConnection reads chunks until the table ends or there is an error. yielded means that the source has ended the
 // connection for the sake of another transaction.
-func (c *reader) readOnConnection() (gaveWay bool, err error) {
+func (c *reader) readOnConnection() (yielded bool, err error) {
 	conn, err := c.Dialer.Connect(c.ctx, c.Connection, func(config *pgconn.Config) {
 		// The rows have to come from the index, in one process.
 		config.RuntimeParams["enable_sort"], config.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
@@ -156,8 +156,8 @@ func (c *reader) readOnConnection() (gaveWay bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	stop := c.giveWay(session[0][0])
-	defer func() { gaveWay = stop() }()
+	stop := c.yieldToWaiters(session[0][0])
+	defer func() { yielded = stop() }()
 	if len(c.Order) == 0 {
 		return false, c.readBlocks(conn, ColumnList(c.Columns))
 	}

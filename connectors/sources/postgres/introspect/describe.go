@@ -41,8 +41,8 @@ func (s *snapshot) relations(names []string) []Relation {
 
 func (s *snapshot) relation(c *class, visible bool) Relation {
 	r := Relation{
-		OID: c.OID, Name: c.Name, Short: c.Table, Rows: c.Rows, Parted: c.Kind == partitioned, Numbers: c.Numbers,
-		Published: s.isPublished(c), Identity: s.identity(c), Problems: s.tableProblems(c),
+		OID: c.OID, Name: c.Name, Short: c.Table, Rows: c.Rows, Partitioned: c.Kind == partitioned,
+		MaxNumber: c.Numbers, Published: s.isPublished(c), Identity: s.identity(c), Problems: s.tableProblems(c),
 	}
 	r.Versions, r.Storage = s.versions(c)
 	r.Enums = map[int16]*Enums{}
@@ -54,7 +54,7 @@ func (s *snapshot) relation(c *class, visible bool) Relation {
 	if !visible {
 		r.Short = c.Schema + "." + c.Table
 	}
-	if r.Parted {
+	if r.Partitioned {
 		r.Rows = 0
 		for _, p := range c.partitions() {
 			if p.Kind != partitioned {

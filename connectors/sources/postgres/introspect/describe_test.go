@@ -74,7 +74,7 @@ func testLocks(t *testing.T, d *database) {
 	d.run("ALTER ROLE app SET lock_timeout = '1s'")
 	d.run("BEGIN; LOCK t")
 	defer d.run("ROLLBACK")
-	if r := d.describe(d.session("app"), "t")[0]; !r.Published || !r.Parted {
+	if r := d.describe(d.session("app"), "t")[0]; !r.Published || !r.Partitioned {
 		t.Errorf("got %+v", r)
 	}
 }

@@ -10,11 +10,11 @@ import (
 
 // Relation is a table as it is now.
 type Relation struct {
-	OID    uint32 // 0 if there is no table with the name
-	Name   string // with its schema, quoted where SQL needs that
-	Short  string // see cdc.Found
-	Rows   int64  // an estimate, 0 if there is none
-	Parted bool   // it is a partitioned table
+	OID         uint32 // 0 if there is no table with the name
+	Name        string // with its schema, quoted where SQL needs that
+	Short       string // see cdc.Found
+	Rows        int64  // an estimate, 0 if there is none
+	Partitioned bool   // it is a partitioned table
 	// Columns are those that the stream has and the spec selects, in the order of the stream. Before version 18 it has no
 	// generated columns. Omitted are those that the spec leaves out.
 	Columns []Column
@@ -24,8 +24,8 @@ type Relation struct {
 	// for the caller to set: the number of rows that have been updated or deleted according to the statistics.
 	InsertOnly    bool
 	Modifications int64
-	// Numbers is the highest number that a column has had, including those that are dropped or not in the stream.
-	Numbers int16
+	// MaxNumber is the highest number that a column has had, including those that are dropped or not in the stream.
+	MaxNumber int16
 	// Published means that the publication has all changes of the table, under its own OID.
 	Published bool
 	// Restricted means that the publication has a row filter or a column list for the table. Filter is the OID of the

@@ -23,9 +23,9 @@ func SQLState(err error) string {
 	return ""
 }
 
-// IsRefusal reports whether Postgres has refused a statement because of that statement. Other errors are about the
-// connection or the server, and may pass by themselves.
-func IsRefusal(err error) bool {
+// IsStatementError reports whether Postgres has refused a statement because of that statement. Other errors are about
+// the connection or the server, and may pass by themselves.
+func IsStatementError(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || e.SeverityUnlocalized != "ERROR" || len(e.Code) < 2 {
 		return false

@@ -32,13 +32,13 @@ func Advise(err error) error {
 // remedy chooses by the code of an error, because its text is in the language of the server. Only the names of settings
 // are the same in all languages.
 func remedy(err error) string {
-	const again = "the source tries again by itself; if this lasts, "
+	const retries = "the source tries again by itself; if this lasts, "
 	_, isLocal := errors.AsType[*fs.PathError](err)
 	switch code, text := SQLState(err), err.Error(); {
 	case isLocal:
-		return again + "check the disk of the node that runs it"
+		return retries + "check the disk of the node that runs it"
 	case code == "" || strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57"): // connection, operator
-		return again + "check that the server is running, and that the nodes reach it at the address in --postgres"
+		return retries + "check that the server is running, and that the nodes reach it at the address in --postgres"
 	case strings.Contains(text, "pg_hba.conf"):
 		return "allow the user to connect from each node in pg_hba.conf, and reload the server"
 	case strings.HasPrefix(code, "28") || code == "3D000": // a wrong user, password or database
@@ -56,9 +56,9 @@ func remedy(err error) string {
 	case code == "42501":
 		return "grant the missing right: " + howto.ValidateSource + " prints the statement"
 	case code == LockNotAvailable || strings.HasPrefix(code, "40"): // also a deadlock
-		return again + "end the transaction that holds the lock, which pg_locks shows"
+		return retries + "end the transaction that holds the lock, which pg_locks shows"
 	}
-	return again + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
+	return retries + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
 }
 
 // Unreadable returns the reason for a table that Postgres refuses to read.

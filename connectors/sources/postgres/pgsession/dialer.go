@@ -99,7 +99,7 @@ func (d *Dialer) Connect(ctx context.Context, connection string, adjust func(*pg
 				d.closeSpare(s.(*spare))
 			}
 		}
-		if Pause(ctx, attempt) != nil {
+		if Backoff(ctx, attempt) != nil {
 			return nil, err
 		}
 	}

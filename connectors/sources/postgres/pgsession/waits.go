@@ -21,22 +21,22 @@ const (
 
 // LockTimeoutSQL returns an expression for lock_timeout. Postgres resolves a deadlock by aborting the transaction whose
 // deadlock_timeout ends first, which may be the user's. So a source gives up well before that.
-func LockTimeoutSQL(most time.Duration) string {
+func LockTimeoutSQL(limit time.Duration) string {
 	return fmt.Sprintf("least(%d, ceil(500 * extract(epoch FROM current_setting('deadlock_timeout')::interval)))::text",
-		most.Milliseconds())
+		limit.Milliseconds())
 }
 
 // LimitLockWaitsSQL returns a statement that sets the lock_timeout of a session. Its first column is the ID of the
 // session's process, because a proxy may make up the ID that the connection knows.
-func LimitLockWaitsSQL(most time.Duration) string {
-	return "SELECT pg_backend_pid(), set_config('lock_timeout', " + LockTimeoutSQL(most) + ", false)"
+func LimitLockWaitsSQL(limit time.Duration) string {
+	return "SELECT pg_backend_pid(), set_config('lock_timeout', " + LockTimeoutSQL(limit) + ", false)"
 }
 
-// PatientAttempts is the number of calls of pause after which a wait is reported. They take a quarter of a second.
-const PatientAttempts = 8
+// ShortWaitAttempts is the number of calls of pause after which a wait is reported. They take a quarter of a second.
+const ShortWaitAttempts = 8
 
-// Pause waits between two attempts: for a millisecond after the first, and at most a quarter of a second.
-func Pause(ctx context.Context, attempt int) error {
+// Backoff waits between two attempts: for a millisecond after the first, and at most a quarter of a second.
+func Backoff(ctx context.Context, attempt int) error {
 	select {
 	case <-time.After(time.Millisecond << min(attempt, 8)):
 		return nil

@@ -9,7 +9,7 @@ import (
 
 // Layout converts the rows of a table to records. It does not change, so goroutines may share it.
 type Layout struct {
-	members  [][]byte // what precedes each value: {"id": or ,"name":
+	prefixes [][]byte // what precedes each value: {"id": or ,"name":
 	types    []Type
 	key      []int
 	keyTypes []Type
@@ -20,8 +20,8 @@ func NewLayout(names []string, types []Type, key []int) *Layout {
 	l := &Layout{types: types, key: key}
 	separator := byte('{')
 	for _, name := range names {
-		member := AppendValue([]byte{separator}, Type{Type: store.Text}, []byte(name))
-		l.members, separator = append(l.members, append(member, ':')), ','
+		prefix := AppendValue([]byte{separator}, Type{Type: store.Text}, []byte(name))
+		l.prefixes, separator = append(l.prefixes, append(prefix, ':')), ','
 	}
 	for _, i := range key {
 		l.keyTypes = append(l.keyTypes, l.types[i])
@@ -49,7 +49,7 @@ func (l *Layout) KeyTexts(dst, texts [][]byte) (_ [][]byte, ok bool) {
 // AppendRow appends the JSON of a row. Where texts has nil, the value is that in converted, or null if that is nil.
 func (l *Layout) AppendRow(dst []byte, texts, converted [][]byte) []byte {
 	for i, text := range texts {
-		dst = append(dst, l.members[i]...)
+		dst = append(dst, l.prefixes[i]...)
 		switch {
 		case text != nil:
 			dst = AppendValue(dst, l.types[i], text)
@@ -64,11 +64,11 @@ func (l *Layout) AppendRow(dst []byte, texts, converted [][]byte) []byte {
 
 // SplitRow appends the JSON of each value of a row that AppendRow has written. ok is false if it has other columns.
 func (l *Layout) SplitRow(dst [][]byte, row []byte) (_ [][]byte, ok bool) {
-	for _, member := range l.members {
-		if len(row) < len(member) || string(row[:len(member)]) != string(member) {
+	for _, prefix := range l.prefixes {
+		if len(row) < len(prefix) || string(row[:len(prefix)]) != string(prefix) {
 			return dst, false
 		}
-		row = row[len(member):]
+		row = row[len(prefix):]
 		end := valueEnd(row)
 		dst, row = append(dst, row[:end]), row[end:]
 	}
@@ -101,10 +101,10 @@ func valueEnd(b []byte) int {
 }
 
 // TooLarge is the reason why a row stops its table.
-func TooLarge(key []byte, size, most int) string {
+func TooLarge(key []byte, size, limit int) string {
 	name, _ := json.Marshal(string(key[:min(len(key), 200)])) // a string can always be marshalled
 	return fmt.Sprintf("the row with the key %s has %d bytes, and --max-record-bytes is %d: make the row smaller or "+
-		"delete it, or raise the limit on all nodes", name, size, most)
+		"delete it, or raise the limit on all nodes", name, size, limit)
 }
 
 // AppendKey appends the record key for a result of KeyTexts.

@@ -25,8 +25,8 @@ import (
 
 // successorPrefix begins the names of the later publications of the source that has a slot.
 func successorPrefix(slot string) string {
-	const start, most = len("leat_"), 44 // the end of a slot's name is unique, and a name has at most 63 bytes
-	return slot[:start] + slot[max(start, len(slot)-most):] + "__"
+	const start, maxBytes = len("leat_"), 44 // the end of a slot's name is unique, and a name has at most 63 bytes
+	return slot[:start] + slot[max(start, len(slot)-maxBytes):] + "__"
 }
 
 // OwnSQL returns a condition for the rows of pg_publication that the source with a slot has created, or

@@ -138,7 +138,7 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	switch {
 	case err == nil:
 		a.changed = true
-	case pgerror.IsRefusal(err):
+	case pgerror.IsStatementError(err):
 		if publication == a.publication || publication == a.inserts.Name {
 			a.refusals[oid] = err
 		}

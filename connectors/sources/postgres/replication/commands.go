@@ -30,7 +30,7 @@ func (s *Stream) IdentifySystem(ctx context.Context) (pglogrepl.IdentifySystemRe
 // if the history does not include the earlier timeline, or if the server cannot supply the history.
 func (s *Stream) TimelineEnd(ctx context.Context, current, earlier int32) (pglogrepl.LSN, error) {
 	history, err := pglogrepl.TimelineHistory(ctx, s.conn, current)
-	if err != nil && !pgerror.IsRefusal(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {
+	if err != nil && !pgerror.IsStatementError(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {
 		return 0, fmt.Errorf("read the history of timeline %d: %w", current, err)
 	}
 	for line := range strings.Lines(string(history.Content)) {

@@ -148,7 +148,7 @@ func (s *Stream) Receive(ctx context.Context) error {
 		if batch = batch[:0]; cap(batch) > 4*batchBytes {
 			batch = nil
 		}
-		for due := false; len(batch) < batchBytes && (!due || frontend.ReadBufferLen()+s.input.Buffered() > 0); {
+		for flush := false; len(batch) < batchBytes && (!flush || frontend.ReadBufferLen()+s.input.Buffered() > 0); {
 			message, err := frontend.Receive()
 			if err != nil {
 				return fmt.Errorf("read the changes: %w", err)
@@ -156,7 +156,7 @@ func (s *Stream) Receive(ctx context.Context) error {
 			switch m := message.(type) {
 			case *pgproto3.CopyData:
 				batch = append(binary.BigEndian.AppendUint32(batch, uint32(len(m.Data))), m.Data...)
-				due = s.inspect(m.Data) || due
+				flush = s.inspect(m.Data) || flush
 			case *pgproto3.ErrorResponse:
 				return StreamError{pgconn.ErrorResponseToPgError(m)}
 			case *pgproto3.CopyDone, *pgproto3.CommandComplete:
@@ -168,7 +168,7 @@ func (s *Stream) Receive(ctx context.Context) error {
 }
 
 // inspect reports whether a message should be applied without waiting for further ones.
-func (s *Stream) inspect(message []byte) (due bool) {
+func (s *Stream) inspect(message []byte) (flush bool) {
 	if len(message) == keepaliveBytes && message[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		if message[keepaliveBytes-1] != 0 {
 			select {

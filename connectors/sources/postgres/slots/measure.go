@@ -24,8 +24,8 @@ FROM (SELECT) one LEFT JOIN pg_replication_slots s ON starts_with(s.slot_name, $
 // Monitor measures the slots of sources.
 type Monitor struct {
 	Dialer *pgsession.Dialer
-	// MuchWALBytes is the size of the retained WAL from which Measure warns.
-	MuchWALBytes int64
+	// WarnWALBytes is the size of the retained WAL from which Measure warns.
+	WarnWALBytes int64
 	// CleanupSQL returns statements that drop a slot of a source together with its publications.
 	CleanupSQL func(s cdc.Source, slot string) string
 }
@@ -129,7 +129,7 @@ func (m Monitor) slotWarning(h source.Health, active bool, status, invalid strin
 	case status == "unreserved" || h.LeftBytes != nil && *h.LeftBytes < h.RetainedBytes/3:
 		return fmt.Sprintf("the slot %s retains %s of WAL, and Postgres will soon give it up, after which all tables "+
 			"have to be copied again: raise max_slot_wal_keep_size, or %s", h.Slot, usertext.Size(h.RetainedBytes), remedy)
-	case h.RetainedBytes >= m.MuchWALBytes:
+	case h.RetainedBytes >= m.WarnWALBytes:
 		return fmt.Sprintf("the slot %s retains %s of WAL on the disk of the database: %s", h.Slot,
 			usertext.Size(h.RetainedBytes), remedy)
 	}

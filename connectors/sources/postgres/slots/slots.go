@@ -19,14 +19,14 @@ import (
 
 // BaseName begins the names of the slots of a source, in the cluster that created it and in those restored from it.
 func BaseName(s cdc.Source) string {
-	const most = 24 // bytes of the source's name; a name in Postgres has at most 63
+	const maxBytes = 24 // bytes of the source's name; a name in Postgres has at most 63
 	name := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
 			return r
 		}
 		return '_'
 	}, strings.ToLower(s.Name))
-	return "leat_" + name[:min(len(name), most)] + "_" + s.Token
+	return "leat_" + name[:min(len(name), maxBytes)] + "_" + s.Token
 }
 
 // Name returns the name of the slot of a source, and of its first publication. A restored cluster has
@@ -77,7 +77,7 @@ func Release(ctx context.Context, c *pgsession.Control, name string) (Slot, erro
 			return s, pgerror.Advised(fmt.Errorf("process %s of Postgres uses the slot %s: %w; a superuser can end it with "+
 				"SELECT pg_terminate_backend(%[1]s)", s.Holder, name, err))
 		}
-		if err := pgsession.Pause(ctx, attempt); err != nil {
+		if err := pgsession.Backoff(ctx, attempt); err != nil {
 			return s, err
 		}
 	}

@@ -41,10 +41,10 @@ func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Swit
 		return nil
 	}
 	servers, name := m.serversOf(s.Connection), Name(s)
-	slots := make([]leftSlot, len(servers))
+	slots := make([]staleSlot, len(servers))
 	var asking sync.WaitGroup
 	for i, server := range servers {
-		asking.Go(func() { slots[i] = m.findLeftSlot(ctx, s.Connection, server, name, last.LSN) })
+		asking.Go(func() { slots[i] = m.findStaleSlot(ctx, s.Connection, server, name, last.LSN) })
 	}
 	asking.Wait()
 	for i, slot := range slots {
@@ -54,7 +54,7 @@ func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Swit
 				usertext.Size(slot.retainedBytes), DropSQL(name)))
 		}
 	}
-	examined := len(slots) > 0 && !slices.ContainsFunc(slots, func(slot leftSlot) bool { return !slot.known })
+	examined := len(slots) > 0 && !slices.ContainsFunc(slots, func(slot staleSlot) bool { return !slot.known })
 	at := time.UnixMilli(last.TimeMs)
 	if warnings != nil || examined || time.Since(at) > SwitchoverReminder {
 		return warnings
@@ -91,20 +91,20 @@ func serverOf(t *pgconn.FallbackConfig) string {
 	return net.JoinHostPort(t.Host, strconv.Itoa(int(t.Port)))
 }
 
-// leftSlot is what a server says about the slot that a switchover may have left there.
-type leftSlot struct {
+// staleSlot is what a server says about the slot that a switchover may have left there.
+type staleSlot struct {
 	known, exists bool
 	retainedBytes int64
 }
 
-// leftSlotSQL returns the WAL that the slot $1 retains on a standby, unless the slot has passed the position $2. Then
+// staleSlotSQL returns the WAL that the slot $1 retains on a standby, unless the slot has passed the position $2. Then
 // it is a copy that Postgres or a cluster manager keeps up to date for the next failover.
-const leftSlotSQL = `
+const staleSlotSQL = `
 SELECT greatest(pg_last_wal_replay_lsn() - restart_lsn, 0) FROM pg_replication_slots s
 WHERE slot_name = $1 AND pg_is_in_recovery() AND confirmed_flush_lsn <= $2::pg_lsn
 	AND to_jsonb(s)->>'synced' IS DISTINCT FROM 'true' AND ` + invalidSQL + ` IS NULL`
 
-func (m Monitor) findLeftSlot(ctx context.Context, connection, server, name string, upTo pglogrepl.LSN) leftSlot {
+func (m Monitor) findStaleSlot(ctx context.Context, connection, server, name string, upTo pglogrepl.LSN) staleSlot {
 	ctx, cancel := context.WithTimeout(ctx, standbyTimeout)
 	defer cancel()
 	conn, err := m.Dialer.Dial(ctx, connection, func(c *pgconn.Config) {
@@ -113,12 +113,12 @@ func (m Monitor) findLeftSlot(ctx context.Context, connection, server, name stri
 		c.ValidateConnect = nil
 	})
 	if err != nil { // an old primary is often down, which is no error of the source
-		return leftSlot{}
+		return staleSlot{}
 	}
 	defer pgsession.Disconnect(conn)
-	rows, err := pgsession.Query(ctx, conn, leftSlotSQL, name, upTo.String())
+	rows, err := pgsession.Query(ctx, conn, staleSlotSQL, name, upTo.String())
 	if err != nil || len(rows) == 0 {
-		return leftSlot{known: err == nil}
+		return staleSlot{known: err == nil}
 	}
-	return leftSlot{known: true, exists: true, retainedBytes: pgsql.ParseInt(rows[0][0])}
+	return staleSlot{known: true, exists: true, retainedBytes: pgsql.ParseInt(rows[0][0])}
 }

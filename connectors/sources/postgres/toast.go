@@ -46,16 +46,16 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 		ok, err = rw.copier.readUnchanged(t, s)
 		return nil, ok, err
 	}
-	if s.members, ok = t.splitRecord(s.members[:0], previous.Offset, previous.Row); !ok {
-		rw.tables.miss(t, "the stream had an update of a row that the topic did not have")
+	if s.values, ok = t.splitRecord(s.values[:0], previous.Offset, previous.Row); !ok {
+		rw.tables.dropChange(t, "the stream had an update of a row that the topic did not have")
 		return nil, false, nil
 	}
-	for i := range s.members {
+	for i := range s.values {
 		if !slices.Contains(s.after.Unchanged, i) {
-			s.members[i] = nil
+			s.values[i] = nil
 		}
 	}
-	return s.members, true, nil
+	return s.values, true, nil
 }
 
 // readUnchanged reads the unchanged values of s.after from a table that is being copied. They may be newer than
@@ -76,14 +76,14 @@ func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 			result = conn.ExecParams(ctx, sql, nil, nil, nil, nil).Read()
 			return result.Err
 		})
-		if pgerror.IsRefusal(err) {
-			cp.tables.copyAgain(t, "the table has been altered or locked during its copy")
+		if pgerror.IsStatementError(err) {
+			cp.tables.recopy(t, "the table has been altered or locked during its copy")
 			return false, nil
 		} else if err != nil {
 			return false, fmt.Errorf("read a row of %s: %w", t.Name, err)
 		}
 		if row := result.Rows[0]; pgsql.ParseSnapshot(string(row[0])).Sees(cp.tx.xid) {
-			if attempt > pgsession.PatientAttempts {
+			if attempt > pgsession.ShortWaitAttempts {
 				cp.report("")
 			}
 			for i, column := range s.after.Unchanged {
@@ -92,10 +92,10 @@ func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 			c.noteRead(s.key)
 			return row[1] != nil, nil
 		}
-		if attempt == pgsession.PatientAttempts {
+		if attempt == pgsession.ShortWaitAttempts {
 			cp.reportInvisible(cp.tx.xid)
 		}
-		if err := pgsession.Pause(cp.ctx, attempt); err != nil {
+		if err := pgsession.Backoff(cp.ctx, attempt); err != nil {
 			return false, err
 		}
 	}

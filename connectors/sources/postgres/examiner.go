@@ -22,15 +22,15 @@ import (
 //   - SET UNLOGGED keeps changes out of the WAL until SET LOGGED. No row of the catalogs shows it afterwards.
 //   - TRUNCATE is in the stream, unless it names only a partition.
 
-// witnessRows is the number of rows among which hasRow searches.
-const witnessRows = 10_000
+// maxSearchedRows is the number of rows among which hasRow searches.
+const maxSearchedRows = 10_000
 
 // firstChange is the first transaction in which the stream has had a change of a new or truncated partition.
 type firstChange struct {
 	Xid    uint32     `json:"xid"`
 	Offset log.Offset `json:"offset"` // of the topic, before that change
-	// Again means that the stream has described the partition twice in it, as it does after a TRUNCATE.
-	Again bool `json:"again,omitempty"`
+	// DescribedTwice means that the stream has described the partition twice in it, as it does after a TRUNCATE.
+	DescribedTwice bool `json:"again,omitempty"`
 }
 
 func (p *partitions) note(oid uint32, m firstChange) {
@@ -61,14 +61,14 @@ func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect
 	switch {
 	case d.Truncated != 0 && !o.Snapshot.Sees(d.Truncated): // all rows of that time have been deleted since
 		return suspect, "", nil
-	case !d.Shape.Parted:
+	case !d.Shape.Partitioned:
 		if kept, err := ex.keptRows(t, o, o.OID); !kept {
 			return suspect, "the table has been rewritten", err
 		}
 		return suspect, "", nil
 	}
 	was, now := d.Shape.Versions.Files, o.Versions.Files
-	for oid, m := range d.Parts.FirstChanges {
+	for oid, m := range d.Partitions.FirstChanges {
 		if o.Snapshot.Sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
 			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
 		}
@@ -81,7 +81,7 @@ func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect
 
 // findRegion returns the part of a partitioned table that is suspect. It has "" for a bound that is not known.
 func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, err error) {
-	parts, was, now := &t.detail.Parts, t.detail.Shape.Versions.Files, o.Versions.Files
+	parts, was, now := &t.detail.Partitions, t.detail.Shape.Versions.Files, o.Versions.Files
 	parts.checkNames(t.detail.Shape)
 	suspect.since = t.writer.Next()
 	var unknown []uint32 // the suspect partitions whose present bounds have to be read
@@ -89,7 +89,7 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 		if f.Node == 0 {
 			continue
 		}
-		if isSame(f, now[oid]) {
+		if stayedAttached(f, now[oid]) {
 			if kept, err := ex.keptRows(t, o, oid); err != nil {
 				return suspect, err
 			} else if kept {
@@ -105,7 +105,7 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 		suspect.since = 0
 	}
 	for oid, f := range now {
-		if f.Node == 0 || isSame(was[oid], f) {
+		if f.Node == 0 || stayedAttached(was[oid], f) {
 			continue
 		}
 		if streamed, err := ex.wasStreamed(t, o, oid); err != nil {
@@ -122,7 +122,7 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 	}
 	bounds, err := ex.readBounds(o, unknown)
 	for _, oid := range unknown {
-		if _, read := bounds[oid]; !read && isSame(was[oid], now[oid]) && !o.Storage[oid].Default {
+		if _, read := bounds[oid]; !read && stayedAttached(was[oid], now[oid]) && !o.Storage[oid].Default {
 			bounds[oid] = parts.Bounds[oid]
 		}
 		suspect.add(bounds[oid])
@@ -130,8 +130,10 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 	return suspect, err
 }
 
-// isSame reports whether a partition has belonged to its table all the time between two observations.
-func isSame(was, now introspect.File) bool { return was.Attached != "" && was.Attached == now.Attached }
+// stayedAttached reports whether a partition has belonged to its table all the time between two observations.
+func stayedAttached(was, now introspect.File) bool {
+	return was.Attached != "" && was.Attached == now.Attached
+}
 
 // keptRows reports whether the stream has had all changes of a table or partition that was there in both observations.
 func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
@@ -146,7 +148,7 @@ func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, er
 	if d.Truncated == storage.Writer && (unaltered || was.Toast == now.Toast && sameColumns && storage.Truncated) {
 		return ex.wasLoadedOnce(t, oid, d.Truncated)
 	}
-	if unaltered && !d.Shape.Parted && was.Node != 0 {
+	if unaltered && !d.Shape.Partitioned && was.Node != 0 {
 		return true, nil
 	}
 	// All other rewrites give their own ID to each row, and TRUNCATE leaves none. So one older row rules them out.
@@ -160,7 +162,7 @@ func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, er
 // wasStreamed reports whether the stream has had all changes of a new partition since it was created.
 func (ex *examiner) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	was, now := t.detail.Shape.Versions.Files, o.Versions.Files
-	for p := oid; p != o.OID && !isSame(was[p], now[p]); p = o.Storage[p].Parent {
+	for p := oid; p != o.OID && !stayedAttached(was[p], now[p]); p = o.Storage[p].Parent {
 		if _, known := was[p]; known || o.Storage[p].Creator == 0 {
 			return false, nil
 		}
@@ -174,11 +176,11 @@ func (ex *examiner) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool,
 // wasLoadedOnce reports whether the transaction that has made the file of a partition has left its own rows in it. Such
 // a transaction can truncate the file in place, without a trace in the catalogs. xid may be that of a subtransaction.
 func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
-	m, changed := t.detail.Parts.FirstChanges[oid]
+	m, changed := t.detail.Partitions.FirstChanges[oid]
 	switch {
 	case !changed || int32(xid-m.Xid) < 0:
 		return true, nil
-	case m.Again:
+	case m.DescribedTwice:
 		return false, nil
 	}
 	return ex.hasRow(t, oid, fmt.Sprintf("xmin IN ('%d', '%d')", xid, m.Xid))
@@ -187,8 +189,8 @@ func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 // hasRow reports whether one of the first rows of a table or partition meets a condition on xmin. A partition is read
 // through its table, because the user may have no right to it.
 func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, err error) {
-	bound := t.detail.Parts.Bounds[oid]
-	if bound == "" && t.detail.Shape.Parted {
+	bound := t.detail.Partitions.Bounds[oid]
+	if bound == "" && t.detail.Shape.Partitioned {
 		bounds, err := ex.readBounds(t.seen, []uint32{oid})
 		bound = bounds[oid]
 		if err != nil {
@@ -196,7 +198,7 @@ func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, 
 		}
 	}
 	_, err = ex.probe(fmt.Sprintf("SELECT FROM (SELECT xmin FROM %s WHERE tableoid = %d AND %s LIMIT %d) r WHERE %s LIMIT 1",
-		t.seen.Name, oid, cmp.Or(bound, "true"), witnessRows, condition), func([][]byte) { found = true })
+		t.seen.Name, oid, cmp.Or(bound, "true"), maxSearchedRows, condition), func([][]byte) { found = true })
 	return found, err
 }
 
@@ -214,7 +216,7 @@ func (ex *examiner) probe(sql string, visit func(row [][]byte)) (ok bool, err er
 		}
 		return results.Close()
 	})
-	if pgerror.IsRefusal(err) || pgerror.SQLState(err) == canceled {
+	if pgerror.IsStatementError(err) || pgerror.SQLState(err) == canceled {
 		ex.logger.Info("a table cannot be examined", "error", err)
 		return false, nil
 	} else if err != nil {

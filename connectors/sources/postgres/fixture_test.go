@@ -42,8 +42,8 @@ func startServer(t *testing.T, settings ...string) *testenv.Postgres {
 	}, settings...)...)
 }
 
-// scene is a source with a schema of its own, whose runs are started and stopped by the test.
-type scene struct {
+// fixture is a source with a schema of its own, whose runs are started and stopped by the test.
+type fixture struct {
 	*testing.T
 	address string // for the source
 	schema  string
@@ -54,7 +54,8 @@ type scene struct {
 	config  Config
 	kind    *Kind // of the last run
 	source  cdc.Source
-	most    int // Run.MaxRecordBytes
+
+	maxRecordBytes int
 
 	cancel func()
 	ended  chan error // nil unless a run has been started
@@ -63,12 +64,13 @@ type scene struct {
 	waiting string
 }
 
-// newScene runs setup in a new schema, and makes a source for some of its tables. It does not start it.
-func newScene(t *testing.T, server *testenv.Postgres, setup string, tables ...string) *scene {
+// newFixture runs setup in a new schema, and makes a source for some of its tables. It does not start it.
+func newFixture(t *testing.T, server *testenv.Postgres, setup string, tables ...string) *fixture {
 	token := strings.ToLower(rand.Text())[:16]
-	s := &scene{
-		T: t, server: server, address: server.Address, schema: "s" + token, bus: fakebus.New(), most: 1 << 20,
-		source: cdc.Source{Name: "shop", Token: token, Connection: "db"},
+	s := &fixture{
+		T: t, server: server, address: server.Address, schema: "s" + token, bus: fakebus.New(),
+		maxRecordBytes: 1 << 20,
+		source:         cdc.Source{Name: "shop", Token: token, Connection: "db"},
 	}
 	s.config = Config{
 		Tick: 20 * time.Millisecond, Poll: 100 * time.Millisecond,
@@ -89,19 +91,19 @@ func newScene(t *testing.T, server *testenv.Postgres, setup string, tables ...st
 	return s
 }
 
-func (s *scene) check(err error) {
+func (s *fixture) check(err error) {
 	s.Helper()
 	if err != nil {
 		s.Fatal(err)
 	}
 }
 
-func (s *scene) session() *pgconn.PgConn {
+func (s *fixture) session() *pgconn.PgConn {
 	s.Helper()
 	return s.sessionOn(s.server)
 }
 
-func (s *scene) sessionOn(server *testenv.Postgres) *pgconn.PgConn {
+func (s *fixture) sessionOn(server *testenv.Postgres) *pgconn.PgConn {
 	s.Helper()
 	conn, err := pgconn.Connect(s.Context(), server.Address+"&search_path="+s.schema)
 	s.check(err)
@@ -110,7 +112,7 @@ func (s *scene) sessionOn(server *testenv.Postgres) *pgconn.PgConn {
 }
 
 // in runs statements, and returns the rows of the last one: a line each, with | between the columns.
-func (s *scene) in(conn *pgconn.PgConn, sql string) string {
+func (s *fixture) in(conn *pgconn.PgConn, sql string) string {
 	s.Helper()
 	results, err := conn.Exec(s.Context(), sql).ReadAll()
 	if err != nil {
@@ -123,18 +125,18 @@ func (s *scene) in(conn *pgconn.PgConn, sql string) string {
 	return strings.Join(lines, "\n")
 }
 
-func (s *scene) sql(sql string) string {
+func (s *fixture) sql(sql string) string {
 	s.Helper()
 	return s.in(s.conn, sql)
 }
 
-func (s *scene) add(table string) {
+func (s *fixture) add(table string) {
 	_, err := s.bus.CreateOwned(s.Context(), "shop."+table, fakebus.DataShard)
 	s.check(err)
 	s.source.Tables = append(s.source.Tables, cdc.Table{Name: s.schema + "." + table, Topic: "shop." + table})
 }
 
-func (s *scene) start() {
+func (s *fixture) start() {
 	s.Helper()
 	s.stop()
 	c := store.Config{
@@ -148,7 +150,7 @@ func (s *scene) start() {
 	s.cancel = cancel
 	w, err := store.Open(ctx, c)
 	s.check(err)
-	r := cdc.Run{Source: s.source, Writer: w, MaxRecordBytes: s.most, Logger: c.Logger, Report: func(waiting string) {
+	r := cdc.Run{Source: s.source, Writer: w, MaxRecordBytes: s.maxRecordBytes, Logger: c.Logger, Report: func(waiting string) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.waiting = waiting
@@ -163,7 +165,7 @@ func (s *scene) start() {
 	}()
 }
 
-func (s *scene) stop() {
+func (s *fixture) stop() {
 	if s.ended != nil {
 		s.cancel()
 		<-s.ended
@@ -172,7 +174,7 @@ func (s *scene) stop() {
 }
 
 // failure waits until the run ends by itself, and returns its error.
-func (s *scene) failure() string {
+func (s *fixture) failure() string {
 	s.Helper()
 	select {
 	case err := <-s.ended:
@@ -186,7 +188,7 @@ func (s *scene) failure() string {
 }
 
 // await waits until check returns "". The run must not fail meanwhile.
-func (s *scene) await(check func() string) {
+func (s *fixture) await(check func() string) {
 	s.Helper()
 	testenv.Succeeds(s, "the source is as expected", func() error {
 		if len(s.ended) > 0 {
@@ -200,7 +202,7 @@ func (s *scene) await(check func() string) {
 }
 
 // awaitReport returns what the run says that it waits for, once that has a text.
-func (s *scene) awaitReport(text string) (waiting string) {
+func (s *fixture) awaitReport(text string) (waiting string) {
 	s.Helper()
 	s.await(func() string {
 		s.mu.Lock()
@@ -213,31 +215,31 @@ func (s *scene) awaitReport(text string) (waiting string) {
 	return waiting
 }
 
-func (s *scene) table(name string) store.Table {
+func (s *fixture) table(name string) store.Table {
 	topic, _ := s.bus.Topic("shop." + name)
 	t, _, err := store.LoadTable(s.bus, fakebus.DataShard, topic)
 	s.check(err)
 	return t
 }
 
-func (s *scene) cut() bus.Cut {
+func (s *fixture) cut() bus.Cut {
 	cut, err := store.LoadCut(s.bus, fakebus.DataShard, "shop")
 	s.check(err)
 	return cut
 }
 
-func (s *scene) cutOf(name string) bus.TopicCut {
+func (s *fixture) cutOf(name string) bus.TopicCut {
 	topic, _ := s.bus.Topic("shop." + name)
 	return s.cut().Topics[topic.ID]
 }
 
-func (s *scene) storedPosition() json.RawMessage {
+func (s *fixture) storedPosition() json.RawMessage {
 	stored, err := store.LoadPosition(s.bus, fakebus.DataShard, "shop")
 	s.check(err)
 	return stored
 }
 
-func (s *scene) position() position {
+func (s *fixture) position() position {
 	p, err := decodePosition(s.storedPosition())
 	s.check(err)
 	return p
@@ -245,7 +247,7 @@ func (s *scene) position() position {
 
 type record struct{ operation, key, row, lsn, time string }
 
-func (s *scene) records(name string) (all []record) {
+func (s *fixture) records(name string) (all []record) {
 	p, err := s.bus.Partition("shop."+name, 0)
 	s.check(err)
 	for from := log.Offset(0); from < p.Next; {
@@ -268,7 +270,7 @@ func (s *scene) records(name string) (all []record) {
 }
 
 // wantOperations compares the operations and keys of the records of a table, such as "copy 1, delete 1".
-func (s *scene) wantOperations(name, want string) {
+func (s *fixture) wantOperations(name, want string) {
 	s.Helper()
 	var got []string
 	for _, r := range s.records(name) {
@@ -294,7 +296,7 @@ func sortedRows(rows map[string]string) string {
 }
 
 // catchUp waits until the source has stored everything that is committed now.
-func (s *scene) catchUp() {
+func (s *fixture) catchUp() {
 	s.Helper()
 	at := pgsql.ParseLSN(s.sql("SELECT pg_logical_emit_message(true, 'test', '')"))
 	s.await(func() string {
@@ -306,7 +308,7 @@ func (s *scene) catchUp() {
 }
 
 // awaitRows waits until a table is in the cut, and has the rows of a query there.
-func (s *scene) awaitRows(name, query string) {
+func (s *fixture) awaitRows(name, query string) {
 	s.Helper()
 	want := s.sql(`SELECT row_to_json(r)::text COLLATE "C" FROM (` + query + ") r ORDER BY 1")
 	s.catchUp()
@@ -324,7 +326,7 @@ func (s *scene) awaitRows(name, query string) {
 }
 
 // awaitEqual waits until all tables are in the cut with the rows that the database has.
-func (s *scene) awaitEqual() {
+func (s *fixture) awaitEqual() {
 	s.Helper()
 	for _, t := range s.source.Tables {
 		s.awaitRows(strings.TrimPrefix(t.Topic, "shop."), "TABLE "+t.Name)
@@ -332,7 +334,7 @@ func (s *scene) awaitEqual() {
 }
 
 // follow starts a run and waits until it has caught up.
-func (s *scene) follow() *scene {
+func (s *fixture) follow() *fixture {
 	s.Helper()
 	s.start()
 	s.awaitEqual()
@@ -340,7 +342,7 @@ func (s *scene) follow() *scene {
 }
 
 // awaitState returns the reason of a table once it has a state and its reason has a text.
-func (s *scene) awaitState(name string, state store.State, reason string) string {
+func (s *fixture) awaitState(name string, state store.State, reason string) string {
 	s.Helper()
 	s.await(func() string {
 		if t := s.table(name); t.State != state || !strings.Contains(t.Reason, reason) {
@@ -351,7 +353,7 @@ func (s *scene) awaitState(name string, state store.State, reason string) string
 	return s.table(name).Reason
 }
 
-func (s *scene) wantReason(name, want string) {
+func (s *fixture) wantReason(name, want string) {
 	s.Helper()
 	if got := s.table(name).Reason; !strings.Contains(got, want) || want == "" && got != "" {
 		s.Fatalf("the reason for the last copy of %s is %q, want %q", name, got, want)
@@ -359,12 +361,12 @@ func (s *scene) wantReason(name, want string) {
 }
 
 // slot returns an expression about the source's row of pg_replication_slots.
-func (s *scene) slot(expression string) string {
+func (s *fixture) slot(expression string) string {
 	s.Helper()
 	return s.sql("SELECT " + expression + " FROM pg_replication_slots WHERE slot_name = '" + slots.Name(s.source) + "'")
 }
 
-func (s *scene) awaitSlot(condition string) {
+func (s *fixture) awaitSlot(condition string) {
 	s.Helper()
 	s.await(func() string {
 		if s.slot(condition) != "t" {
@@ -388,7 +390,7 @@ func (g *gate) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 }
 
 // holdRecords holds back the next write with records. wait returns once that has happened, and release lets it pass.
-func (s *scene) holdRecords() (wait, release func()) {
+func (s *fixture) holdRecords() (wait, release func()) {
 	var held atomic.Bool
 	released := make(chan struct{})
 	s.gate.hold.Store(new(func(ctx context.Context, t bus.Txn) {
@@ -404,7 +406,7 @@ func (s *scene) holdRecords() (wait, release func()) {
 }
 
 // killAt ends the run directly after the first write that meets a condition.
-func (s *scene) killAt(condition func(bus.Txn) bool) {
+func (s *fixture) killAt(condition func(bus.Txn) bool) {
 	killed := false
 	s.bus.Interfere(func(_ int, t bus.Txn) fakebus.Outcome {
 		if killed || !condition(t) {
@@ -417,7 +419,7 @@ func (s *scene) killAt(condition func(bus.Txn) bool) {
 
 func hasRecords(t bus.Txn) bool { return len(t.Appends) > 0 }
 
-func (s *scene) awaitTrue(what string, holds func() bool) {
+func (s *fixture) awaitTrue(what string, holds func() bool) {
 	s.Helper()
 	s.await(func() string {
 		if holds() {
