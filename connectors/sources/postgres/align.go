@@ -8,19 +8,20 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 )
 
-// The stream describes columns by their names and types, whereas only its number identifies a column. But it lists them
-// in the order of their numbers, and an added column has a higher number than all before it. So their count says which
-// columns a description has, unless the migration drops some and adds others, or drops several.
+// A Relation message has the names and types of the columns, but only the attnum identifies a column. However, the
+// message lists columns in attnum order, and an added column has a higher attnum than all earlier ones. So the number
+// of columns usually shows which ones they are, unless the migration drops several, or both drops and adds columns.
 
-// alignment is a list of columns that a table may have had during its migration.
+// alignment is a list of columns, by attnum, that a table may have had during its migration.
 type alignment struct {
 	numbers  []int16
 	unique   bool // no other list has the same length
-	fitsXids bool // the IDs of the transactions suggest it; their order is not always that of their commits
+	fitsXids bool // the transaction IDs suggest it; their order can differ from commit order
 }
 
-// align returns the columns of a description in the stream. from is the shape before it, and xid its transaction. ok is
-// false if there is doubt, as when a column has been replaced by another with the same name and type.
+// align identifies the columns described by a Relation message in the transaction xid. from is the shape before that
+// message. ok is false if they are ambiguous, as when a column has been replaced by another with the same name and
+// type.
 func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageColumn, xid uint32) (
 	columns []introspect.Column, ok bool,
 ) {
@@ -33,7 +34,7 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 			}
 		}
 	}
-	// Names alone prove nothing, because a column may have had any name between two observations.
+	// Matching names prove nothing by themselves, because a column may have had any name between two observations.
 	if len(named) != 1 || len(typed) > 1 && !named[0].fitsXids {
 		return nil, false
 	}
@@ -45,7 +46,7 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 		if at < 0 {
 			at = indexOfNumber(m.known, number)
 		}
-		if at < 0 { // it has come and gone between two observations
+		if at < 0 { // it was added and dropped between two observations
 			return nil, false
 		}
 		c := m.known[at]
@@ -55,7 +56,8 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 	return columns, true
 }
 
-// alignments returns the lists with a length: those before the first drop, after it, after the second, and so on.
+// alignments returns the possible lists of length columns: before the first drop, after it, after the second, and so
+// on.
 func (m *migration) alignments(from *shape, length int, xid uint32) (all []alignment) {
 	var numbers []int16
 	for _, c := range from.Columns {
@@ -67,7 +69,7 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 		}
 	}
 	drops := slices.DeleteFunc(slices.Clone(m.drops), func(d drop) bool { return !slices.Contains(numbers, d.number) })
-	old := len(from.Columns) // of numbers
+	old := len(from.Columns) // how many of numbers are columns of from
 	unique := len(drops) == 0 || length == len(numbers) || old == len(numbers) && length == old-len(drops)
 	for done := range len(drops) + 1 {
 		fitsXids := done == len(drops) || int32(xid-drops[done].xid) < 0
@@ -91,8 +93,8 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 	return all
 }
 
-// compare reports whether the described types and names are those that the columns of an alignment are known to have
-// had. A column that has never been observed may have had any.
+// compare reports whether the types and the names in described match observed versions of the columns in a. A column
+// that was never observed matches anything.
 func (m *migration) compare(a alignment, described []*pglogrepl.RelationMessageColumn) (types, names bool) {
 	names = true
 	for i, number := range a.numbers {

@@ -13,7 +13,7 @@ import (
 	"leat/internal/testenv"
 )
 
-// columnHistory alters the columns of a table at random. It has few names and types, so that they come back.
+// columnHistory alters the columns of a table at random. It uses few names and types, so that they are often reused.
 type columnHistory struct {
 	random *rand.Rand
 	migration

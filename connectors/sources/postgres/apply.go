@@ -10,16 +10,16 @@ import (
 	"leat/queries/source/store"
 )
 
-// transaction is the transaction that the stream is in, or was in last.
+// transaction is the transaction that is being applied, or else the last one.
 type transaction struct {
 	commit
 	open    bool
 	xid     uint32
-	changes uint64 // that the stream has had of it
-	stored  uint64 // the number of its first changes that an earlier run has stored
+	changes uint64 // how many of its changes have arrived
+	stored  uint64 // how many of its changes an earlier run has stored
 
-	described    [2]*relation   // the last two since the last change; nil if there were fewer
-	descriptions map[uint32]int // how often it has described each relation since a TRUNCATE of its table
+	described    [2]*relation   // the last two Relation messages since the last change; nil if fewer
+	descriptions map[uint32]int // Relation messages by OID, since the table was last truncated
 }
 
 // applier dispatches the messages of the stream, and skips the changes that an earlier run has stored.
@@ -56,8 +56,9 @@ func (ap *applier) applyBatch(batch []byte) (err error) {
 	return err
 }
 
-// keepalive takes note of how far Postgres has read its WAL. That is stored with the next tick, because there may be a
-// keepalive for every commit in any database. A server that shuts down asks for it, and waits until it is confirmed.
+// keepalive records that Postgres has read its WAL up to at. Usually that is stored only at the next tick, because
+// every commit in any database can cause a keepalive. It is stored at once if the server has asked for a reply, because
+// a server that shuts down waits for the confirmation.
 func (ap *applier) keepalive(at lsn, asked bool) error {
 	if ap.tx.open {
 		return nil
@@ -110,7 +111,7 @@ func (ap *applier) commit(end lsn) error {
 	if x.stored != math.MaxUint64 && x.changes < x.stored {
 		return ap.restartWithNewSlot("Postgres has sent a transaction again with fewer changes")
 	}
-	// Before version 15, the stream also has the transactions of other tables, without their changes.
+	// Before Postgres 15, the stream also contains the transactions on other tables, without their changes.
 	if x.changes == 0 {
 		return ap.keepalive(end, false)
 	}
@@ -123,12 +124,12 @@ func (ap *applier) commit(end lsn) error {
 		return err
 	}
 	if ap.verifier.noted && ap.writer.Unmarked() < markBytes {
-		return nil // the records are stored after the check, in one write with their cut
+		return nil // after the catalog check, one write stores the records and their cut
 	}
 	return ap.progress.mark()
 }
 
-// change applies one of the messages that position.Changes counts, unless an earlier run has stored it.
+// change applies a message that counts in position.Changes, unless an earlier run has stored it.
 func (ap *applier) change(message []byte) (err error) {
 	x, kind := ap.tx, pglogrepl.MessageType(message[0])
 	if x.changes == 0 {
@@ -136,7 +137,7 @@ func (ap *applier) change(message []byte) (err error) {
 			return err
 		}
 	}
-	// A change of a partition is preceded by the descriptions of its root and of itself.
+	// A change of a partition is preceded by two Relation messages: for its root table, and for itself.
 	if root := x.described[0]; root != nil && kind != pglogrepl.MessageTypeTruncate {
 		root.partition = x.described[1].RelationID
 	}
@@ -156,7 +157,7 @@ func (ap *applier) change(message []byte) (err error) {
 	return ap.progress.markIfLarge()
 }
 
-// firstChange compares the transaction with the position, and moves the position into it.
+// firstChange checks that the current transaction follows the stored position, and moves the position into it.
 func (ap *applier) firstChange() error {
 	x, p := ap.tx, &ap.progress.position
 	switch {
@@ -193,13 +194,14 @@ func (ap *applier) applyTruncateOrMessage(message []byte) error {
 	return nil
 }
 
-// truncate deletes all keys of a table. The position is before this change, so another run would delete them again.
+// truncate deletes all keys of a table. The position stays before this change until that is done, so after a failure
+// the next run repeats it.
 func (ap *applier) truncate(oid uint32) error {
 	t, err := ap.matcher.tableFor(oid)
 	if err != nil {
 		return err
 	}
-	// also if it ignores its changes until a copy begins
+	// even if the table is ignoring changes until its copy begins
 	if named := ap.matcher.findTable(ap.matcher.relations[oid]); named != nil {
 		ap.noteTruncate(named)
 	}
@@ -212,7 +214,7 @@ func (ap *applier) truncate(oid uint32) error {
 	return t.writer.DeleteBefore(t.writer.Next(), ap.rows.headers(store.OpTruncate), ap.progress.position)
 }
 
-// noteTruncate remembers that the current transaction has given new files to a table.
+// noteTruncate records that the current transaction has truncated t, which gives it new files.
 func (ap *applier) noteTruncate(t *table) {
 	t.detail.Truncated = ap.tx.xid
 	for oid := range t.seen.Versions.Files {

@@ -10,15 +10,15 @@ import (
 	"leat/queries/source/store"
 )
 
-// backfill writes the rows of a topic again that have other columns than the table has now. It reads the topic from its
-// beginning, in small steps between the changes, and skips the records that have been replaced. It is stored together
-// with its records, so it continues after a failure.
+// backfill is the stored progress of rewriting the records that have outdated columns. The topic is read from its
+// beginning, in small steps between changes, and superseded records are skipped. The progress is stored together with
+// the new records, so it continues after a failure.
 type backfill struct {
 	PendingColumns []string   `json:"pending_columns"` // see bus.TopicCut
 	At             log.Offset `json:"at,omitempty"`    // the records before it are done
-	// Earlier has the columns of the records from At on. The records after the last range are up to date.
+	// Earlier has the columns of the records from offset At on. The records after its last range are up to date.
 	Earlier []recordRange `json:"earlier,omitempty"`
-	// Missing has the JSON of the value that an added column has in the older rows, by its number.
+	// Missing has, by attnum, the JSON value that each added column has in older rows.
 	Missing map[int16]string `json:"missing"`
 }
 
@@ -29,14 +29,14 @@ type recordRange struct {
 	Numbers []int16    `json:"numbers"`
 
 	// These are set by prepare.
-	current *pgtext.Layout // of the table
-	own     *pgtext.Layout // it can only split rows
+	current *pgtext.Layout // the table's layout
+	own     *pgtext.Layout // the range's layout, which can only split rows
 	from    []int          // for each column of current: its position in own, or -1
-	missing [][]byte       // the same: its value if from is -1
+	missing [][]byte       // for each column of current: its value if from is -1
 	values  [][]byte       // scratch memory
 }
 
-// changedNames returns the names that stand for a column in one list, and for another column or none in the other.
+// changedNames returns the column names that are in only one of a and b, or that refer to different columns in them.
 func changedNames(a, b []introspect.Column) (names []string) {
 	for _, pair := range [][2][]introspect.Column{{a, b}, {b, a}} {
 		for _, c := range pair[0] {
@@ -48,8 +48,8 @@ func changedNames(a, b []introspect.Column) (names []string) {
 	return names
 }
 
-// markPending notes the names that change if the table gets other columns, and reports whether there are any. The
-// caller describes the table.
+// markPending marks the names as pending that would change if t got these columns, and reports whether there are any.
+// The caller must call t.describe.
 func (t *table) markPending(columns []introspect.Column) bool {
 	names := changedNames(t.detail.Shape.Columns, columns)
 	if names == nil {
@@ -63,7 +63,7 @@ func (t *table) markPending(columns []introspect.Column) bool {
 	return true
 }
 
-// endRange notes that the records which have been up to date so far have some columns, and end at an offset.
+// endRange adds a range to Earlier: the records after the last range and before end have these columns.
 func (f *backfill) endRange(columns []introspect.Column, end log.Offset) {
 	if n := len(f.Earlier); end == f.At || n > 0 && end == f.Earlier[n-1].End {
 		return
@@ -75,8 +75,8 @@ func (f *backfill) endRange(columns []introspect.Column, end log.Offset) {
 	f.Earlier = append(f.Earlier, g)
 }
 
-// splitRecord is layout.splitRow for the newest record of a key. The values are those of the table's present columns,
-// even if the record is older than they are.
+// splitRecord appends the values of row, which is the newest record of a key and has the given offset. They are in the
+// order of the table's present columns, even if the record has older columns.
 func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]byte, ok bool) {
 	f := t.detail.Backfill
 	if f == nil || len(f.Earlier) == 0 || offset >= f.Earlier[len(f.Earlier)-1].End {
@@ -117,8 +117,8 @@ func (g *recordRange) prepare(t *table) {
 // backfiller runs the backfills of all tables in turns, between the batches of the stream.
 type backfiller struct {
 	backfillerEnv
-	changing []*table // in the order of their turns; it may also have tables that are done
-	// backfillAfter is the time until which the stream has priority. So it gets at least half of the time.
+	changing []*table // tables with a migration or a backfill, in turn order; some may be done
+	// The stream has priority until backfillAfter, so that it gets at least half of the time.
 	backfillAfter time.Time
 
 	values [][]byte // buffer
@@ -136,7 +136,7 @@ type backfillerEnv struct {
 	endMigration func(*table)
 }
 
-// queueBackfill gives turns to a table that has a migration or a backfill.
+// queueBackfill adds t to the queue, unless it is already there.
 func (bf *backfiller) queueBackfill(t *table) {
 	if !slices.Contains(bf.changing, t) {
 		bf.changing = append(bf.changing, t)
@@ -150,7 +150,7 @@ func (bf *backfiller) endMigrations() {
 	}
 }
 
-// backfillReady returns a channel that is ready if it is time for backfillNext, and otherwise nil.
+// backfillReady returns a closed channel if backfillNext should run now, and otherwise nil.
 func (bf *backfiller) backfillReady() <-chan struct{} {
 	if len(bf.changing) == 0 || !slices.ContainsFunc(bf.changing, bf.canBackfill) ||
 		bf.hasInput() && time.Now().Before(bf.backfillAfter) {
@@ -182,13 +182,13 @@ func (bf *backfiller) backfillNext() error {
 	if t.detail.Backfill != nil {
 		bf.changing = append(bf.changing, t)
 	} else if t.hasQueuedCopy() {
-		bf.tables.epoch++ // it can begin now
+		bf.tables.epoch++ // makes the copier look for the queued copy again
 	}
 	bf.backfillAfter = time.Now().Add(time.Since(began))
 	return bf.progress.save()
 }
 
-// backfillSome writes the next rows again, and ends the backfill after the last.
+// backfillSome rewrites the next records of t, and ends the backfill after the last one.
 func (bf *backfiller) backfillSome(t *table) (err error) {
 	f, headers := t.detail.Backfill, copyHeaders()
 	if len(f.Earlier) > 0 {

@@ -15,20 +15,20 @@ import (
 	"leat/queries/source/store"
 )
 
-// The bound of a partition is its constraint as SQL, such as ((day IS NOT NULL) AND (day = 2)). It has only columns of
-// the key, so it says which keys of the topic belong to the partition, also after that has been dropped.
+// The bound of a partition is its constraint as SQL, such as ((day IS NOT NULL) AND (day = 2)). It uses only key
+// columns. So it determines which keys of the topic belong to the partition, even after the partition has been dropped.
 
 const (
-	// maxBounds limits the partitions of a region, because Postgres compares each key with each of them.
+	// maxBounds limits the partitions in a region, because Postgres tests each key against each bound.
 	maxBounds = 256
 	// boundsPerQuery limits the locks that one statement takes.
 	boundsPerQuery = 100
 )
 
-// region is the part of a table that some partitions have, or have had.
+// region is the part of a table that some present or former partitions cover.
 type region struct {
 	bounds []string
-	since  log.Offset // keys that the table does not have any more can only be in records from this offset on
+	since  log.Offset // obsolete keys of the region can only be at this offset or later
 }
 
 func (g *region) add(bound string) {
@@ -41,7 +41,7 @@ func (g *region) isUsable() bool {
 	return len(g.bounds) <= maxBounds && !slices.Contains(g.bounds, "")
 }
 
-// anyOf returns the condition for the rows within one of some bounds, or "" if there are none.
+// anyOf returns a condition for the rows within any of bounds, or "" if bounds is empty.
 func anyOf(bounds []string) string {
 	if len(bounds) == 0 {
 		return ""
@@ -49,8 +49,8 @@ func anyOf(bounds []string) string {
 	return "((" + strings.Join(bounds, ") OR (") + "))"
 }
 
-// checkNames drops the bounds if a column of the key has been renamed since they were read. It reports whether they
-// were still valid.
+// checkNames discards the stored bounds if a key column has been renamed since they were read. It returns true if they
+// are still valid.
 func (p *partitions) checkNames(s shape) bool {
 	var names []string
 	for _, i := range s.Key {
@@ -66,7 +66,7 @@ func (p *partitions) checkNames(s shape) bool {
 	return false
 }
 
-// forgetBounds drops the bounds that are outdated in an observation.
+// forgetBounds discards the stored bounds that may have changed between the versions was and the observation o.
 func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
 	sameSet := maps.EqualFunc(was.Files, o.Versions.Files, stayedAttached)
 	maps.DeleteFunc(p.Bounds, func(oid uint32, _ string) bool {
@@ -74,7 +74,7 @@ func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
 	})
 }
 
-// loadBounds stores the bounds that a table lacks. The observation has the partitions of its shape.
+// loadBounds reads and stores the bounds that are not stored yet. o must have the same partitions as the shape of t.
 func (ex *examiner) loadBounds(t *table, o catalog.Observed) error {
 	d := &t.detail
 	if !d.Shape.Partitioned || len(d.Shape.Key) == 0 {
@@ -96,9 +96,11 @@ func (ex *examiner) loadBounds(t *table, o catalog.Observed) error {
 	return err
 }
 
-// boundsSQL returns the bounds of some partitions, and then their versions. The function locks the partition, so the
-// second statement shows whether it has been attached anew in the meantime. A constraint's text lacks the collation
-// of the partition key, so it is of no use if that is not the column's own.
+// boundsSQL returns the bounds of some partitions, and then the versions of their rows in pg_inherits. Reading a bound
+// locks the partition, so the second statement shows whether it was detached and attached since the observation.
+//
+// The text of a constraint omits the collation of the partition key. So the bound is NULL if that differs from the
+// collation of the column.
 const boundsSQL = `
 SET LOCAL lock_timeout = '100ms';
 SELECT p.oid, CASE WHEN NOT EXISTS (
@@ -108,8 +110,8 @@ SELECT p.oid, CASE WHEN NOT EXISTS (
 ) THEN pg_get_partition_constraintdef(p.oid) END, NULL FROM unnest('%[1]s'::oid[]) p(oid);
 SELECT inhrelid, NULL, xmin FROM pg_inherits WHERE inhrelid = ANY ('%[1]s')`
 
-// readBounds returns the bounds that some partitions had in an observation, with "" for a useless one. It leaves
-// out those that cannot be read at present.
+// readBounds returns the bounds that the partitions oids had in o. An unusable bound is "". Bounds that cannot be read
+// at present are missing from the result.
 func (ex *examiner) readBounds(o catalog.Observed, oids []uint32) (map[uint32]string, error) {
 	bounds := map[uint32]string{}
 	for some := range slices.Chunk(oids, boundsPerQuery) {
@@ -134,13 +136,15 @@ const keyTypesSQL = `
 SELECT format_type(%[3]d, %[4]d), (SELECT ' COLLATE ' || attcollation::regcollation FROM pg_attribute
 	WHERE attrelid = %[1]d AND attnum = %[2]d AND attcollation <> 0);`
 
-// withinSQL returns the numbers of those keys in a JSON array for which a condition is not false, and its value.
+// withinSQL evaluates a condition for each key in a JSON array. Where the result is true or NULL, it returns the key's
+// position and that result.
 const withinSQL = `
 SELECT e.n, c.value FROM json_array_elements(%s) WITH ORDINALITY e(key, n),
 	LATERAL (SELECT %[3]s AS value FROM (SELECT %[2]s) k) c WHERE c.value IS NOT FALSE`
 
-// keysWithin calls visit for the keys of a table that are within some bounds, and whose newest record is in a range of
-// offsets, until it returns false. Postgres evaluates the bounds, without reading the table. ok is false if it cannot.
+// keysWithin calls visit for each key of the topic that is within bounds and whose newest record has an offset in
+// [from, before). It stops when visit returns false. Postgres evaluates the bounds, without reading the table. ok is
+// false if it cannot.
 func (ex *examiner) keysWithin(t *table, bounds []string, from, before log.Offset, visit func(key []byte) bool) (
 	ok bool, err error,
 ) {
@@ -157,7 +161,7 @@ func (ex *examiner) keysWithin(t *table, bounds []string, from, before log.Offse
 	more := true
 	err = t.writer.Keys(from, before, func(keys [][]byte) (bool, error) {
 		list := keysAsJSON(keys, len(t.detail.Shape.Key))
-		sure := !strings.ContainsRune(list, utf8.RuneError) // which stands for other bytes in SQL_ASCII
+		sure := !strings.ContainsRune(list, utf8.RuneError) // in SQL_ASCII, it replaces invalid bytes
 		ok, err = ex.probe(fmt.Sprintf(withinSQL, pgsql.QuoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
 			if sure = sure && row[1] != nil; sure && more {
 				more = visit(keys[pgsql.ParseInt(string(row[0]))-1])
@@ -172,7 +176,7 @@ func (ex *examiner) keysWithin(t *table, bounds []string, from, before log.Offse
 	return ok, err
 }
 
-// keyColumnsSQL returns a list for SELECT that has the columns of the key, taken from the JSON array e.key.
+// keyColumnsSQL returns a SELECT list that extracts the key columns from the JSON array e.key.
 func (ex *examiner) keyColumnsSQL(s shape) (list string, ok bool, err error) {
 	var (
 		sql     strings.Builder
@@ -180,7 +184,7 @@ func (ex *examiner) keyColumnsSQL(s shape) (list string, ok bool, err error) {
 	)
 	for _, i := range s.Key {
 		c := s.Columns[i]
-		if c.Text.Money { // a key in the topic may have other decimal places than Postgres reads
+		if c.Text.Money { // the topic's keys may have other decimal places than Postgres would parse
 			return "", false, nil
 		}
 		fmt.Fprintf(&sql, keyTypesSQL, s.OID, c.Number, c.TypeOID, c.Modifier)
@@ -195,7 +199,8 @@ func (ex *examiner) keyColumnsSQL(s shape) (list string, ok bool, err error) {
 	return strings.Join(columns, ", "), ok, err
 }
 
-// keysAsJSON returns an array that has an array with the values of each key. See pgtext.AppendKey for their form.
+// keysAsJSON converts record keys to a JSON array, with an array of column values for each key. pgtext.AppendKey
+// describes the format of record keys.
 func keysAsJSON(keys [][]byte, columns int) string {
 	list := []byte{'['}
 	for _, key := range keys {

@@ -13,7 +13,8 @@ import (
 	"leat/internal/testenv"
 )
 
-// Beside the stream and the control connection, release 0.4 needs a connection only to copy and to measure.
+// The source has to work within the connection limit that release 0.4 needs: the stream, the control connection, and
+// one more only to copy or to measure.
 func testConnectionLimit(t *testing.T, server *testenv.Postgres) {
 	s := newFixture(t, server, "", "orders")
 	s.sql(strings.ReplaceAll(`CREATE ROLE @ LOGIN REPLICATION CONNECTION LIMIT 1; GRANT ALL ON SCHEMA @ TO @;

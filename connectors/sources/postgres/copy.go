@@ -20,25 +20,26 @@ import (
 	"leat/queries/source/store"
 )
 
-// The tables are copied one after the other, beside the stream:
+// Tables are copied one at a time, while the stream continues:
 //
-//  1. A logical message begins the copy. The stream after it has all changes of the table, in the copy's shape.
-//  2. Chunks are read in the order of the key, and stored between the changes. A chunk that is newer than the stream
-//     does no harm, because the changes in between follow it. A row that is older than a stored change is left out.
-//  3. Another message follows the last read. When it arrives, the newest record of each key is right, unless it is from
-//     before the copy. Those keys are deleted, and the table joins the cut.
+//  1. A logical message begins the copy. After that message, the stream has all changes of the table, in the shape of
+//     the copy.
+//  2. Chunks are read in key order, and stored between the changes. A chunk may be newer than the stream, because the
+//     changes in between are stored after it. A row that is older than a stored change is skipped.
+//  3. A second message is written after the last read. When it arrives, the newest record of each key is correct,
+//     unless it predates the copy. Those keys are deleted, and the table joins the cut.
 
 const (
 	// trackedBytes limits the memory for each of the sets of keys in a tableCopy.
 	trackedBytes = 8 << 20
 	// trackedOverhead is about what an entry of a map takes besides its key.
 	trackedOverhead = 64
-	// urgentWait is the time without a piece after which the stream stops waiting for an urgent copy, because its reader
+	// urgentWait is how long the stream waits for the next piece of an urgent copy. It is limited because the reader
 	// may be waiting for a lock.
 	urgentWait = 100 * time.Millisecond
 )
 
-// tableCopy is the copy that is in progress. Its table is in the state Waiting during the first step.
+// tableCopy is the copy in progress. During step 1, its table is in the state Waiting.
 type tableCopy struct {
 	table *table
 	shape shape
@@ -47,25 +48,28 @@ type tableCopy struct {
 
 	keyless keylessCopy // unused if the table has a key
 
-	pieces chan *chunks.Piece // from the goroutine that reads; nil if there is none
+	pieces chan *chunks.Piece // from the reader goroutine; nil if there is none
 	cancel context.CancelFunc // ends that goroutine
 
-	// snapshot is not newer than that of any chunk that is yet to come. changed has the keys that the stream has changed
-	// in transactions which it does not see, each with the last of them.
+	// All further chunks see at least what snapshot sees. changed has the keys that the stream has changed in
+	// transactions that snapshot does not see, each with the ID of the last such transaction.
 	snapshot     pgsql.Snapshot
 	changed      map[string]uint32
 	changedBytes int
 
-	// A change that snapshot does not see may need a query for its long values, which is far slower than the stream. The
-	// copy is urgent then: the stream waits for the next chunk, whose snapshot sees all changes that have queued up.
+	// A change that snapshot does not see may need a query for its TOAST values, which is far slower than the stream.
+	// The copy then becomes urgent: the stream waits for the next chunk, whose snapshot sees all changes that have
+	// queued up.
 	urgent    bool
-	lastPiece time.Time // when it was stored
+	lastPiece time.Time // when the last piece was stored
 
-	// The messages are numbered from 1. awaited is the content of the last one, or "" if that has arrived.
+	// emitted and arrived count the logical messages of this copy. awaited is the content of the last one, or "" if it
+	// has arrived.
 	emitted, arrived int
 	awaited          string
-	// Until the message with the number allAhead has arrived, any record may be newer than the stream. ahead has that
-	// number for the keys that were read later. needed is the greatest of them all.
+	// These fields hold message numbers, counted from 1. Until message allAhead has arrived, any record may be newer
+	// than the stream. ahead has a later number for each key that was read after the chunks. needed is the highest of
+	// all these numbers.
 	allAhead, needed int
 	ahead            map[string]int
 	aheadBytes       int
@@ -75,7 +79,7 @@ type tableCopy struct {
 type copier struct {
 	copierEnv
 	current *tableCopy // nil if no table is being copied
-	idle    uint64     // the epoch in which no table was found that needs a copy
+	idle    uint64     // the last tableSet.epoch in which no table needed a copy
 }
 
 // copierEnv is what the copier uses of the rest of the run.
@@ -146,7 +150,7 @@ func (cp *copier) nextToCopy() *table {
 	return nil
 }
 
-// newCopy sets r.copy, unless the table turns out to have a problem or to need a new stream.
+// newCopy makes t the current copy, unless t turns out to have a problem or to need a new connection.
 func (cp *copier) newCopy(t *table) error {
 	if err := cp.observeTable(t); err != nil || t.state == store.Stopped || cp.awaitsReconnect(t) {
 		return err
@@ -163,7 +167,7 @@ func (cp *copier) newCopy(t *table) error {
 		return err
 	}
 	cp.current = c
-	if t.state == store.Following { // the stream has all of its changes already
+	if t.state == store.Following { // skip step 1, because all changes of t are already being stored
 		cp.beginQueuedCopy()
 	}
 	if cp.current != nil {
@@ -242,7 +246,7 @@ func (cp *copier) startReader() {
 	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, pieces) })
 }
 
-// noteChange keeps the chunk that is being read from overwriting a change that it does not see.
+// noteChange records a change of key, so that a chunk that does not see the change cannot overwrite it.
 func (cp *copier) noteChange(key []byte) {
 	c, xid := cp.current, cp.tx.xid
 	if c.pieces == nil || c.snapshot.Sees(xid) {
@@ -258,7 +262,7 @@ func (cp *copier) noteChange(key []byte) {
 	}
 }
 
-// noteRead notes that the record of a key may be newer than the stream.
+// noteRead records that the row of key has been read from the table, so its record may be newer than the stream.
 func (c *tableCopy) noteRead(key []byte) {
 	if !c.table.detail.Read {
 		return
@@ -293,11 +297,11 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 		}
 		if cp.current == c && t.isPartlyCopied() {
 			cp.tables.recopy(t, partitionsChanged)
-		} else if cp.current == c { // the catalogs do not explain it
+		} else if cp.current == c { // the catalogs do not explain the problem
 			cp.tables.stop(t, p.Problem)
 		}
 		return cp.progress.save()
-	case t.state == store.Waiting: // the reader has only waited for the writers of the table
+	case t.state == store.Waiting: // step 1: the reader has only waited for the table's writers
 		cp.dropChunk()
 		return cp.emitForCopy()
 	case c.shape.isKeyless():
@@ -327,7 +331,7 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 		cp.dropChunk()
 		c.allAhead, c.needed = c.emitted+1, c.emitted+1
 	}
-	defer func() { c.lastPiece = time.Now() }() // a slow log is not the reader's delay
+	defer func() { c.lastPiece = time.Now() }() // time spent storing is not the reader's delay
 	return cp.progress.save()
 }
 

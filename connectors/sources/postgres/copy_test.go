@@ -113,7 +113,8 @@ func (c *slowStream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// slowDown lets the test hold back the stream of later runs, until it calls the function that hold returns.
+// slowDown lets the test delay the replication stream of later runs. hold blocks the stream until the function that it
+// returns is called.
 func (s *fixture) slowDown() (hold func() (release func())) {
 	held, connect := new(sync.RWMutex), s.config.Connect
 	s.config.Connect = func(name string) (*pgx.ConnConfig, bool) {
@@ -131,8 +132,9 @@ func (s *fixture) slowDown() (hold func() (release func())) {
 	}
 }
 
-// The chunks are ahead of the stream when row 3000 moves, so the record of its old key is that of the next row there.
-// By the time that the source asks the table instead, the row is newer than the message that was to end the copy.
+// The chunks are ahead of the stream when row 3000 changes its key, so the record with its old key belongs to another
+// row. When the source reads the row from the table instead, it is newer than the message that would have ended the
+// copy.
 func testMovedDuringCopy(t *testing.T, server *testenv.Postgres) {
 	s := newFixture(t, server, manyNotes+"UPDATE notes SET body = "+long("'first'")+" WHERE id >= 2999", "notes")
 	s.config.ChunkBytes = 100 << 10

@@ -24,8 +24,8 @@ func (t *table) enums() map[string]store.Enum {
 	return enums
 }
 
-// reviewEnums stores the labels of the last observation, by whose order queries compare the values. Until its first
-// copy begins, a table has no shape, and keeps the labels that Check has found.
+// reviewEnums stores the observed enum labels, whose order queries use to compare values. Before its first copy, a
+// table has no shape, and keeps the labels that Check has found.
 func (t *table) reviewEnums() {
 	same := func(a, b store.Enum) bool { return a.ID == b.ID && slices.Equal(a.Labels, b.Labels) }
 	if t.detail.Shape.OID != 0 && !maps.EqualFunc(t.enums(), t.writer.Table().Enums, same) {

@@ -22,14 +22,15 @@ import (
 //   - SET UNLOGGED keeps changes out of the WAL until SET LOGGED. No row of the catalogs shows it afterwards.
 //   - TRUNCATE is in the stream, unless it names only a partition.
 
-// maxSearchedRows is the number of rows among which hasRow searches.
+// maxSearchedRows is the number of rows that hasRow examines.
 const maxSearchedRows = 10_000
 
-// firstChange is the first transaction in which the stream has had a change of a new or truncated partition.
+// firstChange identifies the first transaction in the stream that changed a new or truncated partition.
 type firstChange struct {
 	Xid    uint32     `json:"xid"`
-	Offset log.Offset `json:"offset"` // of the topic, before that change
-	// DescribedTwice means that the stream has described the partition twice in it, as it does after a TRUNCATE.
+	Offset log.Offset `json:"offset"` // the end of the topic before that change
+	// DescribedTwice means that the transaction had two Relation messages for the partition, as it does after a
+	// TRUNCATE.
 	DescribedTwice bool `json:"again,omitempty"`
 }
 
@@ -54,12 +55,12 @@ type examinerEnv struct {
 	progress *progress
 }
 
-// findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a whole
-// copy. The stream has passed the observation.
+// findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a full
+// copy. The stream must have passed o.
 func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect region, reason string, err error) {
 	d := &t.detail
 	switch {
-	case d.Truncated != 0 && !o.Snapshot.Sees(d.Truncated): // all rows of that time have been deleted since
+	case d.Truncated != 0 && !o.Snapshot.Sees(d.Truncated): // a later TRUNCATE has deleted all observed rows
 		return suspect, "", nil
 	case !d.Shape.Partitioned:
 		if kept, err := ex.keptRows(t, o, o.OID); !kept {
@@ -70,7 +71,7 @@ func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect
 	was, now := d.Shape.Versions.Files, o.Versions.Files
 	for oid, m := range d.Partitions.FirstChanges {
 		if o.Snapshot.Sees(m.Xid) && was[oid].Node == 0 && now[oid].Node == 0 {
-			return suspect, partitionsChanged, nil // it has come and gone, so its constraint is not known
+			return suspect, partitionsChanged, nil // attached and detached again, so its bound is unknown
 		}
 	}
 	if suspect, err = ex.findRegion(t, o); !suspect.isUsable() || len(suspect.bounds) > 0 && d.Shape.isKeyless() {
@@ -79,7 +80,7 @@ func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect
 	return suspect, reason, err
 }
 
-// findRegion returns the part of a partitioned table that is suspect. It has "" for a bound that is not known.
+// findRegion returns the bounds of the partitions that may differ from the topic. An unknown bound is "".
 func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, err error) {
 	parts, was, now := &t.detail.Partitions, t.detail.Shape.Versions.Files, o.Versions.Files
 	parts.checkNames(t.detail.Shape)
@@ -95,7 +96,7 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 			} else if kept {
 				continue
 			}
-			// A default partition may have had other bounds than it has now, so both count.
+			// The bounds of a default partition may have changed, so include the old and the new ones.
 			unknown, suspect.since = append(unknown, oid), 0
 			if !o.Storage[oid].Default {
 				continue
@@ -130,12 +131,13 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 	return suspect, err
 }
 
-// stayedAttached reports whether a partition has belonged to its table all the time between two observations.
+// stayedAttached reports whether a partition was attached to its table for the whole time between two observations.
 func stayedAttached(was, now introspect.File) bool {
 	return was.Attached != "" && was.Attached == now.Attached
 }
 
-// keptRows reports whether the stream has had all changes of a table or partition that was there in both observations.
+// keptRows reports whether the stream has delivered all changes of the table or partition oid, which exists both in the
+// stored shape and in o.
 func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	d, storage := &t.detail, o.Storage[oid]
 	was, now := d.Shape.Versions.Files[oid], o.Versions.Files[oid]
@@ -151,7 +153,8 @@ func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, er
 	if unaltered && !d.Shape.Partitioned && was.Node != 0 {
 		return true, nil
 	}
-	// All other rewrites give their own ID to each row, and TRUNCATE leaves none. So one older row rules them out.
+	// Any other rewrite sets the xmin of every row to its own ID, and TRUNCATE leaves no rows. So a single older row
+	// rules out both.
 	if d.Horizon == 0 {
 		return false, nil
 	}
@@ -159,7 +162,7 @@ func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, er
 		"(SELECT pg_snapshot_xmax(pg_current_snapshot())::text::bigint - %[1]d)", d.Horizon))
 }
 
-// wasStreamed reports whether the stream has had all changes of a new partition since it was created.
+// wasStreamed reports whether the stream has delivered all changes of the new partition oid since it was created.
 func (ex *examiner) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	was, now := t.detail.Shape.Versions.Files, o.Versions.Files
 	for p := oid; p != o.OID && !stayedAttached(was[p], now[p]); p = o.Storage[p].Parent {
@@ -173,8 +176,9 @@ func (ex *examiner) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool,
 	return ex.wasLoadedOnce(t, oid, o.Storage[oid].Creator)
 }
 
-// wasLoadedOnce reports whether the transaction that has made the file of a partition has left its own rows in it. Such
-// a transaction can truncate the file in place, without a trace in the catalogs. xid may be that of a subtransaction.
+// wasLoadedOnce reports whether the transaction xid, which created the file of the partition oid, has kept the rows
+// that it inserted. Such a transaction can truncate the file in place, without a trace in the catalogs. xid may be a
+// subtransaction.
 func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 	m, changed := t.detail.Partitions.FirstChanges[oid]
 	switch {
@@ -186,8 +190,8 @@ func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 	return ex.hasRow(t, oid, fmt.Sprintf("xmin IN ('%d', '%d')", xid, m.Xid))
 }
 
-// hasRow reports whether one of the first rows of a table or partition meets a condition on xmin. A partition is read
-// through its table, because the user may have no right to it.
+// hasRow reports whether one of the first rows of the table or partition oid meets condition, which may use xmin. A
+// partition is read through its root table, because the user may have no privileges on the partition itself.
 func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, err error) {
 	bound := t.detail.Partitions.Bounds[oid]
 	if bound == "" && t.detail.Shape.Partitioned {
@@ -202,8 +206,8 @@ func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, 
 	return found, err
 }
 
-// probe passes the rows of a query to visit. The stream waits meanwhile, so the query has little time. ok is false if
-// that was not enough, or if Postgres has refused the query.
+// probe runs sql and calls visit for each row. The stream is blocked meanwhile, so the query has a short timeout. ok is
+// false if it times out or Postgres rejects it.
 func (ex *examiner) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
 	const canceled = "57014"
 	err = ex.control.Use(ex.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {

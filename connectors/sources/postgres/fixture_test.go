@@ -201,7 +201,7 @@ func (s *fixture) await(check func() string) {
 	})
 }
 
-// awaitReport returns what the run says that it waits for, once that has a text.
+// awaitReport waits until the run's report contains text, and returns the report.
 func (s *fixture) awaitReport(text string) (waiting string) {
 	s.Helper()
 	s.await(func() string {
@@ -341,7 +341,7 @@ func (s *fixture) follow() *fixture {
 	return s
 }
 
-// awaitState returns the reason of a table once it has a state and its reason has a text.
+// awaitState waits until a table has the given state and a reason that contains reason. It returns the whole reason.
 func (s *fixture) awaitState(name string, state store.State, reason string) string {
 	s.Helper()
 	s.await(func() string {
@@ -360,7 +360,7 @@ func (s *fixture) wantReason(name, want string) {
 	}
 }
 
-// slot returns an expression about the source's row of pg_replication_slots.
+// slot evaluates expression on the source's row of pg_replication_slots.
 func (s *fixture) slot(expression string) string {
 	s.Helper()
 	return s.sql("SELECT " + expression + " FROM pg_replication_slots WHERE slot_name = '" + slots.Name(s.source) + "'")

@@ -11,12 +11,12 @@ import (
 )
 
 // A table without a key is a multiset of rows, see store.TableWriter.Add. An update removes the old row and adds the
-// new one. Unlike a change by key, that must not be applied twice, so the second step of its copy is different:
+// new one. Unlike a change by key, that is not idempotent, so step 2 of the copy (see copy.go) is different:
 //
-//   - All chunks are read with one snapshot, and the transactions that it sees are skipped in the stream.
-//   - The rows that other transactions add are stored at once. Those that they remove may not have been read yet, so
-//     they are removed when the copy ends.
-//   - Each reader begins with the first row, because it cannot get the snapshot of an earlier one.
+//   - All chunks are read with one snapshot, and the stream skips the transactions that it sees.
+//   - The rows that other transactions add are stored at once. The rows that they remove may not have been read yet, so
+//     those are removed when the copy ends.
+//   - A new reader restarts at the first row, because it cannot get the snapshot of the previous one.
 
 // isKeyless reports whether the shape is that of a table without a key.
 func (s shape) isKeyless() bool { return s.OID != 0 && len(s.Key) == 0 }
@@ -27,7 +27,7 @@ const (
 	oldRowUnknown    = "the stream had an update or a deletion of a row that the topic did not have"
 )
 
-// changeKeyless applies the change in r.scratch to a table without a key.
+// changeKeyless applies the change in scratch to a table without a key.
 func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	if t.state == store.Waiting {
 		return nil
@@ -39,7 +39,7 @@ func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	}
 	s := &rw.scratch
 	removes, adds := kind != pglogrepl.MessageTypeInsert, kind != pglogrepl.MessageTypeDelete
-	if removes && t.detail.Shape.InsertOnly { // its keys may be those of rows with earlier columns
+	if removes && t.detail.Shape.InsertOnly { // its record keys may derive from earlier columns
 		rw.tables.dropChange(t, t.modified())
 		return nil
 	}
@@ -65,7 +65,7 @@ func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	return nil
 }
 
-// removeRow reports whether the table can go on.
+// removeRow removes one row with the digest d. It returns false if the topic has no such row.
 func (rw *rowWriter) removeRow(t *table, d store.Digest) (ok bool, err error) {
 	if t.state == store.Copying {
 		return true, rw.copier.current.keyless.removed.Append(d)
@@ -86,7 +86,7 @@ func (rw *rowWriter) addRow(t *table, headers log.Headers, row []byte) bool {
 	return true
 }
 
-// rowTooLarge is like tooLarge for a row without a key.
+// rowTooLarge is like pgtext.TooLarge for a row without a key.
 func rowTooLarge(row []byte, size, limit int) string {
 	return fmt.Sprintf("the row that begins with %.100s has %d bytes, and --max-record-bytes is %d: make the row "+
 		"smaller or delete it, or raise the limit on all nodes", row, size, limit)

@@ -32,11 +32,11 @@ func keylessTests() []sharedTest {
 const (
 	visits = `CREATE TABLE visits (page text, n int, body text); ALTER TABLE visits REPLICA IDENTITY FULL;
 		ALTER TABLE visits ALTER body SET STORAGE EXTERNAL;`
-	// manyVisits has more rows than a Writer and a copy hold in memory together, each of them ten times.
+	// manyVisits has more rows than a Writer and a copy can hold in memory together. Each row occurs ten times.
 	manyVisits = visits + "INSERT INTO visits SELECT 'a', i / 10, repeat('x', 1500) FROM generate_series(0, 2999) i;"
 )
 
-// oneOf is a condition for one of the rows of visits that meet a condition.
+// oneOf returns a condition that selects a single one of the rows of visits that meet a condition.
 func oneOf(condition string) string {
 	return "ctid = (SELECT ctid FROM visits WHERE " + condition + " LIMIT 1)"
 }
@@ -106,8 +106,8 @@ func testKeyComesAndGoes(t *testing.T, server *testenv.Postgres) {
 	}
 }
 
-// The first changes are in the snapshot of the copy and reach the source after it. The others are not in it, and are
-// about rows before and after the place at which the copy is.
+// The first changes are in the copy's snapshot, but reach the source after it. The others are not in that snapshot, and
+// affect rows on both sides of the copy's position.
 func testKeylessCopy(t *testing.T, server *testenv.Postgres) {
 	s := newFixture(t, server, manyVisits, "visits").follow()
 	s.stop()

@@ -11,16 +11,17 @@ import (
 
 // keylessCopy is the part of a tableCopy for a table without a key.
 type keylessCopy struct {
-	// snapshot is that of all chunks. Until it is valid, all changes are skipped, and skipped has their transactions.
+	// snapshot is that of all chunks. Until it is valid, all changes are skipped, and skipped lists their transactions.
 	snapshot pgsql.Snapshot
 	skipped  []uint32
 	removed  *store.DigestList
 }
 
-// skippedPerCheck is how many transactions are added to keylessCopy.skipped before the visible ones are dropped.
+// Each time keylessCopy.skipped has grown by skippedPerCheck, the transactions that have become visible are removed
+// from it.
 const skippedPerCheck = 1 << 16
 
-// skipForCopy reports whether the rows of a copy include the current transaction.
+// skipForCopy reports whether the stream has to skip the current transaction, because the copy's snapshot includes it.
 func (cp *copier) skipForCopy() (skip bool, err error) {
 	k, xid := &cp.current.keyless, cp.tx.xid
 	if k.snapshot.Valid() {
@@ -39,8 +40,8 @@ func (cp *copier) skipForCopy() (skip bool, err error) {
 	return true, nil
 }
 
-// rewindKeyless makes the current copy begin again with its first row, if its table has no key. The rows that it has
-// stored so far are deleted at its end, like those from before the copy.
+// rewindKeyless restarts the current copy at the first row, if its table has no key. The rows stored so far are deleted
+// at the end of the copy, like those from before it.
 func (cp *copier) rewindKeyless() {
 	c, t := cp.current, cp.current.table
 	if t.state != store.Copying || !c.shape.isKeyless() {
@@ -57,7 +58,7 @@ func (cp *copier) storeKeyless(p *chunks.Piece) error {
 	c, t, k := cp.current, cp.current.table, &cp.current.keyless
 	switch {
 	case p.Skipped != nil:
-		// The stream stands still until the reader has its snapshot, so that no further transactions are skipped.
+		// Block the stream until the reader has its snapshot, so that no further transactions are skipped.
 		p.Skipped <- k.skipped
 		select {
 		case p = <-c.pieces:
@@ -86,8 +87,8 @@ func (cp *copier) storeKeyless(p *chunks.Piece) error {
 	return cp.progress.save()
 }
 
-// finishKeyless removes the rows that the stream has removed during the current copy, after the rows from before the
-// copy have been deleted. It reports whether the copy can end.
+// finishKeyless applies the deletions that the stream has delivered during the current copy. The records from before
+// the copy must have been deleted already. It reports whether the copy can end.
 func (cp *copier) finishKeyless() (ok bool, err error) {
 	t, removed := cp.current.table, cp.current.keyless.removed
 	if removed == nil {

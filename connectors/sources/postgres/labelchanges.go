@@ -10,11 +10,11 @@ import (
 // enumLabels has the labels of the enums in the columns of a table.
 type enumLabels struct {
 	System  string                       `json:"system"`  // see origin
-	Columns map[string]map[uint32]string `json:"columns"` // the texts by the name of the column and the OID of the label
+	Columns map[string]map[uint32]string `json:"columns"` // label texts, by column name and label OID
 }
 
-// reviewLabels adds to store.Table.LabelChanges what the last observation shows, so that the queries which name a label
-// can stop.
+// reviewLabels appends the newly renamed or removed enum labels to store.Table.LabelChanges, so that the queries that
+// use such a label can stop.
 func (rv *reviewer) reviewLabels(t *table) {
 	was := t.detail.Enums
 	if len(t.seen.Columns) == 0 || len(t.seen.Enums) == 0 && was.Columns == nil {
@@ -36,10 +36,10 @@ func (rv *reviewer) reviewLabels(t *table) {
 	})
 }
 
-// labelChanges compares two observations. earlier has the changes before the first of them.
+// labelChanges returns the changes from was to now. earlier has the changes before was.
 //
-// A label counts as removed if its column has got another enum that lacks it. Applications do that to remove or rename
-// a value within a transaction.
+// A label counts as removed if its column has switched to another enum type that lacks it. Applications do that to
+// remove or rename a value within a transaction.
 func labelChanges(was, now enumLabels, earlier []store.LabelChange) (changes []store.LabelChange) {
 	formerTexts := map[uint32]string{}
 	if was.System == now.System { // in another server, the same OID may be that of another label

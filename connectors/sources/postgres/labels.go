@@ -7,11 +7,11 @@ import (
 	"leat/queries/source/store"
 )
 
-// A value of an enum that is added and renamed between two observations looks like one that has only been added. The
-// difference is in the changes: they have its first label. So the labels of each row are checked. A new one has to
-// be older than the row's transaction, and becomes part of the shape, so that review notices if it is renamed later.
+// If an enum value is added and renamed between two observations, the catalogs look as if it had only been added. But
+// the changes in between have its first label. So the labels in each row are checked. A new label has to be older than
+// the row's transaction. It then becomes part of the shape, so that the reviewer notices a later rename.
 
-// checkLabels has a table copied if r.scratch.after has a label that its enum does not have any more.
+// checkLabels queues a copy of t if scratch.after has a label that its enum no longer has.
 func (rw *rowWriter) checkLabels(t *table) error {
 	if t.state == store.Waiting || rw.knowsLabels(t) {
 		return nil

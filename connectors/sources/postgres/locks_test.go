@@ -10,7 +10,7 @@ import (
 	"leat/queries/source/store"
 )
 
-// The log takes no records, so the reader stands still in a chunk that is larger than all buffers.
+// The log accepts no records, so the reader is stuck in a chunk that is larger than all buffers.
 func testCopyGivesWay(t *testing.T, server *testenv.Postgres) {
 	s := newFixture(t, server, `CREATE TABLE big (id int PRIMARY KEY, body text);
 		INSERT INTO big SELECT i, repeat('x', 500000) FROM generate_series(1, 80) i`, "big")
@@ -40,7 +40,7 @@ func testNoDeadlock(t *testing.T, server *testenv.Postgres) {
 	s.in(migration, "COMMIT")
 	s.awaitEqual()
 
-	// A writer delays the copy until the migration has begun, which the copy then does not wait for in advance.
+	// A writer delays the copy until the migration has begun, so the copy's initial wait does not cover the migration.
 	writer := s.session()
 	s.in(writer, "BEGIN; INSERT INTO low VALUES (2, 2)")
 	s.source.Tables[0].Request++

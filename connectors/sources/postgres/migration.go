@@ -20,22 +20,22 @@ import (
 	"leat/queries/source/store"
 )
 
-// A table needs no copy if columns are added, dropped, renamed or widened without a rewrite, because its new rows
-// follow from the old ones:
+// A table needs no copy if columns are added, dropped, renamed or widened without a rewrite, because its new rows can
+// be derived from the old ones:
 //
-//  1. An observation shows the other columns. The table gets a migration, and the cut calls them pending.
-//  2. The stream is behind the observation, so its changes may have the old columns, the new ones, or some in between.
-//     The table takes on the columns of each description in the stream, see align, and at last the observed ones.
-//  3. The rows of the topic that have earlier columns are written again, see backfill. Then no column is pending.
+//  1. An observation shows the new columns. The table gets a migration, and the cut lists the columns as pending.
+//  2. The stream is behind the observation, so its changes may have the old columns, the new ones, or a state in
+//     between. The table takes the columns of each Relation message (see align), and finally the observed ones.
+//  3. The backfiller rewrites the records that have earlier columns. After that, no column is pending.
 
-// migration leads from the shape of a table to the columns that were observed last. It is not stored, because the
-// next run finds it again.
+// migration describes the change from the shape of a table to its last observed columns. It is not stored, because the
+// next run detects it again.
 type migration struct {
 	columns   []introspect.Column
 	maxNumber int16 // see shape
-	// known has all descriptions of the columns that the table has had in an observation, the newest first.
+	// known has every version of each column that has been observed, newest first.
 	known []introspect.Column
-	drops []drop // the oldest first, as far as the IDs of their transactions show
+	drops []drop // oldest first, judging by their transaction IDs
 	until lsn    // the changes after it have the observed columns
 }
 
@@ -65,7 +65,8 @@ type migratorEnv struct {
 	queueBackfill func(*table)
 }
 
-// trackColumns begins or renews the migration of a table that has just been observed, if its columns have changed.
+// trackColumns is called after t has been observed. If its columns have changed, it begins or updates a migration, or
+// else queues a copy.
 func (mg *migrator) trackColumns(t *table) error {
 	if t.state != store.Following || t.seen.Problem != "" || t.detail.Shape.OID != t.seen.OID {
 		return nil
@@ -101,7 +102,7 @@ func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	case !slices.Equal(s.keyIn(seen.Columns), seen.Key) || !s.keepsKeys(seen.Columns):
 		return false, nil
 	case len(t.addedColumns()) > 0 && !sameFiles(s.Versions.Files, seen.Versions.Files):
-		return false, nil // a rewrite may have given each row another value, and it clears the common one
+		return false, nil // a rewrite may give each row its own value, and clears attmissingval
 	case m != nil && m.maxNumber == seen.MaxNumber && slices.EqualFunc(m.columns, seen.Columns, sameColumn):
 		m.columns = seen.Columns
 		return true, nil
@@ -109,7 +110,8 @@ func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	return mg.planMigration(t)
 }
 
-// observedShape returns the shape that was observed last. During a migration it has the present columns instead.
+// observedShape returns the last observed shape. During a migration, its columns and key are those of the stored shape
+// instead.
 func (t *table) observedShape() shape {
 	s := shapeOf(t.seen)
 	present := &t.detail.Shape
@@ -123,19 +125,19 @@ func sameColumn(a, b introspect.Column) bool {
 	return a.Name == b.Name && a.Number == b.Number && a.TypeOID == b.TypeOID && a.Modifier == b.Modifier
 }
 
-// keepsText reports whether all values keep their texts when ALTER TYPE changes a type without a rewrite. A modifier,
-// such as the length of a varchar or the precision of a numeric, only limits the values.
+// keepsText reports whether all values keep their text when ALTER TYPE changes the type a to b without a rewrite.
+// Modifiers, such as the length of a varchar or the precision of a numeric, only restrict the values.
 func keepsText(a, b uint32) bool {
 	isText := func(oid uint32) bool { return oid == pgtype.TextOID || oid == pgtype.VarcharOID }
 	return a == b || isText(a) && isText(b)
 }
 
-// indexOfNumber returns the position of the first column with a number, or -1.
+// indexOfNumber returns the index of the first column whose attnum is number, or -1.
 func indexOfNumber(columns []introspect.Column, number int16) int {
 	return slices.IndexFunc(columns, func(c introspect.Column) bool { return c.Number == number })
 }
 
-// keyIn returns the positions that the columns of the key have among other columns, -1 for one that is missing.
+// keyIn returns the indexes of the key columns of s in columns, with -1 for a missing one.
 func (s *shape) keyIn(columns []introspect.Column) (key []int) {
 	for _, i := range s.Key {
 		key = append(key, indexOfNumber(columns, s.Columns[i].Number))
@@ -143,8 +145,8 @@ func (s *shape) keyIn(columns []introspect.Column) (key []int) {
 	return key
 }
 
-// keepsKeys reports whether the records would have the same keys with other columns. In a table without a key, the
-// key of a row that is removed is found by the whole row.
+// keepsKeys reports whether the records would keep their keys if the table got these columns. In a table without a key,
+// a deleted row is looked up by its whole content, so the columns must not change unless the table is insert-only.
 func (s *shape) keepsKeys(columns []introspect.Column) bool {
 	return !slices.Contains(s.keyIn(columns), -1) &&
 		(len(s.Key) > 0 || s.InsertOnly || changedNames(s.Columns, columns) == nil)
@@ -185,13 +187,14 @@ func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 		return false, err
 	}
 	for _, c := range s.Columns {
-		// It may only have left the stream. Or stored changes may have had another column in its place.
+		// A missing column that was not dropped has only been excluded from the stream. And if there is an unseen
+		// transaction, its stored changes may have had an added column in the place of a dropped one.
 		if indexOfNumber(m.columns, c.Number) < 0 && (!m.isDropped(c.Number) || t.detail.Unseen != 0 && len(missing) > 0) {
 			return false, nil
 		}
 	}
 	if slices.ContainsFunc(m.columns, func(c introspect.Column) bool { return m.isDropped(c.Number) }) {
-		m.until = math.MaxUint64 // the observation is outdated, and the next one renews the migration
+		m.until = math.MaxUint64 // a column has been dropped since; the next observation sets until
 	} else if m.until, err = mg.emit(""); err != nil {
 		return false, err
 	}
@@ -203,12 +206,12 @@ func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 	return true, nil
 }
 
-// keepsValues reports whether each column is new, or has the values that it had in a shape.
+// keepsValues reports whether each column is either new, or still has the values that it had in s.
 func (m *migration) keepsValues(s *shape) bool {
 	return !slices.ContainsFunc(m.known, func(c introspect.Column) bool {
 		i := indexOfNumber(m.columns, c.Number)
 		return i >= 0 && (!keepsText(c.TypeOID, m.columns[i].TypeOID) || c.Text != m.columns[i].Text ||
-			c.Number <= s.MaxNumber && indexOfNumber(s.Columns, c.Number) < 0) // it was there, but not in the stream
+			c.Number <= s.MaxNumber && indexOfNumber(s.Columns, c.Number) < 0) // it existed before, but was not streamed
 	})
 }
 
@@ -216,8 +219,8 @@ func (m *migration) isDropped(number int16) bool {
 	return slices.ContainsFunc(m.drops, func(d drop) bool { return d.number == number })
 }
 
-// missingSQL returns the values that the column $2 of the table $1 has in the rows from before it was added, in the
-// tables or partitions $3. Postgres keeps that value apart from the default, which may have changed since.
+// missingSQL returns the value that the column $2 of the table $1 has in rows from before it was added: the distinct
+// attmissingval of the tables or partitions $3. That differs from the default if the default has been changed since.
 const missingSQL = `
 SELECT DISTINCT CASE WHEN p.atthasmissing THEN array_to_string(p.attmissingval, '') END
 FROM pg_attribute a JOIN pg_attribute p ON p.attname = a.attname AND p.attrelid = ANY ($3::oid[])
@@ -229,7 +232,7 @@ func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, er
 	if len(added) == 0 {
 		return nil, true, nil
 	}
-	var leaves []uint32 // those that are known to be older than the columns
+	var leaves []uint32 // the tables and partitions that are known to predate the added columns
 	for oid, f := range s.Versions.Files {
 		if now := t.seen.Versions.Files[oid]; now.Node != 0 && now.Attached == f.Attached {
 			leaves = append(leaves, oid)
@@ -267,7 +270,8 @@ func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, er
 	return missing, later.Tables[0].OID == s.OID && sameFiles(s.Versions.Files, later.Tables[0].Versions.Files), nil
 }
 
-// watchLabel makes a label of an enum part of the shape, so that review notices if it is renamed. It returns true.
+// watchLabel adds an enum label to the versions of the shape, so that the reviewer notices if it is renamed. It always
+// returns true, so that it can be passed to Enums.All.
 func (s *shape) watchLabel(l introspect.Label) bool {
 	v := *s.Versions
 	v.Types = map[uint32]uint32{l.OID: l.Version}
@@ -276,7 +280,7 @@ func (s *shape) watchLabel(l introspect.Label) bool {
 	return true
 }
 
-// readDrops returns the dropped columns of a table, up to a number.
+// readDrops returns the dropped columns of the table oid whose attnum is at most maxNumber.
 func (mg *migrator) readDrops(oid uint32, maxNumber int16) (drops []drop, err error) {
 	rows, err := mg.control.Query(mg.ctx, `SELECT attnum, xmin FROM pg_attribute
 		WHERE attrelid = $1 AND attisdropped AND attnum <= $2 ORDER BY age(xmin) DESC, cmin::text::bigint`,
@@ -290,8 +294,8 @@ func (mg *migrator) readDrops(oid uint32, maxNumber int16) (drops []drop, err er
 	return drops, nil
 }
 
-// awaitAlteration gives the current transaction a moment to become visible, if it may have altered the columns of a
-// table. Postgres streams a commit before that, and the table needs a copy if the catalogs do not explain its changes.
+// awaitAlteration waits briefly for the current transaction to become visible, if it may have altered the columns of t.
+// Postgres streams a commit before it is visible, and t would need a copy if the catalogs did not explain rel yet.
 func (mg *migrator) awaitAlteration(t *table, rel *relation) error {
 	if t.state != store.Following || t.migration == nil && rel.fits(t.detail.Shape) {
 		return nil
@@ -307,8 +311,8 @@ func (mg *migrator) awaitAlteration(t *table, rel *relation) error {
 	return nil
 }
 
-// migrateTo gives a table the columns of a new description in the stream, if it has a migration. It reports false if
-// they cannot be identified.
+// migrateTo gives t the columns of the new relation rel, if t has a migration. It returns false if those columns cannot
+// be identified.
 func (mg *migrator) migrateTo(t *table, rel *relation) bool {
 	xid := mg.tx.xid
 	seen := t.seen.Snapshot.Sees(xid)
@@ -335,7 +339,8 @@ func (mg *migrator) endMigration(t *table) {
 	}
 }
 
-// takeColumns makes the further records of a table have other columns. numbers is shape.Numbers, or 0 if not known.
+// takeColumns makes t write further records with columns. maxNumber is the new shape.MaxNumber, or 0 if it is not
+// known.
 func (mg *migrator) takeColumns(t *table, columns []introspect.Column, maxNumber int16) {
 	s := t.detail.Shape
 	maxNumber = cmp.Or(maxNumber, max(s.MaxNumber, columns[len(columns)-1].Number))

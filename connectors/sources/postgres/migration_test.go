@@ -16,10 +16,10 @@ import (
 	"leat/queries/source/store"
 )
 
-// migrationCase has transactions for a table of its own, which is called @. They are separated by |.
+// migrationCase has transactions, separated by |, on a table of its own. @ stands for the name of that table.
 type migrationCase struct {
 	name, transactions string
-	// mayCopy means that a copy is in order, because the catalogs or the stream may not say enough.
+	// mayCopy means that a copy is acceptable, because the catalogs or the stream may not have enough information.
 	mayCopy bool
 }
 
@@ -97,7 +97,7 @@ func newMigrationScene(t *testing.T, server *testenv.Postgres, cases ...migratio
 	return s
 }
 
-// If the source sees each step, even those need no copy that are mayCopy after a pause.
+// If the source observes each step, no case needs a copy, not even those with mayCopy.
 func testFollowedMigrations(t *testing.T, server *testenv.Postgres) {
 	c := migrationCase{name: "live", transactions: `ALTER TABLE @ ADD c int DEFAULT 5; UPDATE @ SET c = 6 WHERE id = 1 | ` +
 		`ALTER TABLE @ DROP c | ALTER TABLE @ ADD c int DEFAULT 7 | UPDATE @ SET c = 8 WHERE id = 2 | VACUUM FULL @`}

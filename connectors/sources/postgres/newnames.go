@@ -8,7 +8,8 @@ import (
 	"leat/queries/source/store"
 )
 
-// newNames returns store.Table.NewNames for a table that gets a shape. stored is its last description.
+// newNames returns store.Table.NewNames, which maps former column names to present ones, for a table whose shape
+// becomes now. stored is its last stored description.
 func newNames(stored store.Table, now shape) map[string]string {
 	if slices.EqualFunc(stored.Columns, now.Columns, func(a store.Column, b introspect.Column) bool {
 		return a.Name == b.Name
@@ -16,7 +17,7 @@ func newNames(stored store.Table, now shape) map[string]string {
 		return stored.NewNames
 	}
 	var last detail
-	if json.Unmarshal(stored.Detail, &last) != nil || last.Shape.OID != now.OID { // the numbers are another table's
+	if json.Unmarshal(stored.Detail, &last) != nil || last.Shape.OID != now.OID { // the attnums belong to another table
 		return nil
 	}
 	byNumber, successor := map[int16]string{}, map[string]string{}

@@ -9,19 +9,19 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 )
 
-// The stream has the columns that the spec leaves out, unless the user's publication has a column list. They are
-// removed from each description and each change before anything else looks at it.
+// The stream contains the columns that the spec excludes, unless the user's publication has a column list. They are
+// removed from each Relation message and each change before anything else reads those.
 //
-// A description has only the names of the columns, and a migration can give the name of a stored column to one that is
-// left out. So a description counts only if it has the names in an order that the catalogs have shown.
+// A Relation message has only the names of the columns, and a migration can give the name of a stored column to an
+// excluded one. So a message is accepted only if its names are in an order that has been observed in the catalogs.
 
-// maxOrders limits omission.orders. A stream that is further behind the catalogs causes a copy.
+// maxOrders limits omission.orders. If the stream is more column changes behind the catalogs, the table is copied.
 const maxOrders = 16
 
-// omission is the part of a table that leaves columns out.
+// omission is the state with which a table removes its excluded columns.
 type omission struct {
-	orders [][]sentColumn // that the table has had since its copy began, the oldest first
-	hidden []bool         // for each column of the stream's changes; nil if none is left out
+	orders [][]sentColumn // the column lists observed since the copy began, oldest first
+	hidden []bool         // by column of the stream: it is excluded; nil if the spec excludes none
 }
 
 // sentColumn is a column that the stream has.
@@ -58,8 +58,8 @@ func (o *omission) remember(s shape) {
 	}
 }
 
-// reviewOmitted takes note of the omitted columns in an observation that has been reviewed otherwise. Adding, renaming
-// or dropping such a column needs no copy.
+// reviewOmitted stores the omitted columns of the last observation, after the rest of it has been reviewed. Adding,
+// renaming or dropping such a column needs no copy.
 func (t *table) reviewOmitted() {
 	if !t.selectsColumns() || t.seen.OID == 0 {
 		return
@@ -73,8 +73,8 @@ func (t *table) reviewOmitted() {
 	t.omission.remember(shapeOf(t.seen))
 }
 
-// hideOmitted removes the columns that a table leaves out from a relation, and reports whether the changes of the
-// relation may be stored. Those of a table that waits for a copy may not, because they can be from any earlier time.
+// hideOmitted removes the excluded columns of t from rel, and reports whether the changes of rel may be stored. They
+// may not while t is waiting for a copy, because they can then be from any earlier time.
 func (ma *matcher) hideOmitted(rel *relation, t *table) bool {
 	if rel.sent == nil {
 		rel.sent = rel.Columns
@@ -98,9 +98,9 @@ func (ma *matcher) hideOmitted(rel *relation, t *table) bool {
 	return true
 }
 
-// orderOf returns the order that explains most of the columns of a description, or nil if all contradict it. Either may
-// have further columns at its end, which is where Postgres adds them. The result is also nil if a name has been that of
-// an omitted column and of a stored one in the same place.
+// orderOf returns the remembered order that matches the most columns of sent, or nil if none matches. Either list may
+// have further columns at its end, which is where Postgres adds them. The result is also nil if the same name at the
+// same position has belonged to both an omitted and a stored column.
 func (o *omission) orderOf(sent []*pglogrepl.RelationMessageColumn) (best []sentColumn) {
 	same := func(a sentColumn, b *pglogrepl.RelationMessageColumn) bool { return a.name == b.Name }
 	agree := func(a, b sentColumn) bool { return a.omitted == b.omitted }

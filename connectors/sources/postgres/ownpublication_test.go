@@ -125,7 +125,7 @@ func testClonedDatabase(t *testing.T, server *testenv.Postgres) {
 	admin.sql("DROP DATABASE " + name)
 }
 
-// note returns the note of Check that has a text.
+// note returns the note of Check that contains a text.
 func (s *fixture) note(text string) string {
 	s.Helper()
 	found, err := New(s.config).Check(s.Context(), s.source)

@@ -10,16 +10,18 @@ const partitionsCopied = "a partition has been attached, detached, dropped or tr
 
 func (t *table) hasQueuedCopy() bool { return len(t.detail.Partitions.Queued) > 0 }
 
-// isChangingColumns reports whether a partial copy has to wait, because it would leave other rows with old columns.
+// isChangingColumns reports whether t has a migration or a backfill. A partial copy has to wait for those, because it
+// would leave the other rows with the old columns.
 func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
 
 // isPartlyCopied reports whether the copy that is in progress has only some partitions.
 func (t *table) isPartlyCopied() bool { return len(t.detail.Partitions.Copying) > 0 }
 
-// beginQueuedCopy begins r.copy for a table in the state Following. A whole copy includes the partitions in the queue.
+// beginQueuedCopy begins the current copy, whose table is in the state Following. If it is a full copy, it replaces the
+// queued partial one.
 func (cp *copier) beginQueuedCopy() {
 	t := cp.current.table
-	if !t.isRequested() && t.isChangingColumns() { // the last observation has shown that
+	if !t.isRequested() && t.isChangingColumns() { // the last observation has started a migration
 		cp.endCopy()
 		return
 	}
@@ -38,7 +40,8 @@ func (cp *copier) beginQueuedCopy() {
 	}
 }
 
-// deleteOldKeys ends a copy by deleting the keys that it has not stored. ok is false if the table needs another copy.
+// deleteOldKeys deletes the keys whose newest record is older than the copy. ok is false if the table needs another
+// copy.
 func (cp *copier) deleteOldKeys(t *table) (ok bool, err error) {
 	headers := copyHeaders()
 	if !t.isPartlyCopied() {
@@ -54,8 +57,8 @@ func (cp *copier) deleteOldKeys(t *table) (ok bool, err error) {
 	return ok, err
 }
 
-// noteCopiedPartitions notes the partitions whose rows a copy is about to store. One that has only just been attached
-// may be detached again before the next observation.
+// noteCopiedPartitions records the new partitions among oids, whose rows the copy is about to store. Otherwise a
+// partition could be attached, copied and detached again between two observations without being noticed.
 func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 	isNew := func(oid uint32) bool {
 		_, changed := t.detail.Partitions.FirstChanges[oid]
@@ -68,8 +71,8 @@ func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 		return err
 	}
 	for _, oid := range oids {
-		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // the stream has the rows of a created one
-			// The ID is that of a transaction that the observation has seen.
+		if isNew(oid) && t.seen.Storage[oid].Creator == 0 { // if created as a partition, all its rows are streamed
+			// Any transaction ID that the observation sees will do.
 			t.detail.Partitions.note(oid, firstChange{Xid: uint32(t.seen.Horizon - 1), Offset: t.writer.Next()})
 		}
 	}

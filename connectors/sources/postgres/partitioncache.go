@@ -7,12 +7,12 @@ import (
 	"leat/queries/source/store"
 )
 
-// At the first change of a table on a connection, Postgres 14 decides whether its changes are sent, and as those of
-// which partitioned table. ATTACH and DETACH PARTITION do not make it decide again. So the stream lacks the changes of
-// a table that was loaded and then attached, and it goes on sending those of a detached one.
+// At the first change of a table on a connection, Postgres 14 decides whether to send its changes, and under which root
+// table. It caches that decision, and ATTACH and DETACH PARTITION do not invalidate it. So the stream omits the changes
+// of a table that was loaded and then attached, and keeps sending those of a detached one.
 //
-// Therefore the run ends once the stream has passed such a migration, and the next one has a new connection. Until then
-// no suspicion is settled and no copy begins, so it is the next run that compares the partitions or copies them.
+// Therefore the run reconnects once the stream has passed such a migration. Until then no suspicion is settled and no
+// copy begins, so it is the next run that compares or copies the partitions.
 
 // attachVersion is the first version of Postgres whose stream follows ATTACH and DETACH PARTITION.
 const attachVersion = 15
@@ -20,13 +20,14 @@ const attachVersion = 15
 // partitionSets has the partitions of some tables, by the OIDs of the tables.
 type partitionSets map[uint32]map[uint32]introspect.File
 
-// partitionCache is what a run knows about the decisions that Postgres has cached.
+// partitionCache detects when that cache of Postgres is stale, and then makes the run reconnect.
 type partitionCache struct {
 	partitionCacheEnv
-	// valid has partitions for which the decisions are right. It is passed on to the next run.
+	// valid has the partitions for which the cache is known to be correct. The next run inherits it.
 	valid partitionSets
 	stale bool
-	// The stream has to pass until, which is 0 before a message has been written. passed is right from there on.
+	// The run reconnects when the stream has passed until, which is 0 before its logical message is written. After
+	// that, the cache is correct for the partitions in passed.
 	until  lsn
 	passed partitionSets
 }
@@ -41,7 +42,8 @@ type partitionCacheEnv struct {
 	emit func(content string) (lsn, error)
 }
 
-// reviewAttachments notes whether partitions of a table have been attached or removed. Creating one does no harm.
+// reviewAttachments marks the cache as stale if partitions of t have been attached or removed. Creating a partition is
+// harmless.
 func (c *partitionCache) reviewAttachments(t *table) {
 	o := t.seen
 	if c.serverVersion >= attachVersion || !o.Partitioned {
@@ -63,15 +65,15 @@ func (c *partitionCache) reviewAttachments(t *table) {
 	}
 }
 
-// reviewPartitionOf notes whether a change comes from a table that is no partition any more, or was one only briefly.
-// part is the stream's description of root.partition, or nil.
+// reviewPartitionOf marks the cache as stale if a change of root comes from a table that is no longer one of its
+// partitions. part is the stream's description of that table, or nil.
 func (c *partitionCache) reviewPartitionOf(t *table, root, part *relation) {
 	_, belongs := t.seen.Versions.Files[root.partition]
 	if c.serverVersion >= attachVersion || root.partition == 0 || belongs {
 		return
 	}
 	c.stale = true
-	// DETACH makes Postgres describe the table again. Its rows can then be outside of the bounds that it had.
+	// DETACH causes another Relation message. After that, the rows of the table can be outside its former bounds.
 	if part != nil && part.redescribed && t.storesAll() {
 		c.tables.recopy(t, partitionsChanged)
 	}
@@ -80,8 +82,9 @@ func (c *partitionCache) reviewPartitionOf(t *table, root, part *relation) {
 // needsReconnect reports whether the run is going to reconnect.
 func (c *partitionCache) needsReconnect() bool { return c.stale }
 
-// awaitsReconnect reports whether the copy of a table has to wait for the next connection. A copy that an earlier run
-// has begun does not, because the changes of a table in the state Copying can only be applied together with r.copy.
+// awaitsReconnect reports whether the copy of t has to wait for the next connection. A copy that an earlier run has
+// begun never waits, because the changes of a table in the state Copying can only be applied while its copy is in
+// progress.
 func (c *partitionCache) awaitsReconnect(t *table) bool { return c.stale && t.state != store.Copying }
 
 // reconnectIfStale returns errReconnect if the stream has passed the migrations that need a new connection. It is

@@ -8,39 +8,42 @@ import (
 	"leat/queries/source/store"
 )
 
-// If the rows of some partitions are suspect, and there are few of them, they are first compared with the topic. That
-// finds them equal if a partition was empty when it was attached or removed, and the table never leaves the cut.
+// If some partitions are suspect and have few rows, these rows are first compared with the topic. They are equal if,
+// for example, a partition was empty when it was attached or removed. The table then never leaves the cut.
 //
-// Otherwise the table gets a partial copy. That copies the rows within the bounds of these partitions, and it ends
-// by deleting only keys within these bounds. Postgres skips the other partitions, unless they are partitioned by hash.
+// Otherwise the table gets a partial copy, which reads only the rows within the bounds of these partitions, and at its
+// end deletes only keys within these bounds. Postgres skips the other partitions, unless the table is partitioned by
+// hash.
 
 // maxComparedRows is the greatest number of rows that are compared with the topic.
 const maxComparedRows = 10_000
 
 // partitions is the part of detail for a partitioned table.
 type partitions struct {
-	// Bounds has the bounds of the partitions in Shape.Versions, as far as they are known, by their OIDs. Names has the
-	// names of the key's columns in all bounds.
+	// Bounds has the known bounds of the partitions in Shape.Versions, by OID. Names has the names of the key columns
+	// that these bounds use.
 	Bounds map[uint32]string `json:"bounds,omitempty"`
 	Names  []string          `json:"names,omitempty"`
-	// FirstChanges has the partitions whose files are newer than Shape.Versions and have had changes, by their OIDs.
+	// FirstChanges has an entry, by OID, for each partition that has had changes and whose file is newer than
+	// Shape.Versions.
 	FirstChanges map[uint32]firstChange `json:"first_changes,omitempty"`
 
 	// Copying has the bounds of the partial copy that is in progress, and Queued those of the next one.
 	Copying []string `json:"copying,omitempty"`
 	Queued  []string `json:"queued,omitempty"`
-	// Idle means that no copy of the table is in progress, although Queued has bounds. The run has such a table in the
-	// state Following, because it stores all changes. But its stored state is Copying, which keeps it out of the cut.
+	// Idle means that a partial copy is queued, and that no copy of the table is in progress. In memory such a table is
+	// in the state Following, because all changes are stored. Its stored state is Copying, which keeps it out of the
+	// cut.
 	Idle bool `json:"idle,omitempty"`
 }
 
-// comparison has the rows that a region had in a snapshot.
+// comparison has the hashes of the rows that a region had in a snapshot.
 type comparison struct {
 	region
-	rows map[string][sha256.Size]byte // by their keys
+	rows map[string][sha256.Size]byte // by record key
 }
 
-// beginComparison returns nil if the region has too many rows, or cannot be read now.
+// beginComparison reads the rows of g. It returns nil if there are too many, or if they cannot be read now.
 func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
 	var row []byte
@@ -61,8 +64,8 @@ func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	return c, nil
 }
 
-// finishComparison reports whether the topic has exactly the rows of a comparison, once the stream has passed its
-// snapshot. A row that has been changed after that snapshot counts as a difference.
+// finishComparison reports whether the topic has exactly the rows of c. The stream must have passed the snapshot of c.
+// A row that has changed since then counts as a difference.
 func (ex *examiner) finishComparison(t *table, c *comparison) (equal bool, err error) {
 	if t.state != store.Following {
 		return false, nil

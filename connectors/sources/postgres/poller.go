@@ -10,7 +10,8 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// sample is a time of the database, and a position before which all transactions had been committed by then.
+// sample pairs a time of the database with a WAL position. All transactions committed by that time are before the
+// position.
 type sample struct {
 	timeMs  int64
 	flushed lsn
@@ -34,8 +35,8 @@ type pollerEnv struct {
 	every      func(interval time.Duration, work func() error) error
 }
 
-// sampleClock reads the time of the database once in each tick, so that the cut's clock and the slot also advance
-// while the tables do not change.
+// sampleClock sends a sample at each tick, so that the cut's clock and the slot also advance while the tables do not
+// change.
 func (po *poller) sampleClock(samples chan<- sample) error {
 	const pageBytes = 8192
 	var last sample
@@ -46,7 +47,7 @@ func (po *poller) sampleClock(samples chan<- sample) error {
 			return fmt.Errorf("read the time of the database: %w", err)
 		}
 		s := sample{timeMs: pgsql.ParseInt(rows[0][0]), flushed: pgsql.ParseLSN(rows[0][1])}
-		// Postgres flushes whole pages by itself. The stream cannot pass a record of which only a part is flushed.
+		// Postgres flushes only whole pages on its own, and the stream cannot pass a partly flushed record.
 		if s.flushed == last.flushed && s.flushed%pageBytes == 0 {
 			if err := po.control.FlushWAL(po.ctx, po.slot); err != nil {
 				return err
@@ -58,13 +59,13 @@ func (po *poller) sampleClock(samples chan<- sample) error {
 	})
 }
 
-// rolesSQL lists the roles whose rights the user has.
+// rolesSQL lists the roles whose privileges the user has.
 const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORDER BY oid)
 	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
 
-// poll looks for what the checks do not cover: the user's roles, the remedy for a table that cannot be followed, and
-// the statistics of an insert-only table. Now and then it observes the tables in any case, which repeats the repairs of
-// the publication that have been refused.
+// poll sends an observation when something may have changed that the catalog checks do not cover: the user's roles, the
+// problem of a stopped table, or the statistics of an insert-only table. It also sends one every pollsPerObservation
+// polls, which retries the rejected repairs of the publication.
 func (po *poller) poll(observations chan<- catalog.Observation) error {
 	roles, polls := "", 0
 	return po.every(po.pollInterval, func() error {
@@ -84,7 +85,8 @@ func (po *poller) poll(observations chan<- catalog.Observation) error {
 	})
 }
 
-// watchCurrency observes the tables whenever money has got other decimal places. No catalog has to change for that.
+// watchCurrency sends an observation whenever the decimal places of money change. That can happen without any change in
+// the catalogs.
 func (po *poller) watchCurrency(observations chan<- catalog.Observation) error {
 	return po.every(po.pollInterval, func() error {
 		if !po.observer.RefreshCurrency(po.ctx) {

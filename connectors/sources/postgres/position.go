@@ -13,28 +13,31 @@ import (
 // lsn is a position in the WAL.
 type lsn = pglogrepl.LSN
 
-// position says which changes are stored. The zero value means that the source needs a new slot.
+// position is the stored progress of a source. The zero value means that the source needs a new slot.
 type position struct {
 	Origin *origin `json:"origin,omitempty"`
-	// LSN is what may be confirmed: the transactions whose commit records begin before it are stored.
+	// LSN may be confirmed to Postgres: all transactions whose commit records begin before it are stored.
 	LSN lsn `json:"lsn"`
-	// Last is the last transaction with changes. If the stream has it again after a restart, that proves that the
-	// database still has the same history.
+	// Last is the last transaction with changes. If it arrives again after a restart, the database still has the same
+	// history.
 	Last commit `json:"last,omitzero"`
-	// Partial means that only the first Changes of Last are stored. They are counted as Postgres sends them, including
-	// those of tables that the source ignores, so the number does not depend on the spec or on the states of the tables.
+	// Partial means that only part of Last is stored, and Changes is the number of its stored changes. It counts all
+	// changes that Postgres sends, including those of ignored tables, so it depends neither on the spec nor on the
+	// states of the tables.
 	Partial bool   `json:"partial,omitempty"`
 	Changes uint64 `json:"changes,omitempty"`
-	// Unverified has the IDs of the whole transactions that no check of the catalogs has seen yet, so the cut is before
-	// them. The stream does not repeat them after a restart. Copies of a position share the elements, which never change.
+	// Unverified has the IDs of stored transactions that no catalog check has covered yet. The cut stays before them.
+	// They are stored here because the stream does not repeat them after a restart. Copies of a position share the
+	// elements, which must not be modified.
 	Unverified []uint32 `json:"unverified,omitempty"`
-	// Publication is the OID of the publication that the source has used or created last, until a new slot has an Origin.
+	// Publication is the OID of the publication that the source last used or created. It is needed until a new slot
+	// sets Origin.
 	Publication uint32 `json:"publication,omitempty"`
 	// Switchover is the last change of the primary that the source has noticed.
 	Switchover slots.Switchover `json:"switchover,omitzero"`
 }
 
-// publication returns the OID of the publication that the source with a slot has used or created last, or 0.
+// publication returns the OID of the publication that the source last used or created for slot, or 0.
 func (p position) publication(slot string) uint32 {
 	if p.Publication == 0 && p.Origin != nil && p.Origin.Slot == slot {
 		return p.Origin.Publication
@@ -48,7 +51,7 @@ type origin struct {
 	Timeline    int32  `json:"timeline"`
 	Slot        string `json:"slot"`
 	Publication uint32 `json:"publication"` // its OID
-	// Inserts is the OID of the second publication, or 0 if the stream does not name one.
+	// Inserts is the OID of the publication for insert-only tables, or 0 if the stream does not subscribe to it.
 	Inserts uint32 `json:"inserts,omitempty"`
 }
 

@@ -1,4 +1,7 @@
 // Package postgres is the kind of source that follows Postgres by logical replication.
+//
+// This package has the logic of a run: it applies the stream, copies tables, and decides when the cut may move. The
+// type run lists its parts, and wiring.go connects them. The packages below it talk to the database.
 package postgres
 
 import (
@@ -23,18 +26,20 @@ type Config struct {
 
 	// The other fields have defaults.
 
-	// Tick is how often the clock of the cut and the slot advance while the tables do not change.
+	// Tick is how often the cut's clock and the slot advance while the tables do not change.
 	Tick time.Duration
-	// Poll is how often the source looks for changes of the user's roles, and for remedies for tables that have stopped.
+	// Poll is how often the source checks whether the user's roles have changed, and whether a stopped table can be
+	// followed again.
 	Poll time.Duration
-	// Timeout is how long the server may be silent. It is also the server's limit for the silence of a source.
+	// Timeout is how long the source waits for a silent server. It is also set as wal_sender_timeout, which limits how
+	// long the server waits for a silent source.
 	Timeout time.Duration
 	// ChunkBytes is about how much a copy reads in one transaction.
 	ChunkBytes int
-	// WarnWALBytes is the size of the retained WAL from which Measure warns.
+	// WarnWALBytes is the amount of retained WAL at which Measure warns.
 	WarnWALBytes int64
 
-	// neverMigrates is for tests: each change of a column causes a copy, as one does that cannot be followed.
+	// neverMigrates is for tests. It makes every change of a column cause a copy, even if a backfill would do.
 	neverMigrates bool
 }
 
@@ -43,7 +48,7 @@ type Kind struct {
 	config  Config
 	dialer  *pgsession.Dialer
 	monitor slots.Monitor
-	probes  sync.Map // an *asker for the token and the connection of each source
+	probes  sync.Map // a *positionProbe for each source, by its token and connection
 }
 
 var _ cdc.Database = (*Kind)(nil)

@@ -14,16 +14,16 @@ import (
 	"leat/connectors/sources/postgres/slots"
 )
 
-// presentSQL returns a position that the stream reaches with its next transaction, asker.quietXmax if it has written a
-// message, and then the time.
+// presentSQL returns three results: a position that the stream reaches with its next transaction; the new
+// positionProbe.quietXmax, if it has written a logical message; and the time.
 //
-// The end of the WAL would not do: with synchronous_commit off it is not flushed, so Postgres does not stream it, and
-// if it concerns no followed table, the cut passes it only with the next tick. The commit of a logical message flushes
-// the WAL, and the source verifies and stores it like any other transaction.
+// The end of the WAL would not do as that position. With synchronous_commit off it is not flushed, so Postgres does not
+// stream it. And if it concerns no followed table, the cut passes it only at the next tick. Committing a logical
+// message flushes the WAL, and the source verifies and stores that like any other transaction.
 //
-// No message is written if the WAL still ends where the cut does, and no transaction has ended since the last message.
-// The WAL alone does not show the latter: a migration can commit before the cut, and become visible only after the
-// source has verified that cut.
+// No message is written if the WAL still ends at the cut and no transaction has ended since the last message. The
+// second condition is needed because a migration can commit before the cut, and become visible only after the source
+// has verified that cut.
 const presentSQL = `BEGIN;
 SELECT CASE WHEN pg_current_wal_insert_lsn() = '%[1]s' AND pg_snapshot_xmax(pg_current_snapshot()) = '%[3]d'
 	THEN '%[1]s' ELSE pg_logical_emit_message(true, %[2]s, '') END;
@@ -31,21 +31,22 @@ SELECT own::text::bigint + 1 FROM pg_current_xact_id_if_assigned() own
 	WHERE own = pg_snapshot_xmin(pg_current_snapshot());
 COMMIT; SELECT floor(extract(epoch FROM clock_timestamp()) * 1000)`
 
-// probeIdleTimeout is how long an asker keeps a connection that it does not use.
+// probeIdleTimeout is how long a positionProbe keeps an unused connection open.
 const probeIdleTimeout = 10 * time.Second
 
-// positionProbe asks for the present of one source, on one connection. The calls that arrive during a question share
-// the answer to the next one.
+// positionProbe runs presentSQL for one source, on one connection. The calls that arrive while a query is running share
+// the result of the next query.
 type positionProbe struct {
-	asked atomic.Uint64 // the number of the last question that has begun
+	asked atomic.Uint64 // the number of the last query that has begun
 
-	lock     chan struct{}  // its one element locks the fields below
+	lock     chan struct{}  // a mutex for the fields below, whose wait can be canceled
 	conn     *pgconn.PgConn // nil if there is none
 	idle     *time.Timer    // closes conn
-	answered uint64         // the number of the question that answer and err belong to
+	answered uint64         // the number of the query that answer and err belong to
 	answer   cdc.Point
 	err      error
-	// quietXmax follows the transaction ID of the last message before which all older transactions had ended.
+	// quietXmax is one more than the transaction ID of the last message that was written while no older transaction was
+	// open.
 	quietXmax int64
 }
 
@@ -68,13 +69,13 @@ func (k *Kind) Present(ctx context.Context, s cdc.Source, reached uint64) (cdc.P
 	if err != nil && kept && ctx.Err() == nil { // the server may have closed the connection while it was idle
 		p, err = a.ask(ctx, k, s, lsn(reached))
 	}
-	if ctx.Err() == nil { // the other calls may have more time
+	if ctx.Err() == nil { // do not share a cancellation, because other calls may have more time
 		a.answered, a.answer, a.err = question, p, err
 	}
 	return p, err
 }
 
-// ask runs presentSQL. After an error the asker has no connection.
+// ask runs presentSQL. After an error, it closes the connection.
 func (a *positionProbe) ask(ctx context.Context, k *Kind, s cdc.Source, reached lsn) (p cdc.Point, err error) {
 	if a.conn == nil {
 		if a.conn, err = k.dialer.Connect(ctx, s.Connection, nil); err != nil {

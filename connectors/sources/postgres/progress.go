@@ -6,18 +6,18 @@ import (
 	"leat/queries/source/store"
 )
 
-// markBytes is the size of the pieces in which a large transaction is stored.
+// markBytes is how many bytes of a large transaction are stored at a time.
 const markBytes = 256 << 10
 
 // progress tracks how far the stream has been applied, and has the Writer store that position with the records.
 type progress struct {
 	progressEnv
-	// position is that of the changes that the Writer has been given.
+	// position covers the changes that have been passed to the Writer.
 	position position
-	// reached is how far the stream has come: it has had all transactions whose commit records begin before it.
+	// reached is how far the stream has been read: all transactions whose commit records begin before it have arrived.
 	reached lsn
-	// resuming is true until the stream has reached the position that was stored before this run. expectsLast means
-	// that it has yet to repeat position.Last.
+	// resuming is true until the stream has reached the position that an earlier run has stored. expectsLast means that
+	// the transaction position.Last has yet to arrive again.
 	resuming, expectsLast bool
 }
 
@@ -32,7 +32,7 @@ type progressEnv struct {
 	reconnectIfStale   func() error
 }
 
-// reach notes that the stream has had all transactions before a position.
+// reach records that all transactions before at have arrived.
 func (pr *progress) reach(at lsn) error {
 	pr.reached = max(pr.reached, at)
 	if !pr.resuming {
@@ -48,8 +48,8 @@ func (pr *progress) reach(at lsn) error {
 	return nil
 }
 
-// save lets the Writer store the changes so far. It moves the cut if the tables are known to have a state that the
-// database had.
+// save has the Writer store the changes so far. It also moves the cut, if the topics are known to show a state that the
+// database has had.
 func (pr *progress) save() error {
 	if err := pr.advance(); err != nil {
 		return err
@@ -57,7 +57,7 @@ func (pr *progress) save() error {
 	return pr.mark()
 }
 
-// advance moves the position and the next cut to where the stream is, unless that is inside of a transaction.
+// advance moves the position and the next cut up to reached. It does nothing inside a transaction, or while resuming.
 func (pr *progress) advance() error {
 	if pr.tx.open || pr.resuming {
 		return nil
@@ -88,7 +88,7 @@ func (pr *progress) flush() error {
 	return pr.writer.Flush()
 }
 
-// errReconnect ends a run that has stored a position from which it needs a new stream.
+// errReconnect ends a run so that Kind.Run starts a new stream at the stored position.
 var errReconnect = errors.New("the stream has to be started again")
 
 // reconnect stores the position, and returns errReconnect.

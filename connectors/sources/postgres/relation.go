@@ -11,17 +11,17 @@ import (
 	"leat/queries/source/store"
 )
 
-// relation is a table as the stream has described it for the changes that follow. Postgres describes a table before its
-// first change on a connection, and again after anything that may have altered it.
+// relation is a table as a Relation message has described it, for the changes that follow. Postgres sends that message
+// before the first change of a table on a connection, and again after anything that may have altered the table.
 type relation struct {
 	*pglogrepl.RelationMessage
-	// partition is the OID of the partition whose change has caused the description, 0 if there was none.
+	// partition is the OID of the partition whose change caused the message, or 0.
 	partition   uint32
-	redescribed bool   // the stream has described the table before
-	epoch       uint64 // of the run in which table was determined; 0 before the first change
-	table       *table // that stores its changes; nil if they are ignored
+	redescribed bool   // it replaces an earlier description of the table
+	epoch       uint64 // tableSet.epoch when table was set; 0 before the first change
+	table       *table // where its changes are stored; nil if they are ignored
 
-	sent []*pglogrepl.RelationMessageColumn // Columns with those that the table leaves out; nil before the first change
+	sent []*pglogrepl.RelationMessageColumn // Columns before hideOmitted; nil before the first change
 }
 
 // matcher finds the table for each relation in the stream, and checks that the relation has the expected columns.
@@ -52,7 +52,7 @@ func (ma *matcher) describeRelation(m *pglogrepl.RelationMessage) {
 	ma.tx.descriptions[m.RelationID]++
 }
 
-// tableFor returns the table that stores a change of a relation, or nil if the change is ignored.
+// tableFor returns the table that stores the changes of the relation oid, or nil if they are ignored.
 func (ma *matcher) tableFor(oid uint32) (*table, error) {
 	rel := ma.relations[oid]
 	if rel == nil {
@@ -68,7 +68,7 @@ func (ma *matcher) tableFor(oid uint32) (*table, error) {
 	return rel.table, nil
 }
 
-// match finds the table for a relation, and takes it out of the cut if the relation is not what it expects.
+// match finds the table for rel. If rel differs from the stored shape of that table, it takes the table out of the cut.
 func (ma *matcher) match(rel *relation) (*table, error) {
 	if rel.epoch == 0 && rel.partition != 0 {
 		ma.recopyFormerPartition(rel)
@@ -81,7 +81,8 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 		ma.reviewPartitionOf(t, rel, ma.relations[rel.partition])
 		return nil, nil
 	}
-	// The description does not show everything that can have happened, such as a rewrite with the same columns.
+	// A Relation message does not show every alteration, such as a rewrite that keeps the columns. So read the
+	// catalogs.
 	if rel.epoch == 0 && !t.seen.Snapshot.Sees(ma.tx.xid) {
 		if err := ma.awaitAlteration(t, rel); err != nil {
 			return nil, err
@@ -118,8 +119,8 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 	return nil, nil
 }
 
-// recopyFormerPartition has a table copied whose change the stream has sent as one of another table. It has been a
-// partition of that table then, and may have been detached since.
+// recopyFormerPartition queues a copy of a followed table whose change has arrived as a change of root. The table was a
+// partition of root at that time, and may have been detached since.
 func (ma *matcher) recopyFormerPartition(root *relation) {
 	for _, t := range ma.tables.all {
 		if t.detail.Shape.OID == root.partition && t.storesAll() {
@@ -128,15 +129,15 @@ func (ma *matcher) recopyFormerPartition(root *relation) {
 	}
 }
 
-// hadKey reports whether the key of a shape has identified the rows at the time of a description, as far as fits and
-// the version of the key do not show that.
+// hadKey reports whether the key of s was unique when rel was sent. It covers the cases that neither fits nor the
+// version of the key can detect.
 func (ma *matcher) hadKey(rel *relation, s shape) bool {
 	part := ma.relations[rel.partition]
-	if !s.Partitioned || part == nil { // with FULL, an index without a constraint may have been missing
+	if !s.Partitioned || part == nil { // with FULL, a unique index without a constraint may not have existed yet
 		return rel.ReplicaIdentity != 'f' || s.isKeyless() || s.Versions.Key != 0
 	}
 	inIdentity := func(c *pglogrepl.RelationMessageColumn) bool { return c.Flags&1 != 0 }
-	if !slices.ContainsFunc(part.Columns, inIdentity) { // Postgres has allowed only inserts
+	if !slices.ContainsFunc(part.Columns, inIdentity) { // without a replica identity, only inserts were possible
 		return true
 	}
 	return !slices.ContainsFunc(part.Columns, func(c *pglogrepl.RelationMessageColumn) bool {
@@ -144,12 +145,12 @@ func (ma *matcher) hadKey(rel *relation, s shape) bool {
 	})
 }
 
-// findTable returns the table that has or had the OID of a relation, or else its name. It returns nil if there is none.
+// findTable returns the table that has or had the OID of rel, or else its name. It returns nil if there is none.
 func (ma *matcher) findTable(rel *relation) *table {
 	unquoted := func(name string) string { return strings.ReplaceAll(name, `"`, "") }
 	name := unquoted(rel.Namespace + "." + rel.RelationName)
 	for _, is := range []func(*table) bool{
-		// After tables have swapped their names, one that waits for its copy has the former OID of another.
+		// After tables have swapped names, one that is waiting for its copy may still have the OID of another.
 		func(t *table) bool { return t.detail.Shape.OID == rel.RelationID && t.storesAll() },
 		func(t *table) bool { return t.detail.Shape.OID == rel.RelationID && t.state != store.Stopped },
 		func(t *table) bool { return t.seen.OID == rel.RelationID },
@@ -162,7 +163,7 @@ func (ma *matcher) findTable(rel *relation) *table {
 	return nil
 }
 
-// fits reports whether the changes of the relation have the columns and the key of a shape.
+// fits reports whether rel has the columns and the key of s.
 func (rel *relation) fits(s shape) bool {
 	same := func(a *pglogrepl.RelationMessageColumn, b introspect.Column) bool {
 		return a.Name == b.Name && a.DataType == b.TypeOID && a.TypeModifier == b.Modifier
@@ -170,7 +171,7 @@ func (rel *relation) fits(s shape) bool {
 	if rel.RelationID != s.OID || !slices.EqualFunc(rel.Columns, s.Columns, same) {
 		return false
 	}
-	if s.Partitioned || rel.ReplicaIdentity == 'f' { // partitions have their own identities, and FULL has any key
+	if s.Partitioned || rel.ReplicaIdentity == 'f' { // each partition has its own identity, and FULL covers any key
 		return true
 	}
 	for i, c := range rel.Columns {
@@ -181,7 +182,8 @@ func (rel *relation) fits(s shape) bool {
 	return true
 }
 
-// noteFirstChange notes that the stream has described a partition of a table for a change.
+// noteFirstChange is called when the stream has described the partition oid for a change. It records that change if the
+// partition is new or has just been truncated.
 func (ma *matcher) noteFirstChange(t *table, oid uint32) {
 	x, parts := ma.tx, &t.detail.Partitions
 	m, changed := parts.FirstChanges[oid]

@@ -10,10 +10,11 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Release 0.4 compares shape.Identity and shape.Labels. It ignores shape.Versions, and does not store them again.
+// Release 0.4 compares shape.Identity and shape.Labels. It does not know shape.Versions, and drops that field when it
+// stores a shape.
 
-// upgradeShape gives versions to a shape that release 0.4 has stored. They are the observed ones, except where that
-// release has stored something else. The result is the reason for a copy, or "".
+// upgradeShape adds Versions to a shape that release 0.4 has stored. It uses the observed versions, except where the
+// stored identity or labels differ from them. It returns the reason for a copy, or "".
 func (t *table) upgradeShape() string {
 	s, o := &t.detail.Shape, &t.seen
 	gone := func(label string) bool {
@@ -52,8 +53,9 @@ func (t *table) upgradeShape() string {
 	return ""
 }
 
-// keepIdentity updates what release 0.4 compares, in case such a node takes over, and reports whether that has changed.
-// That release would take a partial copy for a whole one. So it gets no identity then, and begins another copy.
+// keepIdentity updates Identity and Labels in case a node with release 0.4 takes over, and reports whether they have
+// changed. That release would mistake a partial copy for a full one. So the identity is cleared during a partial copy,
+// which makes such a node start a full one.
 func (t *table) keepIdentity(o catalog.Observed) (changed bool) {
 	s, identity := &t.detail.Shape, o.Identity
 	if t.hasQueuedCopy() || t.isPartlyCopied() {

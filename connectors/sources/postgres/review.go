@@ -33,7 +33,7 @@ type reviewerEnv struct {
 	trackColumns       func(*table) error
 }
 
-// observeTable observes one table now, and acts on the result.
+// observeTable observes t now, and reviews the result.
 func (rv *reviewer) observeTable(t *table) error {
 	seen, err := rv.observer.Observe(rv.ctx, t.index)
 	if err != nil {
@@ -42,8 +42,8 @@ func (rv *reviewer) observeTable(t *table) error {
 	return rv.review(seen)
 }
 
-// review changes the states of tables according to an observation. An observation is ahead of the stream, so a table
-// leaves the cut before the cut reaches the change that was observed, unless it has passed that already.
+// review updates the states of the tables in an observation. An observation is usually ahead of the stream. So a table
+// leaves the cut before the cut reaches the observed change, unless the cut has already passed it.
 func (rv *reviewer) review(seen catalog.Observation) error {
 	if seen.Publications.OID != rv.progress.position.Origin.Publication || seen.Publications.InsertsDropped {
 		return rv.restartWithNewSlot("the publication has been dropped")
@@ -130,7 +130,7 @@ func versionsDifference(was, now introspect.Versions) string {
 	return ""
 }
 
-// reviewVersions raises a suspicion if a table has changed in a way that may be harmless.
+// reviewVersions raises a suspicion if the versions of t have changed in a way that may be harmless.
 func (rv *reviewer) reviewVersions(t *table) {
 	if t.suspicion != nil {
 		return
@@ -144,7 +144,7 @@ func (rv *reviewer) reviewVersions(t *table) {
 		rv.suspect(t)
 		return
 	}
-	// An older horizon is valid too, so it is only stored whenever the topic has doubled.
+	// An older horizon stays valid, so store the new one only when the topic has doubled in length.
 	d.Horizon = t.seen.Horizon
 	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
 		t.horizonEnd = t.writer.Next()
@@ -152,7 +152,8 @@ func (rv *reviewer) reviewVersions(t *table) {
 	}
 }
 
-// reviewName stores where the last observation has found a table. A copy continues under the new name.
+// reviewName stores the ID and the name under which t was last observed. A copy in progress continues under the new
+// name.
 func (rv *reviewer) reviewName(t *table) {
 	now, stored := t.seen.Trace, t.writer.Table()
 	if now != (cdc.Trace{Name: stored.Name, ID: stored.ID, Renamed: stored.Renamed}) {
@@ -167,7 +168,7 @@ func (rv *reviewer) reviewName(t *table) {
 // currencyChanged is a reason for a copy.
 const currencyChanged = "the stored amounts of money have other decimal places than lc_monetary gives them"
 
-// reviewMoney copies a table again if its amounts are being stored with other decimal places than it was observed with.
+// reviewMoney queues a copy of t if its money values are stored with other decimal places than the database now uses.
 func (rv *reviewer) reviewMoney(t *table) {
 	stored := t.detail.Shape.Columns
 	if c := rv.copier.copyOf(t); c != nil && t.state == store.Waiting {
@@ -185,7 +186,7 @@ func (rv *reviewer) reviewMoney(t *table) {
 	}
 }
 
-// reviewKeyless looks at what is particular to a table without a key in its last observation.
+// reviewKeyless has the checks that apply only to a table without a key.
 func (rv *reviewer) reviewKeyless(t *table) {
 	switch o, s := &t.seen, &t.detail.Shape; {
 	case o.Problem != "" || len(o.Key) > 0:
@@ -196,8 +197,8 @@ func (rv *reviewer) reviewKeyless(t *table) {
 	}
 }
 
-// reviewModifications copies an insert-only table again if rows have been updated or deleted since its copy began.
-// It is not called during a copy, because frequent updates would keep that from ending.
+// reviewModifications queues a copy of an insert-only table if rows have been updated or deleted since its last copy
+// began. It is not called during a copy, because frequent updates would restart that for ever.
 func (rv *reviewer) reviewModifications(t *table) {
 	switch was, now := &t.detail.Shape.Modifications, t.seen.Modifications; {
 	case now < *was: // the statistics have been reset, or a partition is gone

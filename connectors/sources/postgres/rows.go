@@ -32,7 +32,7 @@ type rowWriterEnv struct {
 	observeTable func(*table) error
 }
 
-// scratch has the memory that is reused for each change.
+// scratch has the buffers that are reused for each change.
 type scratch struct {
 	before, after    replication.Tuple
 	keyTexts, values [][]byte
@@ -40,7 +40,7 @@ type scratch struct {
 	oldRow           []byte
 
 	headers   log.Headers
-	operation string // that headers has; "" if they are not those of the current transaction
+	operation string // the one in headers; "" if they belong to an earlier transaction
 }
 
 // changeRow applies an insert, update or delete.
@@ -76,7 +76,8 @@ func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error
 		rw.tables.dropChange(t, "the stream had a change without the key of its row")
 		return nil
 	}
-	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 { // Postgres has made it of an update
+	// an update that a row filter turned into an insert
+	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 {
 		rw.tables.dropChange(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
 		return nil
 	}
@@ -99,7 +100,8 @@ func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error
 	return nil
 }
 
-// setKey sets s.keyTexts and one of the keys of s to the key of a row. It reports whether the row has its key.
+// setKey writes the record key of row to key, and its key columns to s.keyTexts. It returns false if row lacks a key
+// column.
 func (s *scratch) setKey(key *[]byte, l *pgtext.Layout, row *replication.Tuple) (ok bool) {
 	if s.keyTexts, ok = l.KeyTexts(s.keyTexts[:0], row.Texts); ok {
 		*key = l.AppendKey((*key)[:0], s.keyTexts)
@@ -107,7 +109,8 @@ func (s *scratch) setKey(key *[]byte, l *pgtext.Layout, row *replication.Tuple) 
 	return ok
 }
 
-// buildRow sets r.scratch.row to the row after the change, and reports whether it can be stored.
+// buildRow sets scratch.row to the JSON of the new row, and reports whether it can be stored. moved means that the
+// change has altered the key.
 func (rw *rowWriter) buildRow(t *table, moved bool) (ok bool, err error) {
 	s := &rw.scratch
 	var converted [][]byte

@@ -17,8 +17,9 @@ import (
 	"leat/connectors/sources/postgres/slots"
 )
 
-// run is one call of Kind.Run. Its goroutine uses the Writer and owns all fields that change. Other goroutines receive
-// the stream, confirm positions, watch the database and read chunks, and they pass their results through channels.
+// run follows the database on one set of connections. Its own goroutine uses the Writer and owns all mutable state.
+// Other goroutines receive the stream, confirm positions, poll the database and read chunks. They deliver their results
+// through channels.
 type run struct {
 	cdc.Run
 	config Config
@@ -59,7 +60,7 @@ func (k *Kind) Run(ctx context.Context, given cdc.Run) error {
 	}
 }
 
-// run is Run on one set of connections.
+// run opens the connections, and follows the database until there is an error.
 func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets) (err error) {
 	r := &run{Run: given, config: k.config, slot: slots.Name(given.Source)}
 	r.tasks.ctx, r.tasks.fail = context.WithCancelCause(ctx)
@@ -89,8 +90,8 @@ func (k *Kind) run(ctx context.Context, given cdc.Run, partitions partitionSets)
 	return r.finalError(context.Cause(r.tasks.ctx))
 }
 
-// finalError returns the error of a run that has ended with a cause. It gives up a slot that cannot be read any
-// further, because that would stop all tables and retain the WAL for ever.
+// finalError returns the error to report for a run that has ended with cause. If the slot can never be read past some
+// change, it abandons the slot, which would otherwise block all tables and retain the WAL for ever.
 func (r *run) finalError(cause error) error {
 	switch e, ok := errors.AsType[replication.StreamError](cause); {
 	case ok && e.IsPermanent():
@@ -155,8 +156,9 @@ func (r *run) preparePublications() error {
 		slices.ContainsFunc(r.tables.all, func(t *table) bool { return t.InsertOnly }))
 }
 
-// startStream starts at the last stored transaction, if the slot still has it. A database that has been restored from
-// a snapshot of its disks has the same system identifier, timeline and slot as before. Only its transactions differ.
+// startStream starts at the last stored transaction, if the slot still has it. Receiving that transaction again proves
+// that the history is the same. Nothing else would reveal a restore from a disk snapshot, which keeps the system
+// identifier, the timeline and the slot.
 func (r *run) startStream() error {
 	ctx, cancel := context.WithTimeout(r.tasks.ctx, r.config.Timeout)
 	defer cancel()
@@ -184,7 +186,7 @@ func (r *run) storedLSN() (lsn, bool) {
 	return p.LSN, ok
 }
 
-// follow applies what the other goroutines have read, until there is an error.
+// follow is the main loop. It handles the results of the other goroutines until there is an error.
 func (r *run) follow() (err error) {
 	samples, observations := make(chan sample), make(chan catalog.Observation)
 	r.tasks.background(func() error { return r.poller.sampleClock(samples) })
@@ -233,7 +235,7 @@ func (r *run) follow() (err error) {
 	return err
 }
 
-// streamed returns the publications that the stream has to name at r.position.
+// streamed returns the publications to subscribe to at the stored position.
 func (r *run) streamed() []string {
 	if r.progress.position.Origin.Inserts == 0 {
 		return []string{r.publications.Name()}

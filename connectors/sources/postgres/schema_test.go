@@ -44,7 +44,7 @@ func schemaTests() []sharedTest {
 // step is a change of the database, and the reason for the copy that it causes; "" if it must not cause one.
 type step struct{ sql, reason string }
 
-// take makes changes, and after each waits until the topic of a table is right.
+// take runs the steps, and waits after each until the topic matches the table.
 func (s *fixture) take(table string, steps []step) {
 	s.Helper()
 	copies := func() (n int) {

@@ -38,7 +38,8 @@ type slotKeeperEnv struct {
 	background func(work func() error)
 }
 
-// prepareSlot makes sure that the slot continues at r.position. If it cannot, all tables are copied again.
+// prepareSlot checks that the slot continues at the stored position. If it does not, prepareSlot creates a new slot,
+// and all tables are copied again.
 func (sk *slotKeeper) prepareSlot(publication uint32) error {
 	ctx, cancel := context.WithTimeout(sk.ctx, sk.timeout)
 	defer cancel()
@@ -67,7 +68,7 @@ func (sk *slotKeeper) prepareSlot(publication uint32) error {
 		return sk.createSlot(now)
 	}
 	for _, t := range sk.tables.all {
-		// Chunks are ahead of the position, so they may have rows that the new primary has never had.
+		// Chunks are newer than the position, so they may contain rows that never reached the new primary.
 		if t.state == store.Copying && now.Timeline != sk.progress.position.Origin.Timeline {
 			sk.tables.recopy(t, "the database has failed over during the copy")
 		}
@@ -77,7 +78,7 @@ func (sk *slotKeeper) prepareSlot(publication uint32) error {
 	return nil
 }
 
-// noteSwitchover remembers that the database is on a later timeline than the stored position.
+// noteSwitchover records a switchover if the database is on a later timeline than the stored position.
 func (sk *slotKeeper) noteSwitchover(now *origin) {
 	was := sk.progress.position.Origin
 	if was.Slot != now.Slot || was.System != now.System || was.Timeline >= now.Timeline {
@@ -88,10 +89,11 @@ func (sk *slotKeeper) noteSwitchover(now *origin) {
 		sk.slot)
 }
 
-// otherHistory is the reason for a copy if the WAL does not have the changes that are stored.
+// otherHistory is the reason for a copy if the database's WAL lacks changes that the source has stored.
 const otherHistory = "the database has been restored, or has failed over to a standby that was behind"
 
-// findGap says why the slot does not continue at r.position, or returns "". end is the end of the WAL.
+// findGap returns the reason why the slot s does not continue at the stored position, or "" if it does. end is the end
+// of the WAL.
 func (sk *slotKeeper) findGap(ctx context.Context, now *origin, end lsn, s slots.Slot) (reason string, err error) {
 	was := sk.progress.position.Origin
 	switch {
@@ -152,7 +154,7 @@ func (sk *slotKeeper) restartWithNewSlot(reason string) error {
 	return pgerror.Advised(fmt.Errorf("%s: the source starts again and copies its tables", reason))
 }
 
-// createSlot replaces the slot by a new one, and moves r.position to its beginning.
+// createSlot replaces the slot by a new one, and moves the position to its beginning.
 func (sk *slotKeeper) createSlot(at *origin) error {
 	if err := slots.Drop(sk.ctx, sk.control, sk.slot); err != nil {
 		return err

@@ -212,7 +212,7 @@ func testMissingStandby(t *testing.T, server *testenv.Postgres) {
 	s.sql("SELECT pg_drop_replication_slot('standby')")
 }
 
-// crash crashes the server of the scene, calls meanwhile with its data directory, and starts it again.
+// crash crashes the server, calls meanwhile with its data directory, and starts the server again.
 func (s *fixture) crash(meanwhile func(directory string)) {
 	directory := s.sql("SHOW data_directory")
 	s.server.Crash(s.T)
@@ -245,7 +245,7 @@ func testOtherHistories(t *testing.T, another *testenv.Postgres) {
 	save := func(directory string) { s.shell(`rm -rf "$2"; cp -a "$1" "$2"`, directory, saved) }
 
 	restore := func(directory string) { s.shell(`rm -rf "$1"; cp -a "$2" "$1"`, directory, saved) }
-	// The restored database writes more than it has lost, so the end of its WAL does not give it away.
+	// The restored database writes more WAL than it has lost, so the end of its WAL does not reveal the restore.
 	const more = "INSERT INTO notes SELECT i, i FROM generate_series(1, 3000) i; TRUNCATE notes"
 
 	s.sql("INSERT INTO orders VALUES (3, 30)")

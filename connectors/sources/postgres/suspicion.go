@@ -10,15 +10,15 @@ import (
 	"leat/queries/source/store"
 )
 
-// suspicion means that a table has other versions than its shape says, for a reason that may be harmless. The cut stays
-// where it is until the stream has passed the observation, because the states in between may never have existed: the
-// name may have been that of another table, or a partition may have had other rows. The suspicion is settled then.
+// suspicion means that the observed versions of a table differ from its shape, for a reason that may be harmless. The
+// cut is held until the stream has passed the observation, because the states in between may never have existed: the
+// name may have belonged to another table, or a partition may have had other rows. Then the suspicion is settled.
 //
-// It is not stored. The shape keeps its versions until it is settled, so the next run finds it again.
+// A suspicion is not stored. The shape keeps its old versions until it is settled, so the next run raises it again.
 type suspicion struct {
 	seen       catalog.Observed
-	until      lsn         // 0 until a message has been written for it
-	comparison *comparison // nil unless the rows of some partitions have been read; it waits for the stream once more
+	until      lsn         // the position of a logical message to wait for; 0 until one is written
+	comparison *comparison // rows to compare once the stream has passed a second message; may be nil
 }
 
 // suspicions keeps the open suspicions, and settles each one when the stream has passed it.
@@ -53,8 +53,8 @@ func (su *suspicions) clearSuspicion(t *table) {
 	su.suspects = slices.DeleteFunc(su.suspects, func(other *table) bool { return other == t })
 }
 
-// resolveSuspicions settles those that the stream has passed. It is called between two transactions. An error ends the
-// run and leaves the suspicion in place.
+// resolveSuspicions settles the suspicions that the stream has passed, and writes a logical message for the new ones.
+// It is called between two transactions. An error ends the run and leaves the suspicion in place.
 func (su *suspicions) resolveSuspicions() {
 	if len(su.suspects) == 0 || su.needsReconnect() {
 		return
@@ -81,7 +81,8 @@ func (su *suspicions) resolveSuspicions() {
 	}
 }
 
-// settle has a table copied, or else gives it the versions of its suspicion and has the partitions copied that need it.
+// settle resolves the suspicion of t. Either it queues a full copy, or it accepts the observed versions and queues a
+// partial copy of the partitions that may differ.
 func (su *suspicions) settle(t *table) (err error) {
 	s := t.suspicion
 	var wrong region
@@ -116,12 +117,12 @@ func (su *suspicions) settle(t *table) (err error) {
 	return nil
 }
 
-// adopt gives a table the versions of an observation that the stream has passed. The caller describes the table.
+// adopt stores the versions of o in the shape. The stream must have passed o, and the caller must call t.describe.
 func (t *table) adopt(o catalog.Observed) {
 	d, now := &t.detail, o.Versions
 	was := d.Shape.Versions
 	now.Types = maps.Clone(now.Types)
-	for oid, version := range was.Types { // checkLabels may have added some of a later observation
+	for oid, version := range was.Types { // checkLabels may have added labels from a later observation
 		if _, exists := t.seen.Versions.Types[oid]; exists {
 			now.Types[oid] = version
 		}
@@ -135,7 +136,7 @@ func (t *table) adopt(o catalog.Observed) {
 	t.keepIdentity(o)
 }
 
-// queueCopy takes a table out of the cut until some bounds have been copied. The caller describes the table.
+// queueCopy takes t out of the cut until the rows within bounds have been copied. The caller must call t.describe.
 func (su *suspicions) queueCopy(t *table, bounds []string) {
 	if len(bounds) == 0 {
 		return

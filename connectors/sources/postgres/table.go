@@ -15,12 +15,12 @@ import (
 	"leat/queries/source/store"
 )
 
-// table is a table of a run.
+// table is a table that the run follows.
 //
-// In the states Copying and Following, every change is stored, and one that cannot be ends that state. In the state
-// Waiting, changes are stored as far as possible for the sake of consumers, and the copy corrects what is missing.
+// In the states Copying and Following, every change is stored, and a change that cannot be stored ends that state. In
+// the state Waiting, changes are stored where possible for the sake of consumers, and the next copy corrects the rest.
 type table struct {
-	cdc.Table // it does not change, so other goroutines may read it
+	cdc.Table // immutable
 	writer    *store.TableWriter
 	index     int // in the spec
 
@@ -33,28 +33,29 @@ type table struct {
 	omission  omission
 	migration *migration // nil if there is none
 
-	horizonEnd log.Offset // of the topic when this run has last stored detail.Horizon
+	horizonEnd log.Offset // the end of the topic when this run last stored detail.Horizon
 }
 
-// detail is store.Table.Detail.
+// detail is the state of a table that is stored as JSON in store.Table.Detail.
 type detail struct {
 	Shape shape `json:"shape"`
-	// Truncated is the ID of the last transaction that has truncated the table, until Shape has the new files.
+	// Truncated is the ID of the last transaction that truncated the table. It is cleared once Shape has the new files.
 	Truncated uint32 `json:"truncated,omitempty"`
-	// Horizon is that of an observation with the files of Shape, or 0. So any later rewrite has at least this ID.
+	// Horizon is the horizon of an observation that showed the files in Shape, or 0. Any later rewrite of the table has
+	// at least this transaction ID.
 	Horizon    uint64     `json:"horizon,omitempty"`
 	Partitions partitions `json:"parts,omitzero"`
 
-	// Start is the offset at which the copy has begun. After has the texts of the key of its last row, and Read means
-	// that there are no further rows.
+	// These fields describe the copy in progress. Start is the topic offset at which it began. After is the key of its
+	// last row, as Postgres writes it. Read means that all rows have been read.
 	Start log.Offset `json:"start,omitempty"`
 	After [][]byte   `json:"after,omitempty"`
 	Read  bool       `json:"read,omitempty"`
 
-	// Backfill is nil unless the table is followed, and some of its columns are pending.
+	// Backfill is nil unless the table is in the state Following and has pending columns.
 	Backfill *backfill `json:"backfill,omitempty"`
-	// Unseen is a transaction that may have altered the table, and whose changes are stored although no observation has
-	// seen it yet. It is 0 if there is none.
+	// Unseen is the ID of a transaction that may have altered the table, and whose changes were stored before any
+	// observation could see it. It is 0 if there is none.
 	Unseen uint32 `json:"unseen,omitempty"`
 
 	// Enums is from the last observation. It is kept in every state.
@@ -64,7 +65,7 @@ type detail struct {
 	NeedsRequest bool `json:"needs_request,omitempty"`
 }
 
-// shape is the definition of a table that its records were made with.
+// shape is the definition of the table with which its records were written.
 type shape struct {
 	OID         uint32              `json:"oid"`
 	Partitioned bool                `json:"parted,omitempty"`
@@ -76,14 +77,14 @@ type shape struct {
 	Omitted     []introspect.Omitted   `json:"omitted,omitempty"`
 	Restriction introspect.Restriction `json:"restriction,omitzero"`
 
-	// These two are those of introspect.Relation when the copy began.
+	// These two fields have the values of introspect.Relation from when the copy began.
 	InsertOnly    bool  `json:"insert_only,omitempty"`
 	Modifications int64 `json:"modifications,omitempty"`
 
-	// Numbers is the highest number that a column has had so far, or 0 if release 0.4 has stored the shape.
+	// MaxNumber is the highest attnum that the table has used so far, or 0 if release 0.4 stored the shape.
 	MaxNumber int16 `json:"numbers,omitempty"`
-	// Versions is nil if release 0.4 has stored the shape. Only review replaces it, together with Identity and Labels,
-	// once it has explained every difference. Code that gives a followed table other columns keeps all three.
+	// Versions is nil if release 0.4 stored the shape. Versions, Identity and Labels are replaced only after a review
+	// has explained every difference. Code that changes the columns of a followed table must keep all three.
 	Versions *introspect.Versions `json:"versions,omitempty"`
 }
 
@@ -103,8 +104,8 @@ func newLayout(s shape) *pgtext.Layout {
 	return pgtext.NewLayout(names, types, s.Key)
 }
 
-// difference says why the rows of a table with the other shape may be different although the stream has no changes for
-// them, or returns "". It compares only the definitions, and review compares the versions.
+// difference returns the reason for a copy if other differs from s in a way that can change rows without changes in the
+// stream. Otherwise it returns "". It compares only the definitions; the reviewer compares the versions.
 func (s shape) difference(other shape) string {
 	switch {
 	case s.OID != other.OID:
@@ -152,7 +153,7 @@ func (t *table) storesAll() bool { return t.state == store.Copying || t.state ==
 
 func (t *table) isRequested() bool { return t.Request > t.writer.Table().Request }
 
-// describe gives the state and the detail to the Writer. change may set further fields, or be nil.
+// describe passes the state and the detail of the table to the Writer. If change is not nil, it may set further fields.
 func (t *table) describe(change func(*store.Table)) {
 	d := t.writer.Table()
 	d.NewNames = newNames(d, t.detail.Shape)

@@ -12,7 +12,8 @@ import (
 type tableSet struct {
 	tableSetEnv
 	all []*table // in the order of the spec
-	// epoch grows whenever a table changes its state or its columns, so that the relations are matched again.
+	// epoch is incremented whenever a table changes its state or its columns. That invalidates the cached matches of
+	// relations.
 	epoch uint64
 }
 
@@ -25,8 +26,8 @@ type tableSetEnv struct {
 	endCopyOf      func(*table)
 }
 
-// loadTables reads the stored states of the tables, and takes up the user's requests for those that are not followed.
-// A table that is followed stays in the cut until it is its turn to be copied.
+// loadTables reads the stored states of the tables. If the user has requested a copy of a table that is not being
+// followed, it queues that copy. A followed table stays in the cut until its requested copy begins.
 func (ts *tableSet) loadTables(specs []cdc.Table, writers []*store.TableWriter) error {
 	for i, w := range writers {
 		t, err := loadTable(i, specs[i], w)
@@ -41,8 +42,8 @@ func (ts *tableSet) loadTables(specs []cdc.Table, writers []*store.TableWriter) 
 	return nil
 }
 
-// reshape makes the further records of a table have another shape, and leaves the earlier ones to a copy. The caller
-// describes the table.
+// reshape makes t write further records with the shape s. A copy has to replace the earlier records. The caller must
+// call t.describe.
 func (ts *tableSet) reshape(t *table, s shape) {
 	t.migration, t.detail.Backfill = nil, nil
 	t.detail.Shape, t.layout = s, newLayout(s)
@@ -73,7 +74,7 @@ func (ts *tableSet) removeFromCut(t *table, state store.State, reason string, ne
 	ts.epoch++
 }
 
-// dropChange notes that a change of a table cannot be stored.
+// dropChange is called for a change that cannot be stored. It queues a copy of t, unless t is already waiting for one.
 func (ts *tableSet) dropChange(t *table, reason string) {
 	if t.state != store.Waiting {
 		ts.recopy(t, reason)

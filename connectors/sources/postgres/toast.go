@@ -14,11 +14,11 @@ import (
 	"leat/queries/source/store"
 )
 
-// An update does not have the long values that it leaves unchanged (TOAST). They come from the old row if the stream
-// has them there, else from the previous record of the key, and during a copy sometimes from the table itself.
+// An update omits the TOAST values that it does not change. They are taken from the old row if the stream has it, and
+// otherwise from the previous record of the key. During a copy, they may have to be read from the table itself.
 
-// findUnchanged completes the row r.scratch.after. It either sets its texts, or returns the argument converted for
-// layout.appendRow. ok is false if the row cannot be stored.
+// findUnchanged finds the omitted values of scratch.after. It either fills them in, or returns them as JSON for
+// Layout.AppendRow. ok is false if the row cannot be stored.
 func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, err error) {
 	s := &rw.scratch
 	key := s.key
@@ -28,8 +28,8 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 	switch {
 	case t.state == store.Waiting: // the previous record may be from before a gap
 		return nil, false, nil
-	// A record that a copy has read may be newer than this change. If the key stays, later changes correct the result.
-	// But they would not reach a new key, and the record may be of another row that has taken the old one.
+	// A copied record may be newer than this change. If the key stays the same, later changes correct the result. But
+	// they would not correct a new key, and the record may belong to another row that has since taken the old key.
 	case t.state == store.Copying && moved && rw.copier.current.mayBeAhead(key):
 		ok, err = rw.copier.readUnchanged(t, s)
 		return nil, ok, err
@@ -58,8 +58,8 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 	return s.values, true, nil
 }
 
-// readUnchanged reads the unchanged values of s.after from a table that is being copied. They may be newer than
-// the change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
+// readUnchanged reads the omitted values of s.after from the table that is being copied. They may be newer than the
+// change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
 // deletes or moves it, and nothing has to be stored now.
 func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 	c := cp.current

@@ -14,57 +14,58 @@ import (
 	"leat/queries/source/store"
 )
 
-// The stream does not show changes of the catalogs. So a cut is published only if the catalogs have been reviewed as
-// they are in a snapshot that sees all transactions of the cut. A change that this snapshot does not see has become
-// visible after all of them, so the database had the state of the cut without it. catalog.State.Altering is the
-// exception.
+// The stream does not show changes of the catalogs. So a cut is published only after the catalogs have been reviewed in
+// a snapshot that sees all transactions of the cut. A catalog change that this snapshot does not see became visible
+// after all of them, so the database did have the state of the cut without it. The exception is catalog.State.Altering.
 //
-// Usually a check shows that the rows of the catalogs are those of the last observation. It runs beside the stream, one
-// at a time, and its snapshot also covers the transactions that the stream has yet to bring, so a source that is behind
-// hardly needs any. If the rows differ, all tables are observed between two transactions.
+// Usually a cheap check shows that the catalog rows are unchanged since the last observation. One check at a time runs
+// concurrently with the stream. Its snapshot also covers transactions that have not arrived yet, so a source that is
+// behind needs few checks. If the rows have changed, all tables are observed again between two transactions.
 
 const (
-	// checkInterval is the time between two checks, so that a constant load does not keep a process of Postgres busy.
+	// checkInterval is the minimum time between two checks, so that a constant load does not keep a server process
+	// busy.
 	checkInterval = time.Millisecond
-	// While a transaction stays invisible, its records are stored without a cut after storeDelay, and the source says
-	// what it waits for after reportDelay. The pause between two checks grows to maxCheckInterval.
+	// These apply while a committed transaction stays invisible. After storeDelay, its records are stored without a
+	// cut. After reportDelay, the source reports the wait. The time between checks grows up to maxCheckInterval.
 	storeDelay       = 10 * time.Millisecond
 	reportDelay      = time.Second
 	maxCheckInterval = 250 * time.Millisecond
-	// maxUnverified is the length of position.Unverified from which the stream waits for the running check.
+	// If position.Unverified has more than maxUnverified transactions, the stream waits for the running check.
 	maxUnverified = 10_000
-	// pollsPerObservation says how often the tables are observed without a sign of a change, in units of Config.Poll.
+	// pollsPerObservation is the number of polls after which the tables are observed even without a sign of a change.
 	pollsPerObservation = 12
 )
 
-// verifier decides when the cut moves.
+// verifier decides when the cut moves. A cut is first noted, then proposed while a check runs, and approved once the
+// check has seen all of its transactions.
 type verifier struct {
 	verifierEnv
-	watch *catalog.Watch // the running check owns it
-	// reviewed is the newest snapshot in which the catalogs are known to be as they have been reviewed.
+	watch *catalog.Watch // used only by the running check, while there is one
+	// reviewed is the newest snapshot in which the catalogs are known to match the last review.
 	reviewed pgsql.Snapshot
-	outdated bool    // the rows have changed since, so there are no checks until the tables have been observed
-	sample   *sample // the newest one that is not older than reviewed; nil if there is none
+	outdated bool    // the catalogs have changed; checks stop until the next observation
+	sample   *sample // the newest sample that no check has covered; nil if there is none
 
-	// committed is the end of the last transaction with changes that this run has had, 0 if there was none.
+	// committed is the end of this run's last transaction with changes, or 0.
 	committed      lsn
 	clockMs        int64   // for the next cut
-	verifiedSample *sample // the oldest that is verified and that the stream has not passed; nil if there is none
+	verifiedSample *sample // the oldest verified sample that the stream has not passed, or nil
 
 	checking bool
 	results  chan checkResult
-	next     time.Time // before which no check begins
+	next     time.Time // the earliest time for the next check
 
-	noted, proposed bool      // the Writer has such a cut, and it may be published once it is verified
-	awaited         []uint32  // the part of position.Unverified that the proposal has
-	since           time.Time // when that was first checked
-	reported        bool      // the source has said that it waits for it
+	noted, proposed bool      // whether the Writer has a noted cut, and a proposed cut
+	awaited         []uint32  // the unverified transactions in the proposed cut
+	since           time.Time // when they were first checked
+	reported        bool      // the source has reported that it is waiting for them
 
 	altering []int // see catalog.State
 	backlog  backlog
 	oids     []uint32 // buffer
 
-	needsPolls atomic.Bool // some table cannot be followed or is insert-only; for the goroutine that polls
+	needsPolls atomic.Bool // some table has a problem or is insert-only; the poller reads it
 }
 
 // verifierEnv is what the verifier uses of the rest of the run.
@@ -86,23 +87,26 @@ type verifierEnv struct {
 	endMigrations     func()
 }
 
-// backlog has the transactions from before the first observation of a run. A partition that has been attached and
-// detached among them has left no trace, so the cuts among them must not have the partitioned tables.
+// backlog identifies the transactions that committed before the first observation of a run. A partition that was
+// attached and detached again in that time has left no trace in the catalogs. So the cuts within the backlog must
+// exclude partitioned tables.
 type backlog struct {
-	// that sees them; the zero value once the stream has passed them, or if no table is partitioned
+	// snapshot sees the transactions of the backlog. It is the zero value once the stream has passed them, or if no
+	// table is partitioned.
 	snapshot pgsql.Snapshot
-	// entered is true once the stream has brought a new one. Until then no cut is noted, because the stored position may
-	// be among them, and the tables should not leave the cut if it is not.
+	// entered is true once a backlog transaction has arrived that was not stored before. Until then no cut is noted: it
+	// is not known yet whether the stored position is within the backlog, and if it is not, the tables should stay in
+	// the cut.
 	entered bool
 }
 
 type checkResult struct {
 	catalog.State
-	sample *sample // that is older than the snapshot, or nil
+	sample *sample // taken before the snapshot; may be nil
 }
 
-// observeAll observes all tables, and watches their rows from before that moment on. So a change in between makes the
-// next check fail. The caller reviews the observation, and then calls acceptObservation.
+// observeAll observes all tables. It begins the watch first, so that the next check detects a change between the two.
+// The caller must review the observation, and then call acceptObservation.
 func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, err error) {
 	oids := make([]uint32, len(v.tables.all))
 	for i, t := range v.tables.all {
@@ -120,13 +124,15 @@ func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, 
 	return seen, state, err
 }
 
-// acceptObservation gives up the cuts that were waiting, because the review may have raised a suspicion about them.
+// acceptObservation is called after a review of all tables. It discards the unapproved cuts, because the review may
+// have raised a suspicion about them.
 func (v *verifier) acceptObservation(state catalog.State) {
 	v.outdated, v.noted, v.proposed = false, false, false
 	v.acceptSnapshot(checkResult{state, v.sample})
 }
 
-// acceptSnapshot takes note of a snapshot in which the catalogs are as they have been reviewed.
+// acceptSnapshot records that the catalogs match the last review in the snapshot of result. That verifies the
+// transactions that the snapshot sees.
 func (v *verifier) acceptSnapshot(result checkResult) {
 	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.Snapshot.Sees) }
 	v.reviewed, v.altering = result.Snapshot, result.Altering
@@ -150,7 +156,8 @@ func (v *verifier) withholdTables() {
 	}
 }
 
-// expectBacklog is called with the snapshot of the first observation.
+// expectBacklog sets up the backlog if a partitioned table is being followed. first is the snapshot of the run's first
+// observation.
 func (v *verifier) expectBacklog(first pgsql.Snapshot) {
 	if slices.ContainsFunc(v.tables.all,
 		func(t *table) bool { return t.state == store.Following && t.detail.Shape.Partitioned }) {
@@ -165,7 +172,8 @@ func (v *verifier) endBacklog() {
 	}
 }
 
-// noteCommit keeps the current transaction out of the cut until it is verified.
+// noteCommit records the commit of the current transaction, which ends at end. The transaction stays out of the cut
+// until it is verified.
 func (v *verifier) noteCommit(end lsn) {
 	x := v.tx
 	v.committed, v.clockMs = end, max(v.clockMs, x.TimeUs/1000)
@@ -173,7 +181,7 @@ func (v *verifier) noteCommit(end lsn) {
 		v.progress.position.Unverified = append(v.progress.position.Unverified, x.xid)
 	}
 	switch b := &v.backlog; {
-	case x.stored >= x.changes: // an earlier run has stored it
+	case x.stored >= x.changes: // an earlier run has stored the whole transaction
 	case !b.snapshot.Sees(x.xid):
 		v.endBacklog()
 	case !b.entered:
@@ -182,7 +190,8 @@ func (v *verifier) noteCommit(end lsn) {
 	}
 }
 
-// noteSample lets the next check verify a sample, because the cut's clock claims that nothing before it is missing.
+// noteSample queues a sample for the next check. It has to be verified like a transaction, because the cut's clock
+// promises that no earlier change is missing.
 func (v *verifier) noteSample(s sample) error {
 	v.sample = &s
 	needsPolls := func(t *table) bool { return t.seen.Problem != "" || t.seen.InsertOnly }
@@ -193,9 +202,11 @@ func (v *verifier) noteSample(s sample) error {
 	return nil
 }
 
-// offerCut is called between two transactions. The cut moves there with the next mark, or after a check.
+// offerCut offers the current position as a cut, and must be called between two transactions. The cut takes effect with
+// the next mark, or after a check.
 //
-// The tables are not observed while there is a suspicion, because each further change would prolong it.
+// If the catalogs have changed, it observes the tables first. It does not do so while there is a suspicion, because
+// each further change would prolong that.
 func (v *verifier) offerCut() error {
 	v.noteCut()
 	if !v.outdated || v.hasSuspects() {
@@ -245,7 +256,8 @@ func (v *verifier) proposeCut() {
 	v.noted, v.proposed = false, true
 }
 
-// scheduleCheck begins a check if one is needed. If it is too early for that, the result says when to call it again.
+// scheduleCheck starts a check if one is needed. If it is too early, it returns a timer after which to call it again.
+// Otherwise it returns nil.
 func (v *verifier) scheduleCheck() <-chan time.Time {
 	if v.checking || v.outdated || len(v.progress.position.Unverified) == 0 && v.sample == nil {
 		return nil
@@ -253,7 +265,8 @@ func (v *verifier) scheduleCheck() <-chan time.Time {
 	if wait := time.Until(v.next); wait > 0 {
 		return time.After(wait)
 	}
-	// A proposal stays until it is verified. Under a constant load, the newest transactions are never visible yet.
+	// Keep a proposed cut until it is verified. Under constant load the newest transactions are never visible yet, so a
+	// cut that kept moving would never be approved.
 	if len(v.awaited) == 0 {
 		v.awaited, v.since = v.progress.position.Unverified, time.Now()
 		if v.noted {
@@ -265,7 +278,7 @@ func (v *verifier) scheduleCheck() <-chan time.Time {
 	v.background(func() error {
 		state, err := watch.Check(v.ctx)
 		if err == nil {
-			results <- checkResult{state, sample} // it has room for one
+			results <- checkResult{state, sample} // never blocks, because the channel has room for one
 		}
 		return err
 	})
@@ -311,7 +324,8 @@ func (v *verifier) hasPassedSample() bool {
 	return v.verifiedSample != nil && v.progress.reached >= v.verifiedSample.flushed
 }
 
-// vacatedNames returns the names of the renamed tables, as a JSON array. Another table may take one at any time.
+// vacatedNames returns the former names of the renamed tables, as a JSON array. Another table may take such a name at
+// any time.
 func (v *verifier) vacatedNames() string {
 	var names []string
 	for _, t := range v.tables.all {
@@ -319,7 +333,7 @@ func (v *verifier) vacatedNames() string {
 			names = append(names, t.Name)
 		}
 	}
-	if len(names) == 0 { // the usual case, which is part of every check
+	if len(names) == 0 { // the usual case; this runs for every check
 		return "[]"
 	}
 	return string(bus.EncodeDoc(names))

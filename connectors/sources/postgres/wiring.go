@@ -9,8 +9,8 @@ import (
 	"leat/connectors/sources/postgres/publications"
 )
 
-// The parts of a run are its fields. Each has an environment with the few things that it uses of the others. No part
-// has a pointer to the run.
+// The parts of a run are its fields. Each has an environment that lists what it uses of the other parts and of the
+// database. Do not give a part a pointer to the run.
 
 // connectParts is called once the connections are open. partitions becomes partitionCache.right.
 func (r *run) connectParts(d *pgsession.Dialer, partitions partitionSets) {

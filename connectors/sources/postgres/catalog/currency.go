@@ -15,20 +15,22 @@ import (
 	"leat/connectors/sources/postgres/pgtext"
 )
 
-// currency knows how many decimal places money has in the database. It is safe for concurrent use.
+// currency knows how many decimal places the type money has in the database. It is safe for concurrent use.
 //
-// The source's connections override lc_monetary, and a session keeps the settings of the database and the role that it
-// has started with. So only a new connection can tell, and one is opened only if a table has a column of money.
+// The source's connections override lc_monetary, and an open session does not see later changes to the settings of the
+// database or the role. So reading the value takes a new connection, which is opened only if a table has a money
+// column.
 type currency struct {
 	dialer     *pgsession.Dialer
 	connection string
 
 	mu    sync.Mutex
-	used  bool // a column of money has been observed
+	used  bool // a money column has been observed
 	shift int8 // see pgtext.Type; it is valid if used is true
 }
 
-// readShift asks a new session, which has the lc_monetary of the address, the role, the database or the server.
+// readShift returns the MoneyShift of pgtext.Type. It opens a session with the lc_monetary that applications get: that
+// of the connection string, the role, the database or the server.
 func (c *currency) readShift(ctx context.Context) (int8, error) {
 	const setting = "lc_monetary"
 	conn, err := c.dialer.Connect(ctx, c.connection, func(config *pgconn.Config) {
@@ -48,8 +50,7 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.dialer.Timeout)
 	defer cancel()
 	rows, err := pgsession.Query(ctx, conn, `SELECT scale(1::money::numeric)`)
-	// the encoding lacks the currency's symbol, so applications have to use another locale too
-	if pgerror.IsStatementError(err) {
+	if pgerror.IsStatementError(err) { // the encoding lacks the currency symbol, so applications cannot use this locale
 		return 0, nil
 	} else if err != nil {
 		return 0, err
@@ -57,7 +58,7 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	return int8(pgsql.ParseInt(rows[0][0]) - pgtext.MoneyPlaces), nil
 }
 
-// describe gives the columns of money their decimal places.
+// describe sets MoneyShift in the money columns of relations.
 func (c *currency) describe(ctx context.Context, relations []introspect.Relation) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,8 +80,8 @@ func (c *currency) describe(ctx context.Context, relations []introspect.Relation
 	return nil
 }
 
-// RefreshCurrency asks the database again, and reports whether the decimal places of money have changed. If the
-// database takes no more connections, they stay as they are.
+// RefreshCurrency reads the decimal places of money again, and reports whether they have changed. If it fails, as when
+// the database has reached its connection limit, it keeps the old value.
 func (ob *Observer) RefreshCurrency(ctx context.Context) (changed bool) {
 	c := ob.currency
 	c.mu.Lock()

@@ -18,7 +18,8 @@ SELECT (WITH RECURSIVE tree AS (SELECT t.oid UNION SELECT inhrelid FROM tree JOI
 	SELECT sum(pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid)) FROM tree)
 FROM unnest($1::oid[]) WITH ORDINALITY t(oid, n) ORDER BY t.n`
 
-// readInserts completes the relations of insert-only tables, in the transaction that has described them.
+// readInserts checks the publication for insert-only tables, describes those tables again with regard to it, and sets
+// their Modifications. It must run in the transaction that has read relations.
 func (ob *Observer) readInserts(
 	ctx context.Context, conn *pgconn.PgConn, relations []introspect.Relation, selections []introspect.Selection,
 ) (state publications.State, err error) {

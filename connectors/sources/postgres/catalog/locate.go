@@ -9,8 +9,8 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 )
 
-// locate returns the tables that have to be observed, and the names to describe them by. If one of the given tables has
-// been renamed or replaced, it returns all tables, because they may have exchanged their names.
+// locate returns the tables to observe and their current names in the database, see cdc.Place. If one of the given
+// tables has been renamed or replaced, it returns all tables, because they may have swapped names.
 func (ob *Observer) locate(ctx context.Context, conn *pgconn.PgConn, tables []*table) ([]*table, []string, error) {
 	traces, names := make([]cdc.Trace, len(tables)), make([]string, len(tables))
 	for i, t := range tables {

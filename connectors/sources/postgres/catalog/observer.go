@@ -65,14 +65,15 @@ type Observed struct {
 	Trace    cdc.Trace // as of this observation
 	Serial   uint64    // greater in a later observation
 	Snapshot pgsql.Snapshot
-	Horizon  uint64 // all transactions with a lower ID had ended
-	// Labels has a word for each value of the enums in its columns, and for each composite type, sorted. Release 0.4
-	// compares them.
+	Horizon  uint64 // the snapshot's xmin: all transactions with a lower ID had ended
+	// Labels has a sorted fingerprint for each enum value and each composite type that the columns use. Only release
+	// 0.4 compares them.
 	Labels  []string
-	Problem string // why it cannot be followed, and what helps; "" if it can
+	Problem string // why it cannot be followed, with a remedy; "" if it can
 }
 
-// Observe describes the table with an index, or all tables if that table has another name than before.
+// Observe describes the table with the given index. If that table has been renamed or replaced, it describes all
+// tables.
 func (ob *Observer) Observe(ctx context.Context, index int) (Observation, error) {
 	return ob.observe(ctx, ob.tables[index:index+1])
 }
@@ -82,7 +83,7 @@ func (ob *Observer) ObserveAll(ctx context.Context) (Observation, error) {
 	return ob.observe(ctx, ob.tables)
 }
 
-// observe first adds the tables to the source's own publication or removes them, if necessary.
+// observe describes tables. If necessary, it repairs the source's own publications and reads the tables again.
 func (ob *Observer) observe(ctx context.Context, tables []*table) (seen Observation, err error) {
 	ob.mu.Lock()
 	defer ob.mu.Unlock()
@@ -112,12 +113,12 @@ func (ob *Observer) observe(ctx context.Context, tables []*table) (seen Observat
 	return seen, nil
 }
 
-// typePartsSQL is an item for FROM that has the types of which the type y consists, as the column part.
+// typePartsSQL is a FROM item. Its column part lists the types that the type y is built from.
 const typePartsSQL = `unnest(ARRAY[y.typbasetype, y.typelem]
 	|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.typtype IN ('r', 'm') AND y.oid IN (rngtypid, rngmultitypid))
 	|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part`
 
-// observationSQL returns a row for each table in $2, in the same order. The OIDs of users' types begin at 16384.
+// observationSQL returns a row for each table in $2, in the same order. The OIDs of user-defined types begin at 16384.
 const observationSQL = `
 SELECT pg_current_snapshot(), pg_snapshot_xmin(pg_current_snapshot()), p.oid,
 	NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND pubviaroot
@@ -160,7 +161,7 @@ func (ob *Observer) read(ctx context.Context, tables []*table) (seen Observation
 		for _, r := range relations {
 			oids = append(oids, r.OID)
 		}
-		// The additional element gives a row to a source without tables.
+		// The extra OID 0 ensures that there is a row even if the source has no tables.
 		rows, err = pgsession.Query(ctx, conn, observationSQL, ob.publications.Name(), pgsql.OIDArray(append(oids, 0)))
 		if err != nil {
 			return err
@@ -210,8 +211,8 @@ func (ob *Observer) problemOf(r introspect.Relation) string {
 	return ""
 }
 
-// readFilters reads the conditions of the row filters that are not known yet. It does not wait for a table that a
-// migration has locked, but leaves them to a later observation.
+// readFilters reads the expressions of the row filters that are not known yet. If a migration has locked a table, it
+// does not wait, and leaves that filter to a later observation.
 func (ob *Observer) readFilters(ctx context.Context, relations []introspect.Relation) error {
 	for i := range relations {
 		r := &relations[i]

@@ -16,22 +16,24 @@ import (
 	"leat/connectors/sources/postgres/publications"
 )
 
-// Watch tells quickly whether the rows of the catalogs that define some tables are still the same. Every change of
-// a definition deletes a row, inserts one, or replaces one by a version with another xmin. Its statements lock none of
-// the tables, and it has a connection of its own, because others wait for such locks. If the database has none to
-// spare, it shares the control connection of its run, and a check may have to wait. It has one user at a time.
+// Watch checks quickly whether the catalog rows that define some tables are unchanged. Any change of a definition
+// deletes a row, inserts one, or writes a new version with another xmin.
+//
+// Its statements lock none of the tables. It has its own connection, because statements on the control connection may
+// wait for such locks. If the database has no connection to spare, it shares the control connection, and a check may
+// then have to wait. Only one goroutine at a time may call Begin or Check.
 type Watch struct {
-	shared  *pgsession.Control // of the run
+	shared  *pgsession.Control // the fallback for control
 	release func()             // see Dialer.AddSpare; nil if the watch has never had its own connection
 
 	mu       sync.Mutex // held while control is used, because any goroutine may call useShared
 	control  *pgsession.Control
-	prepared bool // control has digestStatement
+	prepared bool // digestStatement is prepared on control
 
 	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
 	vacated string   // the argument of Begin
-	digest  string   // of the rows when the watch began
-	// dependents has the positions in tables of those that depend on a type, a publication or a member of it, by its OID.
+	digest  string   // of the catalog rows at the time of Begin
+	// dependents maps the OID of a type, a publication or a member of one to the indexes in tables that depend on it.
 	dependents map[uint32][]int
 }
 
@@ -39,13 +41,13 @@ type Watch struct {
 type State struct {
 	Snapshot pgsql.Snapshot
 	Changed  bool
-	// Altering has the positions of the tables whose types or publication a transaction is altering that the snapshot
-	// does not see. Writers do not wait for it, and it may have committed already, in which case Postgres has decoded
-	// their changes with the new definitions.
+	// Altering has the indexes of the tables whose types or publication are being altered by a transaction that
+	// Snapshot does not see. Such a transaction does not block writers. It may already have committed, and Postgres has
+	// then decoded their changes with the new definitions.
 	Altering []int
 }
 
-// watchSettings are those under which Postgres plans the statements of a Watch.
+// watchSettings returns the planner settings for the statements of a Watch.
 func watchSettings() map[string]string {
 	return map[string]string{
 		"enable_seqscan": "off", "enable_tidscan": "on", "enable_indexscan": "on", "max_parallel_workers_per_gather": "0",
@@ -81,9 +83,9 @@ func (w *Watch) Close() {
 	}
 }
 
-// locateSQL finds the rows for the tables $1, the publications $2 and $3, and the vacated names $4. Its last column
-// has pairs for Watch.dependents, and the others are the arguments of rowSets.
-// The OIDs of users' types begin at 16384.
+// locateSQL finds the catalog rows for the tables $1, the publications $2 and $3, and the vacated names $4. Its last
+// column has table:object pairs for Watch.dependents. The other columns are the arguments of rowSets. The OIDs of
+// user-defined types begin at 16384.
 const locateSQL = `
 WITH RECURSIVE below AS (
 	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
@@ -120,17 +122,17 @@ SELECT ARRAY(SELECT place FROM classes),
 		UNION SELECT root, relnamespace FROM above JOIN pg_class USING (oid)
 		UNION SELECT root, publication.oid FROM above, publication) pairs)`
 
-// rowSet selects some of the watched rows.
+// rowSet is a query for some of the watched catalog rows.
 type rowSet struct {
 	sql      string // %s stands for an array
 	argument int    // the column of locateSQL with that array
-	// locked means that Postgres keeps the writers of a table waiting while one of its rows is changed, or that the change
-	// does not affect the stream. The other sets select what State.Altering needs too.
+	// locked means that changing one of these rows blocks the writers of the table, or does not affect the stream. The
+	// other sets also select the columns that State.Altering needs.
 	locked bool
 }
 
-// rowSets fetches most rows by their places, which is faster than an index. It searches for those that can be added
-// without a change of another row.
+// rowSets returns the queries for all watched rows. Most fetch rows by ctid, which is faster than an index. The others
+// search by index, because rows can be added there without a change to any existing row.
 func rowSets(version int) []rowSet {
 	const schemasVersion = 15 // publications can have schemas
 	sets := []rowSet{
@@ -155,12 +157,12 @@ func rowSets(version int) []rowSet {
 	return sets
 }
 
-// digestSQL returns the snapshot, a digest of the versions of the rows, and the objects for State.Altering. Its
-// arguments are the unions of the locked sets and of the others. The digest includes the files of the catalogs whose
-// rows are fetched by their places, because VACUUM FULL moves those.
+// digestSQL returns the snapshot, a digest of the row versions, and the objects for State.Altering. Its two arguments
+// are the unions of the locked and of the unlocked sets. The digest includes the file numbers of the catalogs that are
+// read by ctid, because VACUUM FULL moves their rows.
 //
-// A snapshot does not list subtransactions, so the status of xmax is looked up. The deletion of an entry of the
-// publication does not count if the table is being dropped, which locks it.
+// A snapshot does not list subtransactions, so the status of xmax is looked up. Deleting a table's entry in a
+// publication does not count as altering if the table itself is being dropped, because that locks the table.
 const digestSQL = `
 SELECT pg_current_snapshot(), concat_ws(' ', locked.digest, unlocked.digest, pg_relation_filenode('pg_class'),
 	pg_relation_filenode('pg_attribute'), pg_relation_filenode('pg_index')), unlocked.altering
@@ -176,15 +178,15 @@ FROM (SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (%s) r) lock
 
 const digestStatement = "row_versions" // the name under which digestSQL is prepared
 
-// Begin watches the rows that some tables have now, and those of any table with one of the names in vacated,
-// which is a JSON array.
+// Begin records the current catalog rows of tables, as the baseline for Check. vacated is a JSON array with the former
+// names of renamed tables; Check also notices a table that takes one of these names.
 func (w *Watch) Begin(
 	ctx context.Context, tables []uint32, vacated string, p *publications.Set,
 ) (state State, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	start := "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL"
-	for name, value := range watchSettings() { // a shared connection lacks them; the plan outlasts the transaction
+	for name, value := range watchSettings() { // for a shared connection; the plan outlives the transaction
 		start += "; SET LOCAL " + name + " = " + value
 	}
 	err = w.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
@@ -216,14 +218,14 @@ func (w *Watch) Covers(tables []uint32, vacated string) bool {
 	return slices.Equal(w.tables, tables) && w.vacated == vacated
 }
 
-// statement returns digestSQL with constant arrays, so that Postgres parses and plans them only once. It leaves out the
-// sets whose arrays are empty, because each scan takes time to start.
+// statement returns digestSQL with the arrays as constants, so that Postgres parses and plans them only once. It omits
+// the sets with empty arrays, because each scan has a startup cost.
 func (w *Watch) statement(arrays []string) string {
 	var locked, unlocked []string
 	for i, set := range rowSets(w.control.Version) {
 		sql := fmt.Sprintf(set.sql, pgsql.QuoteText(arrays[set.argument]))
 		switch {
-		case arrays[set.argument] == "{}" && i > 0: // a union needs a member, and the publication's array always has one
+		case arrays[set.argument] == "{}" && i > 0: // neither union may be empty; the array of publications never is
 		case set.locked:
 			locked = append(locked, sql)
 		default:
@@ -243,11 +245,11 @@ func parseDependents(pairs string, tables []uint32) map[uint32][]int {
 	return dependents
 }
 
-// Check takes one round trip.
+// Check compares the catalog rows with those at the time of Begin. It takes one round trip.
 func (w *Watch) Check(ctx context.Context) (state State, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.prepared { // the caller begins the watch again
+	if !w.prepared { // the connection has changed, so the caller has to call Begin again
 		return State{Changed: true}, nil
 	}
 	var digest string

@@ -17,7 +17,7 @@ import (
 // blockBytes is the usual size of a block of Postgres.
 const blockBytes = 8192
 
-// errRewind means that the snapshot of a reader is of no use, so that another reader has to begin with the first row.
+// errRewind means that the snapshot cannot be used, so the copy has to restart at the first row.
 var errRewind = errors.New("the copy has to begin again")
 
 // readBlocks is readChunks for a table without a key. columns is the list for SELECT.
@@ -33,8 +33,8 @@ func (c *reader) readBlocks(conn *pgconn.PgConn, columns string) error {
 	return err
 }
 
-// takeSnapshot begins the transaction, and sends a piece with its snapshot. That has to see the transactions that the
-// stream has skipped, and Postgres streams a commit before it makes it visible.
+// takeSnapshot begins the transaction, and sends a piece with its snapshot. The snapshot must see all transactions that
+// the stream has skipped. That can take several attempts, because Postgres streams a commit before it makes it visible.
 func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 	answer := make(chan []uint32, 1)
 	c.send(&Piece{Skipped: answer})
@@ -62,12 +62,12 @@ func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 			return err
 		}
 	}
-	return errRewind // the next reader waits for these transactions while the stream goes on
+	return errRewind // the next call of Read waits for them, while the stream continues
 }
 
-// filesSQL compares the table %[1]d in the catalogs of the snapshot with what functions say about the present. It
-// returns whether the table has the same files and partitions, the number of blocks in the largest file, and whether
-// the user may read ctid.
+// filesSQL compares the table %[1]d as of the snapshot with its present state, which functions report. It returns three
+// values: whether the table still has the same files and partitions, the number of blocks in its largest file, and
+// whether the user may read ctid.
 const filesSQL = `
 WITH RECURSIVE tree AS (
 	SELECT %[1]d::oid AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid AND NOT inhdetachpending
@@ -92,7 +92,7 @@ func (c *reader) readRanges(conn *pgconn.PgConn, columns string) error {
 			return err
 		}
 		row, last := results[1].Rows[0], true
-		if string(row[0]) != "t" { // the rows have moved, and may be invisible to the snapshot
+		if string(row[0]) != "t" { // the table has been rewritten, and may look empty to the snapshot
 			return errRewind
 		}
 		if string(row[2]) == "t" { // a role that may read only some columns gets all rows in one chunk

@@ -10,19 +10,19 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// KeyOrder writes the conditions that find rows by their key. Only Postgres compares keys, so any type and collation
-// works.
+// KeyOrder builds the SQL conditions that find rows by their key. Keys are compared only by Postgres, so any type and
+// collation works.
 type KeyOrder []keyColumn
 
 type keyColumn struct {
 	name string // quoted
-	// base is the type without its domains, some of which have no operators. operators is the schema of its operators.
-	// For the type of an extension, those that the search path finds may have another order than the index.
+	// base is the column's type with domains resolved, because some domains have no operators. operators is the schema
+	// of the index's operators. For a type from an extension, the operators on the search path may sort differently.
 	base, operators string
 }
 
-// keyColumnSQL returns keyColumn.base and keyColumn.operators for the column $2 of the table $1, whose type is $3.
-// Only a B-tree has an order. The index of a key WITHOUT OVERLAPS is not one.
+// keyColumnSQL returns keyColumn.base and keyColumn.operators for column $2 of table $1, which has the type $3. It
+// considers only B-tree indexes, because others have no order, such as that of a key WITHOUT OVERLAPS.
 const keyColumnSQL = `
 WITH RECURSIVE types AS (
 	SELECT oid, typbasetype FROM pg_type WHERE oid = $3
@@ -56,7 +56,7 @@ func (c keyColumn) compare(operator string, text []byte) string {
 		operator, pgsql.QuoteText(string(text)))
 }
 
-// Equal returns the condition for the rows whose key begins with some values.
+// Equal returns a condition for the rows whose first key columns have the values texts.
 func (o KeyOrder) Equal(texts [][]byte) string {
 	conditions := []string{"true"}
 	for i, text := range texts {
@@ -65,9 +65,11 @@ func (o KeyOrder) Equal(texts [][]byte) string {
 	return strings.Join(conditions, " AND ")
 }
 
-// selectAfter returns a query for the next rows after a key, or for the first ones if after is nil. Comparing it as
-// a row would need one operator for all columns, so there is a range of the index for each column instead: after (1, 5)
-// come the rows with a = 1 AND b > 5, and then those with a > 1. Without parallel workers, UNION ALL keeps their order.
+// selectAfter returns a query for up to limit rows that follow the key after, or for the first rows if after is nil.
+//
+// A row comparison would need the same operator for all columns. So the query has one index range per column instead:
+// the key (1, 5) is followed by the rows with a = 1 AND b > 5, and then by those with a > 1. UNION ALL keeps that order
+// as long as there are no parallel workers.
 func (o KeyOrder) selectAfter(columns, from string, after [][]byte, limit int) string {
 	names := make([]string, len(o))
 	for i, c := range o {

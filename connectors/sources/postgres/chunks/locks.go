@@ -8,8 +8,7 @@ import (
 	"leat/connectors/sources/postgres/pgsession"
 )
 
-// The modes of the locks of transactions that have written to a table or altered it, and of those that keep
-// out readers.
+// Lock modes: those held by transactions that have written or altered a table, and those that block readers.
 const (
 	writerModes    = "{RowExclusiveLock,AccessExclusiveLock}"
 	exclusiveModes = "{AccessExclusiveLock}"
@@ -22,7 +21,8 @@ SELECT DISTINCT virtualtransaction, coalesce(pid, 0) FROM pg_locks
 WHERE relation IN (SELECT oid FROM tree) AND database = (SELECT oid FROM pg_database WHERE datname = current_database())
 AND granted AND mode = ANY ($2::text[])`
 
-// awaitLocks waits for the transactions that have the table locked now, without joining the queue for the lock.
+// awaitLocks waits for the transactions that now hold a lock on the table in one of modes. It polls, and does not queue
+// for the lock.
 func (c *reader) awaitLocks(modes string) error {
 	var awaited [][]string
 	for attempt := 0; ; attempt++ {
@@ -54,7 +54,7 @@ func (c *reader) awaitLocks(modes string) error {
 	}
 }
 
-// awaitAll waits for all transactions on the server that have written something so far.
+// awaitAll waits for all open transactions on the server that have written anything so far.
 func (c *reader) awaitAll() error {
 	const older = `(SELECT coalesce(pid, 0) FROM pg_locks
 		WHERE locktype = 'transactionid' AND granted AND age(transactionid) > age(xid($1::xid8)))`
@@ -81,17 +81,18 @@ func (c *reader) awaitAll() error {
 	}
 }
 
-// blockingInterval is how often a copy looks for transactions that wait for it.
+// blockingInterval is how often a copy checks whether it is blocking another transaction.
 const blockingInterval = 100 * time.Millisecond
 
-// yieldSQL ends the process $1 if it keeps another one from getting a lock. Canceling its statement would not be
-// enough, because a process that waits for its client to read does not notice that.
+// yieldSQL terminates the process $1 if it is blocking another one. Canceling its statement would not be enough: a
+// process that is waiting for its client to read does not notice a cancellation.
 const yieldSQL = `
 SELECT pg_terminate_backend($1) WHERE EXISTS (
 	SELECT FROM pg_locks WHERE CASE WHEN NOT granted THEN $1 = ANY (pg_blocking_pids(pid)) END)`
 
-// yieldToWaiters ends a process of the source as soon as another transaction waits for it. stop has to be called before
-// the connection of the process is closed, and reports whether the process has been ended.
+// yieldToWaiters starts a goroutine that terminates the given server process as soon as it blocks another transaction.
+// The caller must call stop before it closes the connection of that process. stop reports whether the process was
+// terminated.
 func (c *reader) yieldToWaiters(process string) (stop func() (ended bool)) {
 	stopping, done, ended := make(chan struct{}), make(chan struct{}), false
 	c.Go(func() error {

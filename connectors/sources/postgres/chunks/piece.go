@@ -6,29 +6,32 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Piece has some rows of a chunk, as records.
+// Piece has some rows of a chunk, converted to records.
 type Piece struct {
 	bytes []byte
 	ends  []recordEnd
 	After [][]byte // the texts of the key of the last row so far
 
-	First      bool           // of its chunk
-	Snapshot   pgsql.Snapshot // not newer than that of its chunk
-	Partitions []uint32       // the OIDs of those that its chunk reads, if it is the first piece
-	Last       bool           // of the table
-	Problem    string         // why the table cannot be read, and what helps; the other fields are empty then
+	First      bool           // it is the first piece of its chunk
+	Snapshot   pgsql.Snapshot // in a first piece: at most as new as the snapshot of the chunk
+	Partitions []uint32       // in a first piece: the OIDs of the partitions that the chunk reads
+	Last       bool           // it is the last piece of the table
+	Problem    string         // why the table cannot be read, with a remedy; no other field is set then
 
-	// These are for a table without a key. A piece that has one of them has nothing else.
-	Skipped chan<- []uint32 // the reader is about to take its snapshot, and waits for keylessCopy.skipped
-	Rewind  bool            // see errRewind
+	// Skipped and Rewind occur only for a table without a key. If one is set, no other field is.
+	//
+	// With Skipped, Read asks for the IDs of the transactions that the stream has skipped, which its snapshot must see.
+	// Rewind means that Read has ended, and that the copy has to restart at the first row.
+	Skipped chan<- []uint32
+	Rewind  bool
 
 	spare chan<- *Piece
 }
 
-// recordEnd has the positions in piece.bytes at which the key and the row of a record end.
+// recordEnd has the offsets in Piece.bytes at which the key and the value of a record end.
 type recordEnd struct{ key, row int }
 
-// Release lets the reader use the memory of the piece again.
+// Release returns the memory of the piece to Read for reuse.
 func (p *Piece) Release() {
 	select {
 	case p.spare <- p:

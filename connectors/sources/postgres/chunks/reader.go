@@ -1,6 +1,6 @@
-// Package chunks reads the rows of a table for its copy, on a connection of its own. It holds locks only briefly, and
-// gives way to the user's migrations. A table with a key is read in one short transaction for each chunk, so that the
-// copy does not keep Postgres from vacuuming.
+// Package chunks reads the rows of a table for a copy, on a separate connection. It holds locks only briefly, and
+// yields to the user's migrations. A table with a key is read in one short transaction per chunk, so that the copy does
+// not hold back vacuum.
 package chunks
 
 import (
@@ -24,7 +24,7 @@ import (
 )
 
 const (
-	// pieceBytes is the size from which the rows of a chunk are passed on. A change waits at most for one such piece.
+	// pieceBytes is the size at which a piece is sent. A change in the stream waits for at most one piece to be stored.
 	pieceBytes = 256 << 10
 	// readBufferBytes is the size of the buffer for the socket.
 	readBufferBytes = 64 << 10
@@ -76,20 +76,21 @@ type reader struct {
 	unescaped       []byte
 }
 
-// rowError is the error for a row that stops its table.
+// rowError is a problem that stops the table, but not the run. Its text is shown to the user.
 type rowError string
 
 func (e rowError) Error() string { return string(e) }
 
-// Read sends pieces until the table or ctx ends. It returns only errors that concern the whole run.
+// Read sends the rows of t to pieces, until the table or ctx ends. It sends a problem with the table as Piece.Problem,
+// and returns only errors that must end the whole run.
 func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) error {
 	c := &reader{Config: config, Table: t, ctx: ctx, pieces: pieces, spare: make(chan *Piece, 2)}
 	c.After = slices.Clone(c.After)
 	for i := range c.After {
 		c.After[i] = bytes.Clone(c.After[i])
 	}
-	// The transactions that are writing now may have written before the table was published. Or their changes may be
-	// stored already, because Postgres streams a commit before it makes it visible.
+	// Wait for the current writers. They may have written before the table was published. Or the stream may already
+	// have delivered their changes, because Postgres streams a commit before it makes it visible.
 	err := c.awaitLocks(writerModes)
 	if err == nil && c.AwaitsAll {
 		err = c.awaitAll()
@@ -111,8 +112,8 @@ func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) err
 	return nil
 }
 
-// readChunks reads the rest of the table. It gives way to a migration that has locked the table or waits for it, and
-// then continues with the next row.
+// readChunks reads the rest of the table. If a migration locks the table or waits for it, readChunks lets it finish,
+// and then continues with the next row.
 func (c *reader) readChunks() error {
 	for attempt := 0; ; attempt++ {
 		yielded, err := c.readOnConnection()
@@ -138,11 +139,11 @@ func (c *reader) readChunks() error {
 	}
 }
 
-// readOnConnection reads chunks until the table ends or there is an error. yielded means that the source has ended the
-// connection for the sake of another transaction.
+// readOnConnection reads chunks until the table ends or there is an error. yielded means that the source has terminated
+// the connection because it was blocking another transaction.
 func (c *reader) readOnConnection() (yielded bool, err error) {
 	conn, err := c.Dialer.Connect(c.ctx, c.Connection, func(config *pgconn.Config) {
-		// The rows have to come from the index, in one process.
+		// Force an index scan without parallel workers, see selectAfter.
 		config.RuntimeParams["enable_sort"], config.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
 		config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
 			return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBufferBytes), w)
@@ -161,7 +162,7 @@ func (c *reader) readOnConnection() (yielded bool, err error) {
 	if len(c.Order) == 0 {
 		return false, c.readBlocks(conn, ColumnList(c.Columns))
 	}
-	// The first chunk is meant for rows of 4 KiB, and each further one for rows like those before.
+	// The size of the first chunk assumes rows of 4 KiB. Later ones go by the average row of the previous chunk.
 	for limit := max(1, c.ChunkBytes>>12); ; limit = max(1, min(8*limit, c.ChunkBytes/(c.bytes/c.rows))) {
 		if err := c.readChunk(conn, limit); err != nil {
 			return false, err
@@ -173,13 +174,13 @@ func (c *reader) readOnConnection() (yielded bool, err error) {
 	}
 }
 
-// leavesSQL follows another statement, and lists the partitions of a table that have rows of their own.
+// leavesSQL lists the leaf partitions of a table. It is appended to another statement.
 const leavesSQL = `; SELECT relid::oid FROM pg_partition_tree(%d) WHERE isleaf AND level > 0`
 
-// readChunk sends all pieces of a chunk but the last.
+// readChunk reads up to limit rows. It sends all pieces but the last, which stays in c.piece.
 func (c *reader) readChunk(conn *pgconn.PgConn, limit int) error {
-	// The lock comes first, because a table that has been rewritten looks empty to an older snapshot. Unlike LOCK TABLE,
-	// a query needs no more than the right to read some columns.
+	// Lock the table before taking the snapshot, because a rewritten table looks empty to an older snapshot. The lock
+	// is taken by a query, which unlike LOCK TABLE needs only the right to read some columns.
 	results, err := conn.Exec(c.ctx, "BEGIN; SELECT FROM "+c.From+" LIMIT 0; SELECT pg_current_snapshot(); "+
 		c.definitionSQL()+fmt.Sprintf(leavesSQL, c.OID)).ReadAll()
 	if err != nil {
@@ -214,9 +215,9 @@ func ColumnList(columns []introspect.Column) string {
 	return strings.Join(names, ", ")
 }
 
-// definitionSQL returns a query for what may have changed since the copy began: the OID of the table with its name,
-// whether the columns still have their names, and the row filter. The table has to be locked. Its functions read the
-// present catalogs, even in a transaction with an older snapshot.
+// definitionSQL returns a query for three things that may have changed since the copy began: the OID behind the table's
+// name, whether the columns still have their names, and the row filter. The table must be locked. The query uses
+// functions that read the current catalogs, even in a transaction with an older snapshot.
 func (c *reader) definitionSQL() string {
 	var numbers, names []string
 	for _, column := range c.Columns {
@@ -232,13 +233,13 @@ func (c *reader) definitionSQL() string {
 		filter, strings.Join(numbers, ", "), strings.Join(names, ", "))
 }
 
-// checkDefinition takes the row of definitionSQL, and returns the condition for the rows that are published.
+// checkDefinition checks the result of definitionSQL, and returns the row filter as a condition.
 func (c *reader) checkDefinition(row [][]byte) (filter string, err error) {
 	const during = " during its copy: let the migration finish"
 	switch {
 	case uint32(pgsql.ParseInt(string(row[0]))) != c.OID:
 		return "", rowError("the table has been replaced by another one with the same name" + during)
-	case string(row[1]) != "t": // a name may now be that of a column that is left out
+	case string(row[1]) != "t": // the name of a copied column may now belong to an excluded one
 		return "", rowError("the columns of the table have changed" + during)
 	case row[2] == nil:
 		return "", rowError("the row filter of the table has changed" + during)
@@ -246,7 +247,7 @@ func (c *reader) checkDefinition(row [][]byte) (filter string, err error) {
 	return "(" + string(row[2]) + ")", nil
 }
 
-// Write converts a row in the text format of COPY. Postgres sends each row in a message of its own.
+// Write converts one row in the text format of COPY. It relies on Postgres sending each row in a separate message.
 func (c *reader) Write(line []byte) (int, error) {
 	ok := c.split(line)
 	if ok {
@@ -261,7 +262,7 @@ func (c *reader) Write(line []byte) (int, error) {
 	keyEnd := len(p.bytes)
 	p.bytes = c.Layout.AppendRow(p.bytes, c.texts, nil)
 	size := len(p.bytes) - from
-	if size > c.MaxRecordBytes && len(c.keyTexts) > 0 { // see addRow for a row without a key
+	if size > c.MaxRecordBytes && len(c.keyTexts) > 0 { // the caller checks the size of rows without a key
 		return 0, rowError(pgtext.TooLarge(p.bytes[from:keyEnd], size, c.MaxRecordBytes))
 	}
 	p.ends = append(p.ends, recordEnd{keyEnd, len(p.bytes)})
@@ -330,11 +331,12 @@ func (c *reader) newPiece() {
 	}
 }
 
-// sendPiece gives c.piece away.
+// sendPiece sends c.piece, and sets it to nil.
 func (c *reader) sendPiece() error {
 	p := c.piece
 	c.piece = nil
-	// A crash of Postgres must not undo a transaction that the chunk has seen, because the stream would not say so.
+	// Make the transactions that the chunk has seen durable. If a crash of Postgres undid one, the stream would not
+	// report that.
 	if p.First {
 		if err := c.Control.FlushWAL(c.RunCtx, c.Slot); err != nil {
 			return err

@@ -7,7 +7,7 @@ import (
 	"github.com/jackc/pgx/v5/pgconn"
 )
 
-// The error codes of Postgres that are handled.
+// The SQLSTATE codes that the source handles.
 const (
 	UndefinedObject    = "42704"
 	TooManyConnections = "53300"
@@ -16,6 +16,7 @@ const (
 	UndefinedFile      = "58P01"
 )
 
+// SQLState returns the code of the Postgres error in err's chain, or "" if there is none.
 func SQLState(err error) string {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
 		return e.Code
@@ -23,8 +24,8 @@ func SQLState(err error) string {
 	return ""
 }
 
-// IsStatementError reports whether Postgres has refused a statement because of that statement. Other errors are about
-// the connection or the server, and may pass by themselves.
+// IsStatementError reports whether Postgres has rejected a statement for a reason that lies in that statement. Other
+// errors concern the connection or the server, and may be temporary.
 func IsStatementError(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || e.SeverityUnlocalized != "ERROR" || len(e.Code) < 2 {

@@ -11,7 +11,7 @@ import (
 	"leat/internal/howto"
 )
 
-// advised is an error whose text says what helps.
+// advised is an error whose message includes a remedy.
 type advised struct{ error }
 
 func (e advised) Unwrap() error { return e.error }
@@ -19,8 +19,8 @@ func (e advised) Unwrap() error { return e.error }
 // Advised marks an error whose text already has a remedy, so that Advise leaves it alone.
 func Advised(err error) error { return advised{err} }
 
-// Advise adds a remedy to an error of the database or of the connection to it, unless the error has one. A fault is an
-// error of Leat's own log, and is explained where it arises.
+// Advise appends a remedy to an error of the database or the connection, unless it already has one. It leaves faults
+// unchanged: they come from Leat's own log, and are explained there.
 func Advise(err error) error {
 	if _, has := errors.AsType[advised](err); has || err == nil || fault.As(err) != nil ||
 		errors.Is(err, context.Canceled) {
@@ -29,8 +29,8 @@ func Advise(err error) error {
 	return advised{fmt.Errorf("%w; %s", err, remedy(err))}
 }
 
-// remedy chooses by the code of an error, because its text is in the language of the server. Only the names of settings
-// are the same in all languages.
+// remedy returns the advice for err. It goes by the SQLSTATE, because the message is in the language of the server. In
+// the message it looks only for the names of settings and files, which are never translated.
 func remedy(err error) string {
 	const retries = "the source tries again by itself; if this lasts, "
 	_, isLocal := errors.AsType[*fs.PathError](err)
@@ -61,7 +61,7 @@ func remedy(err error) string {
 	return retries + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
 }
 
-// Unreadable returns the reason for a table that Postgres refuses to read.
+// Unreadable explains to the user why Postgres refuses to read a table, and what to do.
 func Unreadable(refusal error) string {
 	help := "remove the cause, which the log of the server has with the statement"
 	switch code := SQLState(refusal); {

@@ -13,7 +13,8 @@ import (
 	"leat/internal/fault"
 )
 
-// TestAdvise has the errors that a shared server cannot give. See testRemedies for the others.
+// TestAdvise covers the errors that a shared test server cannot produce. testRemedies in the parent package covers the
+// others.
 func TestAdvise(t *testing.T) {
 	refusal := func(code, message string) error {
 		return fmt.Errorf("do something: %w", &pgconn.PgError{Code: code, Message: message})

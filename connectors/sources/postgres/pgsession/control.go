@@ -11,8 +11,8 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 )
 
-// Control is a connection for short statements. It is safe for concurrent use. If the context of a call ends, the
-// connection is lost for all of its users.
+// Control is a connection for short statements. It is safe for concurrent use. If the context of a call ends during a
+// statement, the connection is closed for all of its users.
 type Control struct {
 	Timeout time.Duration
 	Version int // the major version of the server
@@ -20,7 +20,7 @@ type Control struct {
 	conn    *pgconn.PgConn
 }
 
-// NewControl takes over a connection. Unlike OpenControl, it does not limit the waits for locks.
+// NewControl wraps an open connection. Unlike OpenControl, it does not set lock_timeout.
 func NewControl(conn *pgconn.PgConn, timeout time.Duration) *Control {
 	return &Control{Timeout: timeout, Version: introspect.MajorVersion(conn), conn: conn}
 }
@@ -42,7 +42,7 @@ func (d *Dialer) OpenControl(ctx context.Context, connection string) (*Control, 
 // Close closes the connection.
 func (c *Control) Close() { Disconnect(c.conn) }
 
-// Use gives the connection to work alone, for a limited time.
+// Use calls work with exclusive access to the connection. The context of work ends after c.Timeout.
 func (c *Control) Use(ctx context.Context, work func(context.Context, *pgconn.PgConn) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -51,7 +51,7 @@ func (c *Control) Use(ctx context.Context, work func(context.Context, *pgconn.Pg
 	return work(ctx, c.conn)
 }
 
-// Query is like the function Query.
+// Query runs one statement and returns its rows, with "" for NULL.
 func (c *Control) Query(ctx context.Context, sql string, args ...string) (rows [][]string, err error) {
 	err = c.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		rows, err = Query(ctx, conn, sql, args...)
@@ -78,7 +78,7 @@ func (c *Control) Script(ctx context.Context, sql string) (rows [][][]byte, err 
 	return rows, err
 }
 
-// Query runs one statement and returns its rows. NULL is "".
+// Query runs one statement on conn and returns its rows, with "" for NULL.
 func Query(ctx context.Context, conn *pgconn.PgConn, sql string, args ...string) ([][]string, error) {
 	values := make([][]byte, len(args))
 	for i, arg := range args {

@@ -31,12 +31,11 @@ type Dialer struct {
 	spares sync.Map // the name of the connection for each *spare
 }
 
-// spare is an open connection that its owner can do without.
+// spare is an open connection that may be closed to make room for another one.
 type spare struct{ close func() }
 
-// AddSpare registers a connection that its owner can do without. Connect calls closeConn if the database refuses
-// further connections. The owner closes the connection by calling release. In either case, closeConn is called only
-// once.
+// AddSpare registers an optional connection. If the database reaches its connection limit, Connect calls closeConn to
+// make room. The owner calls release when it is done, which also calls closeConn. Either way, closeConn runs only once.
 func (d *Dialer) AddSpare(connection string, closeConn func()) (release func()) {
 	s := &spare{closeConn}
 	d.spares.Store(s, connection)
@@ -49,8 +48,8 @@ func (d *Dialer) closeSpare(s *spare) {
 	}
 }
 
-// Settings returns the configuration for a connection, with the settings of the session that a source depends on. They
-// override the defaults of the server, the database and the role.
+// Settings returns the configuration of a named connection. It includes the session settings that a source depends on,
+// which override the defaults of the server, the database and the role.
 func (d *Dialer) Settings(connection string) (*pgconn.Config, error) {
 	given, ok := d.Lookup(connection)
 	if !ok {
@@ -84,9 +83,10 @@ func isPrimary(_ context.Context, conn *pgconn.PgConn) error {
 	return nil
 }
 
-// Connect opens a connection. adjust may change its configuration, or be nil. If the database takes no more
-// connections, connect frees those that the sources can do without, and tries again for a moment: a closed connection
-// counts until its process has ended.
+// Connect opens a connection. If adjust is not nil, it may change the configuration first.
+//
+// If the database has reached its connection limit, Connect closes the spare connections and retries for a moment,
+// because a closed connection counts until its server process has ended.
 func (d *Dialer) Connect(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
 	const retries = 9 // half a second
 	for attempt := 0; ; attempt++ {
@@ -105,7 +105,7 @@ func (d *Dialer) Connect(ctx context.Context, connection string, adjust func(*pg
 	}
 }
 
-// Dial is one attempt of Connect.
+// Dial is like Connect, but makes only one attempt.
 func (d *Dialer) Dial(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
 	config, err := d.Settings(connection)
 	if err != nil {
@@ -133,6 +133,7 @@ func (d *Dialer) Dial(ctx context.Context, connection string, adjust func(*pgcon
 	return conn, nil
 }
 
+// Disconnect closes a connection, and waits at most a second for that.
 func Disconnect(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -8,34 +8,37 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// A source gives way to the user's migrations. It waits for a lock only briefly, and it ends a read that keeps another
-// transaction waiting.
+// A source must not hold up the user's migrations. So it waits only briefly for a lock, and package chunks aborts a
+// read that blocks another transaction.
 
 const (
-	// BriefLockWait limits the wait of a statement that is simply tried again later. Other transactions that need the
-	// lock queue behind it for that long.
+	// BriefLockWait is the lock_timeout of statements that can be retried later. Other transactions that need the lock
+	// queue behind such a statement for that long.
 	BriefLockWait = 100 * time.Millisecond
-	// controlLockWait limits how long a statement waits for a table while the stream may be waiting for that statement.
+	// controlLockWait is the lock_timeout of a Control. The replication stream may be waiting for its statements.
 	controlLockWait = 2 * time.Second
 )
 
-// LockTimeoutSQL returns an expression for lock_timeout. Postgres resolves a deadlock by aborting the transaction whose
-// deadlock_timeout ends first, which may be the user's. So a source gives up well before that.
+// LockTimeoutSQL returns an expression for lock_timeout: limit, or half of deadlock_timeout if that is less. Postgres
+// resolves a deadlock by aborting the transaction whose deadlock_timeout expires first, which may be the user's. So the
+// source has to time out well before that.
 func LockTimeoutSQL(limit time.Duration) string {
 	return fmt.Sprintf("least(%d, ceil(500 * extract(epoch FROM current_setting('deadlock_timeout')::interval)))::text",
 		limit.Milliseconds())
 }
 
-// LimitLockWaitsSQL returns a statement that sets the lock_timeout of a session. Its first column is the ID of the
-// session's process, because a proxy may make up the ID that the connection knows.
+// LimitLockWaitsSQL returns a statement that sets the lock_timeout of a session. The first column of its result is the
+// ID of the server process. Use that instead of PgConn.PID, which a proxy may have made up.
 func LimitLockWaitsSQL(limit time.Duration) string {
 	return "SELECT pg_backend_pid(), set_config('lock_timeout', " + LockTimeoutSQL(limit) + ", false)"
 }
 
-// ShortWaitAttempts is the number of calls of pause after which a wait is reported. They take a quarter of a second.
+// ShortWaitAttempts is the number of calls of Backoff that add up to a quarter of a second. A longer wait is reported
+// to the user, or abandoned.
 const ShortWaitAttempts = 8
 
-// Backoff waits between two attempts: for a millisecond after the first, and at most a quarter of a second.
+// Backoff sleeps before a retry: one millisecond after attempt 0, and then twice as long each time, up to a quarter of
+// a second.
 func Backoff(ctx context.Context, attempt int) error {
 	select {
 	case <-time.After(time.Millisecond << min(attempt, 8)):
@@ -45,8 +48,9 @@ func Backoff(ctx context.Context, attempt int) error {
 	}
 }
 
-// ReportBlockers names the first of the transactions that the source waits for. processes is SQL for the IDs of their
-// processes, with the parameter $1. A prepared transaction has the ID 0.
+// ReportBlockers reports the oldest transaction that the source is waiting for. purpose says why it waits, as in "to
+// create its slot". processes is a FROM item with the process IDs of those transactions, in which $1 is argument. A
+// prepared transaction has the process ID 0.
 func (c *Control) ReportBlockers(
 	ctx context.Context, report func(string), purpose, processes, argument string,
 ) error {

@@ -9,8 +9,8 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Emit writes a logical message to the WAL, and returns its position. The stream has it after all transactions that are
-// visible now.
+// Emit writes a logical message to the WAL, and returns its position. In the replication stream, the message follows
+// all transactions that are visible now.
 func (c *Control) Emit(ctx context.Context, prefix, content string) (pglogrepl.LSN, error) {
 	rows, err := c.Query(ctx, `SELECT pg_logical_emit_message(true, $1, $2::text)`, prefix, content)
 	if err != nil {
@@ -28,7 +28,8 @@ func (c *Control) CurrentSnapshot(ctx context.Context) (pgsql.Snapshot, error) {
 	return pgsql.ParseSnapshot(rows[0][0]), nil
 }
 
-// FlushWAL makes the transactions that are visible now durable, including those with synchronous_commit off.
+// FlushWAL makes all visible transactions durable, including those with synchronous_commit off. If necessary, it
+// commits an empty logical message with prefix.
 func (c *Control) FlushWAL(ctx context.Context, prefix string) error {
 	err := c.Exec(ctx, `SELECT pg_logical_emit_message(true, $1, '')
 		WHERE pg_current_wal_flush_lsn() < pg_current_wal_insert_lsn()`, prefix)

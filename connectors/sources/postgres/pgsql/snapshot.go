@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Snapshot says which transactions a statement has seen. Postgres streams a commit before it makes it visible, and a
-// synchronous standby can put any time between the two. The zero value sees nothing.
+// Snapshot says which transactions were visible to a statement. Postgres streams a commit before it makes it visible,
+// and a synchronous standby can delay that for any time. The zero value sees no transaction.
 //
-// Transaction IDs have 32 bits, as in the stream, so they can be compared only with recent ones.
+// Transaction IDs have 32 bits, as in the replication stream. They wrap around, so only recent ones can be compared.
 type Snapshot struct {
 	valid   bool
 	end     uint32 // xmax
@@ -30,7 +30,7 @@ func ParseSnapshot(text string) (s Snapshot) {
 	return s
 }
 
-// Sees reports whether the changes of a committed transaction were visible.
+// Sees reports whether the committed transaction xid was visible.
 func (s Snapshot) Sees(xid uint32) bool {
 	return s.valid && int32(xid-s.end) < 0 && !slices.Contains(s.running, xid)
 }

@@ -7,7 +7,7 @@ import (
 	"leat/queries/source/store"
 )
 
-// Layout converts the rows of a table to records. It does not change, so goroutines may share it.
+// Layout converts the rows of a table to records. It is immutable, so goroutines may share it.
 type Layout struct {
 	prefixes [][]byte // what precedes each value: {"id": or ,"name":
 	types    []Type
@@ -35,7 +35,7 @@ func (l *Layout) Columns() int { return len(l.types) }
 // KeyColumns returns the number of key columns, which is 0 for a table without a key.
 func (l *Layout) KeyColumns() int { return len(l.key) }
 
-// KeyTexts appends the texts of the key of a row to dst. ok is false if the row lacks one of them.
+// KeyTexts appends the key columns of the row texts to dst. ok is false if one of them is nil.
 func (l *Layout) KeyTexts(dst, texts [][]byte) (_ [][]byte, ok bool) {
 	for _, i := range l.key {
 		if texts[i] == nil {
@@ -46,7 +46,8 @@ func (l *Layout) KeyTexts(dst, texts [][]byte) (_ [][]byte, ok bool) {
 	return dst, true
 }
 
-// AppendRow appends the JSON of a row. Where texts has nil, the value is that in converted, or null if that is nil.
+// AppendRow appends the row texts as a JSON object. Where texts[i] is nil, it uses the JSON in converted[i], or null if
+// there is none.
 func (l *Layout) AppendRow(dst []byte, texts, converted [][]byte) []byte {
 	for i, text := range texts {
 		dst = append(dst, l.prefixes[i]...)
@@ -62,7 +63,8 @@ func (l *Layout) AppendRow(dst []byte, texts, converted [][]byte) []byte {
 	return append(dst, '}')
 }
 
-// SplitRow appends the JSON of each value of a row that AppendRow has written. ok is false if it has other columns.
+// SplitRow appends the JSON of each value in row, which AppendRow has written. ok is false if row has other columns
+// than l.
 func (l *Layout) SplitRow(dst [][]byte, row []byte) (_ [][]byte, ok bool) {
 	for _, prefix := range l.prefixes {
 		if len(row) < len(prefix) || string(row[:len(prefix)]) != string(prefix) {
@@ -75,7 +77,7 @@ func (l *Layout) SplitRow(dst [][]byte, row []byte) (_ [][]byte, ok bool) {
 	return dst, len(row) == 1
 }
 
-// valueEnd returns the length of the value at the beginning of the rest of a valid JSON object.
+// valueEnd returns the length of the first value in b, which is the remainder of a valid JSON object.
 func valueEnd(b []byte) int {
 	for i, depth := 0, 0; i < len(b); i++ {
 		switch b[i] {
@@ -100,7 +102,7 @@ func valueEnd(b []byte) int {
 	return len(b)
 }
 
-// TooLarge is the reason why a row stops its table.
+// TooLarge explains to the user that the row with key exceeds the limit for records.
 func TooLarge(key []byte, size, limit int) string {
 	name, _ := json.Marshal(string(key[:min(len(key), 200)])) // a string can always be marshalled
 	return fmt.Sprintf("the row with the key %s has %d bytes, and --max-record-bytes is %d: make the row smaller or "+

@@ -9,7 +9,7 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Drop drops the publications of the source that has a slot. It leaves a publication that the user has named.
+// Drop drops the publications of the source s that belong to slot. It keeps a publication that the spec names.
 func Drop(ctx context.Context, c *pgsession.Control, s cdc.Source, slot string) error {
 	return dropWhere(ctx, c, OwnSQL(slot, s.Options[Option]))
 }
@@ -20,7 +20,7 @@ func DropSQL(s cdc.Source, slot string) string {
 		OwnSQL(slot, s.Options[Option])+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
 }
 
-// dropWhere drops the publications that meet a condition of OwnSQL.
+// dropWhere drops the publications that match condition, which is a result of OwnSQL.
 func dropWhere(ctx context.Context, c *pgsession.Control, condition string) error {
 	rows, err := c.Query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
 	if err != nil {

@@ -11,15 +11,18 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Publication is the second publication. The zero value means that there is none.
+// Publication identifies the publication for insert-only tables. The zero value means that there is none.
+//
+// Postgres refuses to update or delete rows of a table without a replica identity if a publication publishes these
+// operations for it. So such tables are in a second publication, which has only inserts and truncations.
 type Publication struct {
 	Name string
 	OID  uint32
 }
 
-// PrepareInserts finds the second publication, or creates it if it is needed. Its name is one of
-// OwnSQL, and has the OID of the first publication. So it is replaced together with that, and a name is
-// never used twice.
+// PrepareInserts finds the publication for insert-only tables. If there is none and needed is true, it creates it. Its
+// name matches OwnSQL and contains the OID of the main publication. So both are replaced together, and no name is used
+// twice.
 func (p *Set) PrepareInserts(ctx context.Context, needed bool) error {
 	if p.named {
 		return nil
@@ -45,7 +48,7 @@ func (p *Set) PrepareInserts(ctx context.Context, needed bool) error {
 	}
 }
 
-// publicationOf returns the name of the publication that has to have a table.
+// publicationOf returns the name of the publication to which the table r belongs.
 func (p *Set) publicationOf(r introspect.Relation) string {
 	if r.InsertOnly && p.inserts.OID != 0 {
 		return p.inserts.Name

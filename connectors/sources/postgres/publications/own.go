@@ -11,26 +11,26 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// A dump of the database contains the source's own publication. Restoring it drops that publication, creates it again
-// much later, and then adds its tables one by one. Each of these statements fails if the source has done the same
-// before. So a source observes these rules:
+// A dump of the database contains the source's own publication. Restoring the dump drops that publication, creates it
+// again much later, and then adds its tables one by one. Each of these statements would fail if the source had already
+// done the same. So the source follows these rules:
 //
 //   - It adds tables only to a publication that it has created itself, which it recognizes by the OID.
-//   - It uses each name once. Its first publication is named like its slot, and a later one gets a random name.
-//   - It removes the tables from a publication that a restore has created, but leaves the publication itself, because
+//   - It never reuses a name. Its first publication is named like its slot, and later ones get random names.
+//   - It removes the tables from a publication that a restore has created, but keeps the publication itself, because
 //     the next restore of the same dump expects to drop it.
 //
 // Release 0.4 knows only the first name. While the cluster has such a node, the source keeps that name, and takes over
-// a publication that a restore has given it.
+// a publication of that name that a restore has created.
 
-// successorPrefix begins the names of the later publications of the source that has a slot.
+// successorPrefix returns the name prefix of all but the first publication of the source with this slot.
 func successorPrefix(slot string) string {
-	const start, maxBytes = len("leat_"), 44 // the end of a slot's name is unique, and a name has at most 63 bytes
+	const start, maxBytes = len("leat_"), 44 // keep the unique end of the slot name, within 63 bytes
 	return slot[:start] + slot[max(start, len(slot)-maxBytes):] + "__"
 }
 
-// OwnSQL returns a condition for the rows of pg_publication that the source with a slot has created, or
-// that a restore has created from them. It omits the publication named, which the user has chosen in the spec.
+// OwnSQL returns a condition on pg_publication. It matches the publications that the source with this slot has created,
+// and their copies from a restore. It excludes named, which is the publication that the spec names, or "".
 func OwnSQL(slot, named string) string {
 	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", pgsql.QuoteText(slot),
 		pgsql.QuoteText(successorPrefix(slot)))
@@ -40,8 +40,8 @@ func OwnSQL(slot, named string) string {
 	return condition
 }
 
-// Prepare makes sure that the user's publication exists, or finds or creates the source's own. known is the OID of the
-// publication that the source has used or created last, or 0. The caller has to store the result in its place.
+// Prepare checks that the user's publication exists, or finds or creates the source's own. known is the stored OID of
+// the publication that the source last used or created, or 0. Prepare returns the OID that the caller has to store now.
 func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
 	if p.named {
 		return known, p.prepareNamed(ctx)
@@ -54,7 +54,7 @@ func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
 	if i < 0 && known != 0 {
 		p.publication = successorPrefix(p.slot) + strings.ToLower(rand.Text()[:8])
 	} else if i < 0 {
-		// Without a stored OID, an earlier run may have ended directly after it had created the first publication.
+		// An earlier run may have created the first publication and ended before it stored the OID.
 		i = slices.IndexFunc(rows, func(row []string) bool { return row[1] == p.slot })
 	}
 	if i >= 0 {
@@ -65,7 +65,8 @@ func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
 	return p.own, nil
 }
 
-// prepareNamed looks for the user's publication, and drops those from the time when the spec did not name one.
+// prepareNamed checks that the user's publication exists. It also drops the publications that the source created while
+// the spec named none.
 func (p *Set) prepareNamed(ctx context.Context) error {
 	if err := dropWhere(ctx, p.control, p.isOwn); err != nil {
 		return err
@@ -81,7 +82,7 @@ func (p *Set) prepareNamed(ctx context.Context) error {
 	return nil
 }
 
-// createPublication creates c.publication without tables, and sets c.own.
+// createPublication creates an empty publication with the name p.publication, and sets p.own.
 func (p *Set) createPublication(ctx context.Context) error {
 	rows, err := p.control.Script(ctx, fmt.Sprintf(
 		"CREATE PUBLICATION %s WITH %s; SELECT oid FROM pg_publication WHERE pubname = %s",
@@ -94,8 +95,8 @@ func (p *Set) createPublication(ctx context.Context) error {
 }
 
 // yieldToRestore drops the source's publications if all of their tables have been dropped together with their schemas.
-// That is how a database is emptied for a dump that has no DROP statements, and that dump creates the publications
-// again. members are the tables that the publications have now.
+// Users empty a database in that way before they restore a dump without DROP statements, and such a restore creates the
+// publications again. members are the tables that the publications have now.
 func (p *Set) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
 	former := p.former
 	p.former = members
@@ -110,6 +111,6 @@ func (p *Set) yieldToRestore(ctx context.Context, members []member) (dropped boo
 	if err != nil || len(left) > 0 {
 		return false, err
 	}
-	// A publication that is newer may be one that the restore has just created.
+	// Drop only the publications that existed before. The restore may just have created a new one.
 	return true, dropWhere(ctx, p.control, p.isOwn+" AND oid = ANY ("+pgsql.QuoteText(former[0].allOwn)+")")
 }

@@ -10,20 +10,21 @@ import (
 	"leat/connectors/sources/postgres/pgsession"
 )
 
-// Option is the member of a spec that names an existing publication. The source never changes that one.
+// Option is the field of a spec that names an existing publication. The source never changes that publication.
 const Option = "publication"
 
 // GeneratedVersion is the first major version of Postgres whose publications can have generated columns.
 const GeneratedVersion = 18
 
-// The operations of the source's first and second publication.
+// The operations that the main publication and the insert-only publication publish.
 const (
 	allOperations = "insert, update, delete, truncate"
 	insertsOnly   = "insert, truncate"
 )
 
-// Set has the publications of one source. Name and Inserts are constant once Prepare and PrepareInserts have returned,
-// and any goroutine may then call them. The other methods are not safe for concurrent use.
+// Set has the publications of one source: the main one, and perhaps a second one for insert-only tables. Once Prepare
+// and PrepareInserts have returned, any goroutine may call Name and Inserts. The other methods are not safe for
+// concurrent use.
 type Set struct {
 	control *pgsession.Control
 	logger  *slog.Logger
@@ -38,7 +39,7 @@ type Set struct {
 	former      []member // as Repair has last read them
 }
 
-// New returns the publications of the source that has a slot. It runs no statement.
+// New returns the Set for the source s, whose slot has the given name. It does not access the database.
 func New(c *pgsession.Control, s cdc.Source, slot string, logger *slog.Logger) *Set {
 	named := s.Options[Option]
 	return &Set{

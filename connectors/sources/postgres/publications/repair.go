@@ -10,7 +10,7 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// member is a table in one of the publications of OwnSQL.
+// member is a table in one of the publications that OwnSQL matches.
 type member struct {
 	publication string
 	oid         uint32
@@ -34,29 +34,29 @@ func (p *Set) members(ctx context.Context) (members []member, err error) {
 	return members, nil
 }
 
-// State is what the catalogs say about the publications themselves.
+// State describes the publications themselves, as read from the catalogs.
 type State struct {
 	OID     uint32 // of the main publication; 0 if it does not exist
-	Altered bool   // it does not have the options that a source gives its own
+	Altered bool   // its options differ from those that the source has set
 	// InsertsDropped and InsertsAltered say the same about the publication for insert-only tables.
 	InsertsDropped, InsertsAltered bool
 }
 
-// Table is a table as the catalogs have described it together with a State.
+// Table is a table as read from the catalogs, in the same snapshot as the State.
 type Table struct {
 	introspect.Relation
 	Followable bool // it has no problem, except perhaps that it is not published
 }
 
-// Repair makes the source's own publication have those of the observed tables that can be followed. The
-// others must not stay in it, because Postgres refuses to update a published table that has lost its key. If all tables
-// of the source were observed, any further ones are removed too. refusals gets the errors for tables, by their OIDs.
+// Repair adds the followable ones among tables to the source's own publications, and removes the others, because
+// Postgres refuses to update a published table that has lost its key. If tables has all tables of the source, Repair
+// also removes any further ones. It records rejected statements in refusals, by the OID of the table.
 //
-// The publication never has a column list, because Postgres refuses to drop a listed column or to change its type.
+// The publications never have a column list, because Postgres refuses to drop a listed column or to change its type.
 func (p *Set) Repair(
 	ctx context.Context, seen State, tables []Table, refusals map[uint32]error,
 ) (changed bool, err error) {
-	if p.named || seen.OID != p.own || seen.InsertsDropped { // otherwise a restore may be about to add the tables
+	if p.named || seen.OID != p.own || seen.InsertsDropped { // a restore may be about to add the tables itself
 		return false, nil
 	}
 	members, err := p.members(ctx)
@@ -73,7 +73,7 @@ func (p *Set) Repair(
 	if seen.InsertsAltered {
 		a.alter(ctx, p.inserts.Name, 0, "SET "+p.options(insertsOnly))
 	}
-	stays := map[uint32]string{} // the publication in which a table stays, or ""
+	stays := map[uint32]string{} // by table OID: the publication to keep it in, or ""
 	for _, o := range tables {
 		stays[o.OID] = ""
 		if o.Followable && o.Published && !o.Restricted {
@@ -95,14 +95,14 @@ func (p *Set) Repair(
 	return a.changed, a.err
 }
 
-// alterations are the statements of one repair. Each is a transaction of its own, so that the source never holds the
-// lock of one table while it waits for another.
+// alterations runs the ALTER PUBLICATION statements of one repair. Each is a separate transaction, so that the source
+// never holds the lock of one table while it waits for another.
 type alterations struct {
 	*Set
-	refusals map[uint32]error // of the source's current publication, by the OIDs of the tables
+	refusals map[uint32]error // rejected statements on the current publications, by table OID
 	changed  bool
-	waited   bool  // a lock was not granted; a migration may have locked all tables, so the others are only tried
-	err      error // the first one that is not a refusal
+	waited   bool  // a lock timed out; a migration may hold all tables, so later statements do not wait
+	err      error // the first error that is not in refusals or ignored
 }
 
 // vacuumedSQL reports whether autovacuum has locked the table $1. Its processes have no user.
@@ -128,7 +128,7 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	err := try(timeout)
 	if pgerror.SQLState(err) == pgerror.LockNotAvailable {
 		a.waited = true
-		// Autovacuum gives way only to a statement that has waited for deadlock_timeout.
+		// Autovacuum releases its lock only for a statement that has waited for deadlock_timeout.
 		if rows, failure := a.control.Query(ctx, vacuumedSQL, fmt.Sprint(oid)); failure != nil {
 			err = failure
 		} else if rows[0][0] == "t" {
@@ -148,7 +148,8 @@ func (a *alterations) alter(ctx context.Context, publication string, oid uint32,
 	}
 }
 
-// Unpublished returns the problem of a table that the publication lacks. refusal is nil unless adding it has failed.
+// Unpublished explains to the user why the table r is missing from its publication, and what to do. refusal is the
+// error from adding it, or nil.
 func (p *Set) Unpublished(r introspect.Relation, refusal error) string {
 	publication, table := p.publicationOf(r), r.Name
 	add := fmt.Sprintf("ALTER PUBLICATION %s ADD TABLE %s;", pgsql.QuoteName(publication), r.MemberSQL)

@@ -26,8 +26,8 @@ func (s *Stream) IdentifySystem(ctx context.Context) (pglogrepl.IdentifySystemRe
 	return system, nil
 }
 
-// TimelineEnd returns the position at which the history of the current timeline has left an earlier one. It returns 0
-// if the history does not include the earlier timeline, or if the server cannot supply the history.
+// TimelineEnd returns the position at which the timeline earlier ended, according to the history of the timeline
+// current. It returns 0 if that history lacks earlier, or if the server cannot supply it.
 func (s *Stream) TimelineEnd(ctx context.Context, current, earlier int32) (pglogrepl.LSN, error) {
 	history, err := pglogrepl.TimelineHistory(ctx, s.conn, current)
 	if err != nil && !pgerror.IsStatementError(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {

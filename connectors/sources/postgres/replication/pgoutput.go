@@ -7,13 +7,13 @@ import (
 	"github.com/jackc/pglogrepl"
 )
 
-// The sizes of the messages of the replication protocol, with the byte for their type.
+// Message sizes in the replication protocol, including the type byte.
 const (
 	keepaliveBytes  = 18
 	dataHeaderBytes = 25 // before a message of pgoutput
 )
 
-// postgresEpochUs is the Unix time from which Postgres counts.
+// postgresEpochUs is the epoch of Postgres timestamps, 2000-01-01, as Unix time in microseconds.
 const postgresEpochUs = 946_684_800_000_000
 
 // ErrMalformed is the error for a message that cannot be decoded.
@@ -94,8 +94,8 @@ func ParseRows(data []byte, before, after *Tuple) error {
 	return d.err()
 }
 
-// decoder reads the messages that occur for every row and every transaction. Unlike pglogrepl.Parse, which reads the
-// others, it does not allocate. After the end of the message it returns zeros and sets failed.
+// decoder reads the frequent messages: those for rows and transactions. Unlike pglogrepl.Parse, which reads the others,
+// it does not allocate. Reading past the end returns zeros and sets failed.
 type decoder struct {
 	rest   []byte
 	failed bool
@@ -118,7 +118,7 @@ func (d *decoder) bytes(n int) []byte {
 	return b
 }
 
-// integer reads an unsigned integer of some bytes.
+// integer reads a big-endian unsigned integer of size bytes.
 func (d *decoder) integer(size int) (n uint64) {
 	for _, b := range d.bytes(size) {
 		n = n<<8 | uint64(b)

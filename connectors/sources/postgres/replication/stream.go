@@ -24,30 +24,31 @@ import (
 )
 
 const (
-	// batchBytes is the size from which the messages of an unfinished transaction are passed on.
+	// batchBytes is the size at which a batch is delivered even though its transaction has not ended.
 	batchBytes = 64 << 10
-	// batches is the number of batches that are being filled, waiting or being applied.
+	// batches is the total number of batch buffers: being filled, queued or being applied.
 	batches = 4
-	// confirmInterval is how often the stored position is sent to Postgres while it changes.
+	// confirmInterval is how often a changed position is confirmed to Postgres.
 	confirmInterval = 100 * time.Millisecond
 )
 
-// Stream is the connection that streams the changes. One goroutine receives and another one sends, so that
-// Postgres hears from the source however long that is busy with a message.
+// Stream is a replication connection. Receive and Confirm run in separate goroutines, so that Postgres gets status
+// updates however long the caller takes to apply a message.
 type Stream struct {
 	conn   *pgconn.PgConn
 	socket socketReader
 	input  *bufio.Reader
 
-	// A batch has messages of the replication protocol, each after its length in four bytes. Whoever takes one from
-	// received gives it back to free.
+	// A batch is a sequence of protocol messages, each preceded by its length in four bytes. Batches circulate from
+	// free to received, and Recycle returns them to free.
 	received, free chan []byte
 	asked          chan struct{} // Postgres wants a reply
-	// confirming is false until the stream has shown that it continues at the stored position.
+	// confirming is false until the caller has verified that the stream continues at the stored position.
 	confirming atomic.Bool
 }
 
-// socketReader lets another goroutine see that a read takes long, which is cheaper than a deadline for each.
+// socketReader counts reads, so that another goroutine can detect one that is stuck. That is cheaper than setting a
+// deadline for each read.
 type socketReader struct {
 	from  io.Reader
 	steps atomic.Uint64 // odd during a read
@@ -59,7 +60,7 @@ func (s *socketReader) Read(p []byte) (int, error) {
 	return s.from.Read(p)
 }
 
-// newStream returns a Stream without its connection, which has to get its frontend from buildFrontend.
+// newStream returns a Stream without a connection. The connection must use buildFrontend.
 func newStream() *Stream {
 	s := &Stream{
 		received: make(chan []byte, batches), free: make(chan []byte, batches), asked: make(chan struct{}, 1),
@@ -81,7 +82,7 @@ func Open(ctx context.Context, d *pgsession.Dialer, connection string) (_ *Strea
 	s := newStream()
 	s.conn, err = d.Connect(ctx, connection, func(c *pgconn.Config) {
 		c.RuntimeParams["replication"] = "database"
-		// While it decodes changes that it does not send, Postgres answers only after half of this time.
+		// While Postgres decodes changes that it does not send, it replies only at half of this timeout.
 		c.RuntimeParams["wal_sender_timeout"] = strconv.FormatInt(d.Timeout.Milliseconds(), 10)
 		c.BuildFrontend = s.buildFrontend
 	})
@@ -103,8 +104,8 @@ func (s *Stream) Recycle(batch []byte) { s.free <- batch }
 // EnableConfirming lets Confirm send the stored position from now on.
 func (s *Stream) EnableConfirming() { s.confirming.Store(true) }
 
-// Start asks for the transactions whose commit records begin at from or later. Postgres silently starts at the slot's
-// confirmed position if that is later.
+// Start begins streaming with the transactions whose commit records begin at from or later. If the slot's confirmed
+// position is later than from, Postgres silently starts there instead.
 func (s *Stream) Start(ctx context.Context, slot string, publications []string, from pglogrepl.LSN) error {
 	names := make([]string, len(publications))
 	for i, name := range publications {
@@ -126,15 +127,15 @@ func (e StreamError) Error() string { return "read the changes: " + e.Cause.Erro
 func (e StreamError) Unwrap() error { return e.Cause }
 
 // IsPermanent reports whether every attempt to read the slot would fail at the same change. Postgres decodes a change
-// with the rows and the catalogs of its time, so correcting them afterwards does not help.
+// with the data and the catalogs as they were at that time, so correcting them afterwards does not help.
 func (e StreamError) IsPermanent() bool {
-	const badData, tooLarge = "22", "54" // classes of codes
+	const badData, tooLarge = "22", "54" // SQLSTATE classes
 	code := e.Cause.Code
 	return strings.HasPrefix(code, badData) || strings.HasPrefix(code, tooLarge) || code == pgerror.UndefinedObject
 }
 
-// Receive fills batches until there is an error. It passes a batch on when it is full, or when it has the end of a
-// transaction or a keepalive and nothing else has arrived.
+// Receive reads messages into batches until ctx ends or there is an error. It delivers a batch when it is full, or when
+// it contains a commit or a keepalive and no further input is buffered.
 func (s *Stream) Receive(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = s.conn.Conn().SetDeadline(time.Now()) })()
 	frontend := s.conn.Frontend()
@@ -163,11 +164,12 @@ func (s *Stream) Receive(ctx context.Context) error {
 				return errors.New("the server has ended the stream of changes, as it does when it shuts down")
 			}
 		}
-		s.received <- batch // it has room for all batches
+		s.received <- batch // never blocks, because the channel has room for all batches
 	}
 }
 
-// inspect reports whether a message should be applied without waiting for further ones.
+// inspect reports whether a message should be delivered without waiting for more. If the message requests a reply, it
+// also notifies Confirm.
 func (s *Stream) inspect(message []byte) (flush bool) {
 	if len(message) == keepaliveBytes && message[0] == pglogrepl.PrimaryKeepaliveMessageByteID {
 		if message[keepaliveBytes-1] != 0 {
@@ -181,8 +183,8 @@ func (s *Stream) inspect(message []byte) (flush bool) {
 	return len(message) > dataHeaderBytes && pglogrepl.MessageType(message[dataHeaderBytes]) == pglogrepl.MessageTypeCommit
 }
 
-// Confirm tells Postgres the stored position until there is an error. Once in each tick it also asks for a keepalive,
-// so a connection that stays silent is dead.
+// Confirm sends the position that stored returns to Postgres, until ctx ends or there is an error. Once per tick it
+// also requests a keepalive. So if a read gets no data for timeout, the connection is dead, and Confirm fails.
 func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, stored func() (pglogrepl.LSN, bool)) error {
 	ticker := time.NewTicker(min(confirmInterval, tick))
 	defer ticker.Stop()
@@ -215,9 +217,9 @@ func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, store
 		} else if !asked && update.WALWritePosition == sent {
 			continue
 		}
-		_ = s.conn.Conn().SetWriteDeadline(now.Add(timeout)) // the write reports a closed connection
+		_ = s.conn.Conn().SetWriteDeadline(now.Add(timeout)) // if the connection is closed, the write fails too
 		if ctx.Err() != nil {
-			return nil // the write would not be interrupted any more
+			return nil // the new deadline may have replaced the one that cancels the write
 		}
 		if err := pglogrepl.SendStandbyStatusUpdate(ctx, s.conn, update); err != nil {
 			return fmt.Errorf("confirm the stored position: %w", err)

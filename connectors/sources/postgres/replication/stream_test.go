@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5/pgproto3"
 )
 
-// A source that is busy keeps confirming, and does not blame the server for the silence. Once it listens again, a server
-// that stays silent ends the run.
+// While the caller is busy, the stream keeps confirming, and the lack of reads is not taken for a dead server. Once the
+// stream reads again, a silent server causes an error.
 func TestConfirmationsGoOnWhileBusyAndSilenceIsNoticed(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

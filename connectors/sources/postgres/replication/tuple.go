@@ -5,15 +5,15 @@ import "slices"
 // Tuple is a row in a message. It refers to the memory of that message.
 type Tuple struct {
 	Texts [][]byte // nil for NULL, and for the columns in Unchanged
-	// Unchanged has the positions of the columns that Postgres has not sent, because their values are stored out of line
-	// (TOAST) and an update has left them alone.
+	// Unchanged has the indexes of the columns that Postgres has not sent, because their values are stored out of line
+	// (TOAST) and the update did not change them.
 	Unchanged []int
 }
 
 func (t *Tuple) reset() { t.Texts, t.Unchanged = t.Texts[:0], t.Unchanged[:0] }
 
-// FillFrom takes unchanged values from the old row. That has all columns if the replica identity is FULL, and otherwise
-// the key.
+// FillFrom copies unchanged values from the old row, if it has them. The old row has all columns if the replica
+// identity is FULL, and otherwise only the key.
 func (t *Tuple) FillFrom(before *Tuple) {
 	t.Unchanged = slices.DeleteFunc(t.Unchanged, func(i int) bool {
 		t.Texts[i] = before.Texts[i]
@@ -21,7 +21,8 @@ func (t *Tuple) FillFrom(before *Tuple) {
 	})
 }
 
-// Hide removes some columns from a row. hidden is that of omission.
+// Hide removes each column i for which hidden[i] is true. It does nothing if the row has another number of columns, as
+// an empty row does.
 func (t *Tuple) Hide(hidden []bool) {
 	if len(t.Texts) != len(hidden) {
 		return

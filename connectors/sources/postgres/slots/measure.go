@@ -15,7 +15,8 @@ import (
 	"leat/queries/source"
 )
 
-// slotsSQL returns a row for each slot whose name begins with $1, or a row without a slot.
+// slotsSQL returns a row for each slot whose name begins with $1. If there is none, it returns one row whose slot
+// columns are NULL.
 const slotsSQL = `
 SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_flush_lsn(), pg_current_wal_lsn(),
 	s.slot_name, s.active, s.restart_lsn, s.safe_wal_size, s.wal_status, ` + invalidSQL + `
@@ -24,7 +25,7 @@ FROM (SELECT) one LEFT JOIN pg_replication_slots s ON starts_with(s.slot_name, $
 // Monitor measures the slots of sources.
 type Monitor struct {
 	Dialer *pgsession.Dialer
-	// WarnWALBytes is the size of the retained WAL from which Measure warns.
+	// WarnWALBytes is the amount of retained WAL at which Measure warns.
 	WarnWALBytes int64
 	// CleanupSQL returns statements that drop a slot of a source together with its publications.
 	CleanupSQL func(s cdc.Source, slot string) string
@@ -39,7 +40,7 @@ type Progress struct {
 
 // Measure returns the lag of a source, the WAL that its slot retains, and warnings about its present and former slots.
 func (m Monitor) Measure(ctx context.Context, s cdc.Source, p Progress) (h source.Health, err error) {
-	h.Warnings = m.SwitchoverWarnings(ctx, s, p.Switchover) // it may take a while, and h.ClockMs has to be recent
+	h.Warnings = m.SwitchoverWarnings(ctx, s, p.Switchover) // first, because it can be slow and h.ClockMs must be recent
 	c, err := m.Dialer.OpenControl(ctx, s.Connection)
 	if err != nil {
 		return h, err
@@ -91,8 +92,8 @@ SELECT name, EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = name AND
 FROM regexp_split_to_table(lower(current_setting('synchronized_standby_slots')), '[\s,"]+') name
 WHERE name <> '' AND EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = $1 AND failover)`
 
-// standbyWarnings warns if Postgres holds back the stream of a slot for a standby that is not connected. The stream
-// has no error then, and its keepalives go on.
+// standbyWarnings warns if Postgres is withholding the changes of a slot because a standby is not connected. The stream
+// itself does not show that: there is no error, and keepalives continue.
 func standbyWarnings(ctx context.Context, c *pgsession.Control, slot string) ([]string, error) {
 	rows, err := c.Query(ctx, standbysSQL, slot)
 	if err != nil {
@@ -117,7 +118,7 @@ func standbyWarnings(ctx context.Context, c *pgsession.Control, slot string) ([]
 
 const repairedByRun = "when the source runs, it creates a new one and copies its tables again"
 
-// slotWarning returns "" if the slot of a source is in order. status is its wal_status.
+// slotWarning returns a warning about the source's own slot, or "" if it is healthy. status is its wal_status.
 func (m Monitor) slotWarning(h source.Health, active bool, status, invalid string) string {
 	remedy := "resume the source or remove the cause of its error, or delete the source"
 	if active {

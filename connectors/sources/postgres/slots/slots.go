@@ -17,9 +17,10 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// BaseName begins the names of the slots of a source, in the cluster that created it and in those restored from it.
+// BaseName returns the common prefix of a source's slot names, in the original cluster and in clusters restored from
+// its backups.
 func BaseName(s cdc.Source) string {
-	const maxBytes = 24 // bytes of the source's name; a name in Postgres has at most 63
+	const maxBytes = 24 // of the source's name; an identifier in Postgres has at most 63
 	name := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
 			return r
@@ -29,8 +30,8 @@ func BaseName(s cdc.Source) string {
 	return "leat_" + name[:min(len(name), maxBytes)] + "_" + s.Token
 }
 
-// Name returns the name of the slot of a source, and of its first publication. A restored cluster has
-// other names than the original one, which may still be running or only be paused.
+// Name returns the name of a source's slot, which is also that of its first publication. A restored cluster uses a
+// different name, because the original cluster may still be running or only be paused.
 func Name(s cdc.Source) string {
 	if s.Restored == 0 {
 		return BaseName(s)
@@ -43,14 +44,15 @@ type Slot struct {
 	Exists    bool
 	Holder    string // the ID of the process that uses it; "" if there is none
 	Confirmed pglogrepl.LSN
-	Invalid   string // why Postgres has given it up; "" if it has not
+	Invalid   string // why Postgres has invalidated it; "" if it is valid
 	Foreign   bool   // it belongs to another database of the server
 }
 
-// invalidSQL is an expression for slot.invalid of the slot s. Before version 17, the only reason is a lack of room.
+// invalidSQL computes Slot.Invalid for the row s of pg_replication_slots. Before Postgres 17, the only possible reason
+// is that the WAL has been removed.
 const invalidSQL = `coalesce(to_jsonb(s)->>'invalidation_reason', CASE s.wal_status WHEN 'lost' THEN 'wal_removed' END)`
 
-// Read returns the zero value if there is no slot with the name.
+// Read returns the state of a slot, or the zero value if it does not exist.
 func Read(ctx context.Context, c *pgsession.Control, name string) (Slot, error) {
 	rows, err := c.Query(ctx, `SELECT active_pid, confirmed_flush_lsn, `+invalidSQL+`, database <> current_database()
 		FROM pg_replication_slots s WHERE slot_name = $1`, name)
@@ -62,7 +64,7 @@ func Read(ctx context.Context, c *pgsession.Control, name string) (Slot, error) 
 		Foreign: row[3] == "t"}, nil
 }
 
-// Release ends the connection that uses a slot, if there is one, and returns the slot afterwards.
+// Release terminates the process that is using a slot, if there is one, and then returns the state of the slot.
 func Release(ctx context.Context, c *pgsession.Control, name string) (Slot, error) {
 	for attempt, began := 0, time.Now(); ; attempt++ {
 		s, err := Read(ctx, c, name)

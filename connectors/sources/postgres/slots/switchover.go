@@ -22,20 +22,22 @@ import (
 // that slot any more, so it retains WAL until the disk is full. The new primary knows nothing of it.
 
 const (
-	// SwitchoverReminder is how long the status warns about an old primary that the source cannot examine.
+	// SwitchoverReminder is how long the status warns about an old primary that the source cannot reach or does not
+	// know.
 	SwitchoverReminder = 24 * time.Hour
-	// standbyTimeout limits the time for which a server that is down delays a measurement.
+	// standbyTimeout limits how long an unreachable server delays Measure.
 	standbyTimeout = 2 * time.Second
 )
 
 // Switchover is a change of the primary, planned or not. The zero value means that there has been none.
 type Switchover struct {
 	TimeMs int64         `json:"time_ms"` // when the source noticed it, by the clock of its node
-	LSN    pglogrepl.LSN `json:"lsn"`     // position.LSN at that time; the slot on the old primary has not passed it
+	LSN    pglogrepl.LSN `json:"lsn"`     // the stored position at that time; the old primary's slot is not past it
 }
 
-// SwitchoverWarnings warns about the slots that a switchover has left on the servers in the address of the connection.
-// If the old primary may be another server, it only reminds of the slot for some time.
+// SwitchoverWarnings returns a warning for each server of the connection that still has the slot from before the
+// switchover last. If the old primary may be a server that could not be checked, it returns a general reminder instead,
+// until SwitchoverReminder has passed.
 func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Switchover) (warnings []string) {
 	if last.TimeMs == 0 {
 		return nil
@@ -67,7 +69,7 @@ func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Swit
 // serversOf returns host:port of each server in the address of a connection, or nil if that has only one.
 func (m Monitor) serversOf(connection string) []string {
 	config, err := m.Dialer.Settings(connection)
-	if err != nil { // the measurement fails for the same reason
+	if err != nil { // Measure reports the same error
 		return nil
 	}
 	var servers []string
@@ -82,7 +84,7 @@ func (m Monitor) serversOf(connection string) []string {
 	return servers
 }
 
-// targetsOf returns all that a connection tries. A server may occur twice, with and without TLS.
+// targetsOf returns the addresses that a connection tries. A server may occur twice, with and without TLS.
 func targetsOf(c *pgconn.Config) []*pgconn.FallbackConfig {
 	return append([]*pgconn.FallbackConfig{{Host: c.Host, Port: c.Port, TLSConfig: c.TLSConfig}}, c.Fallbacks...)
 }
@@ -91,14 +93,15 @@ func serverOf(t *pgconn.FallbackConfig) string {
 	return net.JoinHostPort(t.Host, strconv.Itoa(int(t.Port)))
 }
 
-// staleSlot is what a server says about the slot that a switchover may have left there.
+// staleSlot is the result of checking one server for a slot from before a switchover. known is false if the check
+// failed.
 type staleSlot struct {
 	known, exists bool
 	retainedBytes int64
 }
 
-// staleSlotSQL returns the WAL that the slot $1 retains on a standby, unless the slot has passed the position $2. Then
-// it is a copy that Postgres or a cluster manager keeps up to date for the next failover.
+// staleSlotSQL returns how much WAL the slot $1 retains on a standby. It returns no row if the slot is past the
+// position $2, because then Postgres or a cluster manager is keeping it up to date for the next failover.
 const staleSlotSQL = `
 SELECT greatest(pg_last_wal_replay_lsn() - restart_lsn, 0) FROM pg_replication_slots s
 WHERE slot_name = $1 AND pg_is_in_recovery() AND confirmed_flush_lsn <= $2::pg_lsn
@@ -112,7 +115,7 @@ func (m Monitor) findStaleSlot(ctx context.Context, connection, server, name str
 		c.Host, c.Port, c.TLSConfig, c.Fallbacks = targets[0].Host, targets[0].Port, targets[0].TLSConfig, targets[1:]
 		c.ValidateConnect = nil
 	})
-	if err != nil { // an old primary is often down, which is no error of the source
+	if err != nil { // an old primary is often down, which is not an error
 		return staleSlot{}
 	}
 	defer pgsession.Disconnect(conn)
