@@ -65,8 +65,8 @@ func (*Kind) Covers(s cdc.Source, table string) bool { return introspect.Covers(
 func (k *Kind) request(s cdc.Source) introspect.Request {
 	r := introspect.Request{
 		Source: s.Name, Connection: s.Connection, Connections: k.config.Names,
-		Slot: slots.Name(s), Publication: publications.FirstName(s,
-			slots.Name(s)), Named: s.Options[publications.Option] != "",
+		Slot: slots.Name(s), Publication: publications.FirstName(s, slots.Name(s)),
+		Named: s.Options[publications.Option] != "",
 	}
 	if config, ok := k.config.Connect(s.Connection); ok {
 		r.Config = &config.Config

@@ -201,7 +201,8 @@ func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, 
 			return false, err
 		}
 	}
-	_, err = ex.probe(fmt.Sprintf("SELECT FROM (SELECT xmin FROM %s WHERE tableoid = %d AND %s LIMIT %d) r WHERE %s LIMIT 1",
+	_, err = ex.probe(fmt.Sprintf(
+		"SELECT FROM (SELECT xmin FROM %s WHERE tableoid = %d AND %s LIMIT %d) r WHERE %s LIMIT 1",
 		t.seen.Name, oid, cmp.Or(bound, "true"), maxSearchedRows, condition), func([][]byte) { found = true })
 	return found, err
 }

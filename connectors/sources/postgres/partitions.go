@@ -47,8 +47,8 @@ type comparison struct {
 func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
 	var row []byte
-	ok, err := ex.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", chunks.ColumnList(t.detail.Shape.Columns),
-		t.seen.Name,
+	columns := chunks.ColumnList(t.detail.Shape.Columns)
+	ok, err := ex.probe(fmt.Sprintf("SELECT %s FROM %s WHERE %s LIMIT %d", columns, t.seen.Name,
 		anyOf(g.bounds), maxComparedRows+1), func(texts [][]byte) {
 		keyTexts, _ := l.KeyTexts(nil, texts)
 		if len(keyTexts) < l.KeyColumns() {

@@ -84,8 +84,8 @@ func (a *positionProbe) ask(ctx context.Context, k *Kind, s cdc.Source, reached 
 	}
 	ctx, cancel := context.WithTimeout(ctx, k.config.Timeout)
 	defer cancel()
-	results, err := a.conn.Exec(ctx, fmt.Sprintf(presentSQL, reached, pgsql.QuoteText(slots.BaseName(s)),
-		a.quietXmax)).ReadAll()
+	sql := fmt.Sprintf(presentSQL, reached, pgsql.QuoteText(slots.BaseName(s)), a.quietXmax)
+	results, err := a.conn.Exec(ctx, sql).ReadAll()
 	if err != nil {
 		a.disconnect()
 		return p, fmt.Errorf("write a logical message: %w", err)

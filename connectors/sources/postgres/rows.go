@@ -78,7 +78,8 @@ func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error
 	}
 	// an update that a row filter turned into an insert
 	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 {
-		rw.tables.dropChange(t, "a row has entered the row filter by a change of its key, and the stream lacks its long values")
+		rw.tables.dropChange(t,
+			"a row has entered the row filter by a change of its key, and the stream lacks its long values")
 		return nil
 	}
 	moved := hasBefore && (!hasAfter || !bytes.Equal(s.oldKey, s.key))

@@ -98,8 +98,8 @@ func (r *run) finalError(cause error) error {
 		return r.slotKeeper.restartWithNewSlot(fmt.Sprintf("Postgres cannot send one of the changes (%s)", e.Cause.Message))
 	case ok && (pgerror.IsStatementError(e) || e.Cause.Code == pgerror.UndefinedFile) ||
 		errors.Is(cause, replication.ErrMalformed):
-		return pgerror.Advised(fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and resume it to copy its tables "+
-			"again: %s", cause, slots.DropSQL(r.slot)))
+		return pgerror.Advised(fmt.Errorf("%w; if this error lasts, pause the source, drop its slot, and "+
+			"resume it to copy its tables again: %s", cause, slots.DropSQL(r.slot)))
 	}
 	return cause
 }
@@ -152,8 +152,8 @@ func (r *run) preparePublications() error {
 			return err
 		}
 	}
-	return r.publications.PrepareInserts(r.tasks.ctx,
-		slices.ContainsFunc(r.tables.all, func(t *table) bool { return t.InsertOnly }))
+	needed := slices.ContainsFunc(r.tables.all, func(t *table) bool { return t.InsertOnly })
+	return r.publications.PrepareInserts(r.tasks.ctx, needed)
 }
 
 // startStream starts at the last stored transaction, if the slot still has it. Receiving that transaction again proves

@@ -85,8 +85,8 @@ func (sk *slotKeeper) noteSwitchover(now *origin) {
 		return
 	}
 	sk.progress.position.Switchover = slots.Switchover{TimeMs: time.Now().UnixMilli(), LSN: sk.progress.position.LSN}
-	sk.logger.Warn("the database has a new primary; drop the slot on the old one, or it retains WAL there", "slot",
-		sk.slot)
+	sk.logger.Warn("the database has a new primary; drop the slot on the old one, or it retains WAL there",
+		"slot", sk.slot)
 }
 
 // otherHistory is the reason for a copy if the database's WAL lacks changes that the source has stored.
@@ -141,8 +141,8 @@ func (sk *slotKeeper) abandonSlot(reason string) error {
 			sk.tables.recopy(t, reason)
 		}
 	}
-	sk.progress.position = position{Publication: sk.progress.position.publication(sk.slot),
-		Switchover: sk.progress.position.Switchover}
+	p := &sk.progress.position
+	*p = position{Publication: p.publication(sk.slot), Switchover: p.Switchover}
 	return sk.progress.flush()
 }
 
@@ -178,8 +178,8 @@ func (sk *slotKeeper) createSlot(at *origin) error {
 			sk.progress.position = position{Origin: at, LSN: start, Switchover: sk.progress.position.Switchover}
 			return nil
 		case <-time.After(sk.tick):
-			if err := sk.control.ReportBlockers(sk.ctx, sk.report, "to create its slot", `unnest(pg_blocking_pids($1::int))`,
-				process); err != nil {
+			const blockers = `unnest(pg_blocking_pids($1::int))`
+			if err := sk.control.ReportBlockers(sk.ctx, sk.report, "to create its slot", blockers, process); err != nil {
 				return err
 			}
 		}

@@ -134,8 +134,8 @@ func loadTable(index int, spec cdc.Table, w *store.TableWriter) (*table, error) 
 	t := &table{Table: spec, writer: w, index: index, state: stored.State}
 	if stored.Detail != nil {
 		if err := json.Unmarshal(stored.Detail, &t.detail); err != nil {
-			return nil, pgerror.Advised(fmt.Errorf("read the stored state of table %s: %w; remove the table from the source, and "+
-				"add it again", spec.Name, err))
+			return nil, pgerror.Advised(fmt.Errorf("read the stored state of table %s: %w; remove the table from "+
+				"the source, and add it again", spec.Name, err))
 		}
 	}
 	if t.detail.Partitions.Idle {

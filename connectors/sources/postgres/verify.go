@@ -159,8 +159,8 @@ func (v *verifier) withholdTables() {
 // expectBacklog sets up the backlog if a partitioned table is being followed. first is the snapshot of the run's first
 // observation.
 func (v *verifier) expectBacklog(first pgsql.Snapshot) {
-	if slices.ContainsFunc(v.tables.all,
-		func(t *table) bool { return t.state == store.Following && t.detail.Shape.Partitioned }) {
+	isPartitioned := func(t *table) bool { return t.state == store.Following && t.detail.Shape.Partitioned }
+	if slices.ContainsFunc(v.tables.all, isPartitioned) {
 		v.backlog.snapshot = first
 	}
 }

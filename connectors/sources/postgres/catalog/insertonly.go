@@ -25,7 +25,8 @@ func (ob *Observer) readInserts(
 ) (state publications.State, err error) {
 	inserts := ob.publications.Inserts()
 	if inserts.OID != 0 {
-		rows, err := pgsession.Query(ctx, conn, `SELECT pubinsert AND pubtruncate AND pubviaroot AND NOT pubupdate AND NOT pubdelete
+		rows, err := pgsession.Query(ctx, conn,
+			`SELECT pubinsert AND pubtruncate AND pubviaroot AND NOT pubupdate AND NOT pubdelete
 			FROM pg_publication WHERE oid = $1 AND pubname = $2`, fmt.Sprint(inserts.OID), inserts.Name)
 		if err != nil {
 			return state, err

@@ -43,8 +43,8 @@ func (c *reader) awaitLocks(modes string) error {
 			defer c.Report("")
 		}
 		if attempt >= pgsession.ShortWaitAttempts {
-			if err := c.Control.ReportBlockers(c.RunCtx, c.Report, "to copy "+c.Name, `(SELECT $1::int)`,
-				awaited[0][1]); err != nil {
+			pid := awaited[0][1]
+			if err := c.Control.ReportBlockers(c.RunCtx, c.Report, "to copy "+c.Name, `(SELECT $1::int)`, pid); err != nil {
 				return err
 			}
 		}

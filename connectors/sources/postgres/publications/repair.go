@@ -28,8 +28,8 @@ func (p *Set) members(ctx context.Context) (members []member, err error) {
 		return nil, fmt.Errorf("read the publication %s: %w", p.publication, err)
 	}
 	for _, row := range rows {
-		members = append(members, member{row[0], uint32(pgsql.ParseInt(row[1])), row[2], uint32(pgsql.ParseInt(row[3])),
-			row[4]})
+		oid, schema := uint32(pgsql.ParseInt(row[1])), uint32(pgsql.ParseInt(row[3]))
+		members = append(members, member{row[0], oid, row[2], schema, row[4]})
 	}
 	return members, nil
 }

@@ -60,8 +60,9 @@ func Read(ctx context.Context, c *pgsession.Control, name string) (Slot, error) 
 		return Slot{}, err
 	}
 	row := rows[0]
-	return Slot{Exists: true, Holder: row[0], Confirmed: pgsql.ParseLSN(row[1]), Invalid: row[2],
-		Foreign: row[3] == "t"}, nil
+	return Slot{
+		Exists: true, Holder: row[0], Confirmed: pgsql.ParseLSN(row[1]), Invalid: row[2], Foreign: row[3] == "t",
+	}, nil
 }
 
 // Release terminates the process that is using a slot, if there is one, and then returns the state of the slot.
