@@ -9,31 +9,33 @@ import (
 	"leat/dataflow/keyed"
 )
 
-// Receiver is an Operator whose state is divided by key among several owners. If Divide has returned more than one
-// owner, the graph passes each batch to Route and then to Receive, instead of Process.
+// Receiver is an Operator whose state is partitioned by key. Each partition of the state is called an owner, and owners
+// run in parallel. If Divide has returned more than one owner, the graph passes each batch to Route and then to
+// Receive, instead of to Process.
 type Receiver interface {
 	Divider
-	// Route does the part of Process that needs no state, and emits nothing. It sets the hash of each row that it leaves
-	// selected, usually by Routes.Add. It may add columns, reject rows, and return ErrLargeBatch.
+	// Route does the stateless part of Process, and emits nothing. It sets the key hash in r for each row that remains
+	// selected, usually with Routes.Add. It may add columns, reject rows, and return ErrLargeBatch.
 	//
 	// Route may be called on a copy of the operator that has no state and has not been divided, long before Receive. It
 	// may be called concurrently for different sources, and at the same time as Receive for another source.
 	Route(input int, b *Batch, r *Routes, out Emitter) error
-	// Receive adds the selected rows of a batch to the state of their owner. It is called concurrently for the owners
-	// that have rows in the batch, and for one batch at a time. The owners share the columns and the routes, and must
-	// not change them. Receive may count and reject rows, but emits nothing. Any error ends the job.
+	// Receive adds the selected rows of b to the state of owner. It is called for one batch at a time, concurrently for
+	// all owners that have rows in the batch. The owners share the columns of b and the routes r, and must not modify
+	// them. Receive may count and reject rows, but emits nothing. Any error ends the job.
 	Receive(owner, input int, b *Batch, r *Routes, out Emitter) error
 }
 
-// Finisher is a Receiver whose owners need something from each other before they can finish a batch, such as numbers
-// in the order of all rows.
+// Finisher is a Receiver that needs a further step after all owners have received a batch, because it combines their
+// results, for example to number the rows in their overall order.
 type Finisher interface {
-	// Finish is called for each batch, also one without rows, after all calls of Receive for it and before any for the
-	// next batch. It may call Workers.Each, and count and reject rows, but emits nothing. Any error ends the job.
+	// Finish is called for every batch, even an empty one, after all its calls of Receive and before those for the next
+	// batch. It may call Workers.Each, and count and reject rows, but emits nothing. Any error ends the job.
 	Finish(input int, b *Batch, r *Routes, out Emitter) error
 }
 
-// ProcessAlone implements Operator.Process for a Receiver with one owner. r is memory for the source of the batch.
+// ProcessAlone implements Operator.Process for a Receiver with one owner. r is scratch memory for the routes of b, and
+// must not be in use for another source.
 func ProcessAlone(op Receiver, input int, b *Batch, r *Routes, out Emitter) error {
 	r.reset(b.Rows)
 	if err := op.Route(input, b, r, out); err != nil {
@@ -42,7 +44,7 @@ func ProcessAlone(op Receiver, input int, b *Batch, r *Routes, out Emitter) erro
 	return op.Receive(0, input, b, r, out)
 }
 
-// Parcel is a batch that has been routed, on its way to the owners of its rows.
+// Parcel is a routed batch, together with the operator and the input that it is addressed to.
 type Parcel struct {
 	To     Receiver
 	Input  int
@@ -50,13 +52,13 @@ type Parcel struct {
 	Routes *Routes
 }
 
-// Owned returns the selected rows of an owner, in ascending order.
+// Owned returns the indexes of the selected rows that belong to owner, in ascending order.
 func (p *Parcel) Owned(owner int) []int32 { return p.Routes.owned[owner] }
 
-// Exchange takes rows to the owners of their keys. It is safe for concurrent use.
+// Exchange delivers each row to the owner of its key. It is safe for concurrent use.
 type Exchange interface {
-	// Deliver returns when each owner has received its rows. What the owners have counted and rejected is then passed to
-	// out, in the order of the rows. After an error the state of the operator is undefined.
+	// Deliver blocks until each owner has received its rows. It then reports the owners' counters and rejected rows to
+	// out, the latter in row order. After an error, the state of the operator is undefined.
 	Deliver(p *Parcel, out Emitter) error
 }
 
@@ -106,7 +108,7 @@ func (x *LocalExchange) Deliver(p *Parcel, out Emitter) error {
 	return nil
 }
 
-// report passes the receipts of all owners on.
+// report passes the summed counters and the rejected rows of all owners to out.
 func (x *LocalExchange) report(b *Batch, out Emitter) {
 	var sum receipt
 	x.rejects = x.rejects[:0]
@@ -133,7 +135,7 @@ func (x *LocalExchange) report(b *Batch, out Emitter) {
 
 // receipt is the Emitter of an owner. It records what the owner does with its rows of one batch.
 type receipt struct {
-	batch                             Batch // with the rows of the owner
+	batch                             Batch // a copy in which only the owner's rows are selected
 	filtered, used, unnested, waiting int
 	lateWindows                       int64
 	rejects                           []reject
@@ -190,7 +192,7 @@ func (n *node) route(input int, b *Batch, owners int) (*Routes, error) {
 	return out.routes, nil
 }
 
-// send passes a batch that has been routed to the exchange.
+// send passes a routed batch to the exchange.
 func (g *Graph) send(to edge, b *Batch, routes *Routes) error {
 	n := g.nodes[to.node]
 	p := Parcel{To: n.can.receiver, Input: to.input, Batch: b, Routes: routes}

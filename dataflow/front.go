@@ -6,48 +6,50 @@ import (
 	"leat/dataflow/keyed"
 )
 
-// Stateless is an Operator of which any copy can process any source batch. It emits at most one batch for each. In a
-// Front, that has to stay valid until its next call, see Keeps.
+// Stateless is an Operator without state, so any copy of it can process any source batch. It emits at most one batch
+// for each input batch. If it runs in a Front, the emitted batch must stay valid until the operator is called again;
+// see Keeps.
 type Stateless interface {
 	// Stateless marks the operator, and does nothing.
 	Stateless()
 }
 
-// Keeps reports whether an operator runs in a Front, which keeps what it emits after Process has returned.
+// Keeps reports whether out belongs to a Front, which retains the emitted batch after Process has returned.
 func Keeps(out Emitter) bool {
 	p, ok := out.(*port)
 	return ok && p.graph.front != nil
 }
 
-// Front does the part of the work for a source batch that needs no state, so that several workers can do it for
-// different batches while the graph processes earlier ones. It passes the batch through a copy of the graph, as far as
-// the operators are Stateless and the path does not fork. If the next operator is a Receiver, it also routes the rows.
+// Front runs the stateless first operators of a graph on a source batch. Several workers can thus prepare different
+// batches while the graph processes earlier ones. The batch passes through a copy of the graph until it reaches a fork
+// or an operator that is not Stateless. If that operator is a Receiver, the Front also routes the rows.
 //
 // A Front holds one batch at a time, and is used by one goroutine at a time.
 type Front struct {
 	of, copy *Graph
 
-	// Where the batch has stopped. batch is nil if nothing of it is left to do.
+	// The point at which Prepare has stopped. batch is nil if there is nothing left for Finish to do.
 	batch  *Batch
-	node   int     // that has emitted it
-	routes *Routes // nil unless it has been routed
+	node   int     // the node that emitted batch
+	routes *Routes // nil unless batch has been routed
 }
 
-// NewFront returns a front of g. copy is a new graph with the same nodes, which then belongs to the front.
+// NewFront returns a Front for g. copy must be a new graph with the same nodes, and the Front takes ownership of it.
 func (g *Graph) NewFront(copy *Graph) *Front {
 	f := &Front{of: g, copy: copy}
 	copy.front = f
 	return f
 }
 
-// Prepare begins to process a source batch. It may be called at the same time as any method of the graph, and has no
-// effect on it.
+// Prepare runs the stateless operators on b. It does not affect the original graph, and may be called concurrently with
+// any of its methods.
 func (f *Front) Prepare(b *Batch, sink Sink) error {
 	f.batch, f.routes = nil, nil
 	return f.copy.Process(b, sink)
 }
 
-// Finish does the rest of Graph.Process for the prepared batch, under the same rules. sink has to be that of Prepare.
+// Finish passes the prepared batch through the rest of the original graph. The rules of Graph.Process apply. sink must
+// be the one that was passed to Prepare.
 func (f *Front) Finish(sink Sink) (err error) {
 	g, b := f.of, f.batch
 	f.batch = nil
@@ -67,7 +69,7 @@ func (f *Front) Finish(sink Sink) (err error) {
 	return g.send(to, b, f.routes)
 }
 
-// stopsAt reports whether the copy must not pass a batch on to these successors of a node.
+// stopsAt reports whether Prepare must stop at a node that has the given outputs.
 func (f *Front) stopsAt(outputs []edge) bool {
 	if len(outputs) != 1 {
 		return len(outputs) > 1
@@ -78,7 +80,7 @@ func (f *Front) stopsAt(outputs []edge) bool {
 
 var errSecondBatch = errors.New("a stateless operator has emitted a second batch")
 
-// keep keeps a batch that a node of the copy emits for Finish.
+// keep saves b, which a node of the copy has emitted, for Finish. It routes b if the next operator has several owners.
 func (f *Front) keep(from *port, b *Batch) error {
 	if f.batch != nil {
 		return errSecondBatch

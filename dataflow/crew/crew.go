@@ -1,8 +1,8 @@
 // Package crew runs the work of one query on several processors.
 //
-// The goroutine of the query is one member of its crew. The others exist only while there is work for them, so a query
-// that waits for records has none. They do two kinds of work: the tasks of Each, for which the query is waiting, and
-// otherwise its background work, such as decoding the next batches.
+// A crew is a pool of workers, and the query's own goroutine is worker 0. The goroutines of the other workers exist
+// only while there is work, so an idle query has none. They first run the tasks of Each, because the query is waiting
+// for those, and otherwise background work, such as decoding the next batches.
 package crew
 
 import (
@@ -18,14 +18,14 @@ import (
 
 // Config configures a Crew.
 type Config struct {
-	Size int // members, with the caller of Each
-	// MinRows is the number of rows from which the tasks of Each are shared with other members. Tests leave it 0.
+	Size int // number of workers, including the caller of Each
+	// MinRows is the minimum number of rows for which Each runs its tasks in parallel. Tests leave it 0.
 	MinRows int
-	// Background does one piece of background work, and returns false if there is none; nil = there never is any. It is
-	// called concurrently, and must not panic. See Crew.Wake.
+	// Background does one unit of background work, and returns false if there is none. It is called concurrently, and
+	// must not panic. It is nil if the query has no background work. See Crew.Wake.
 	Background func() bool
-	// FillLevel returns how full the queue with the results of Background is. It is 0 up to a low-water mark, and 1
-	// if the queue has no room; nil = always 0. It is called concurrently.
+	// FillLevel returns how full the output queue of Background is: 0 up to a low-water mark, and 1 if it is full. It is
+	// called concurrently. If it is nil, the level is always 0.
 	FillLevel func() float64
 	Logger    *slog.Logger // gets the stacks of panics; nil = slog.Default
 }
@@ -33,21 +33,21 @@ type Config struct {
 // Crew implements dataflow.Workers. It is safe for concurrent use.
 type Crew struct {
 	config  Config
-	news    atomic.Uint64 // grows, under mu, whenever there may be new work
-	forked  atomic.Uint64 // number of forks so far; it grows under mu
+	news    atomic.Uint64 // incremented under mu whenever there may be new work
+	forked  atomic.Uint64 // number of forks so far; incremented under mu
 	hurry   atomic.Bool   // see SetHurry
 	members sync.WaitGroup
 
 	mu    sync.Mutex
-	forks []*fork // that may have tasks which nobody has begun
-	busy  []bool  // by member: its goroutine exists; the first stands for the caller
+	forks []*fork // the forks that may still have unstarted tasks
+	busy  []bool  // by worker: whether its goroutine exists; index 0 is the caller
 }
 
-// fork is a call of Each.
+// fork is the state of one parallel call of Each.
 type fork struct {
 	task    func(number int) error
 	results []result
-	left    atomic.Uint64 // tasks that have not ended
+	left    atomic.Uint64 // number of unfinished tasks
 	number  uint64        // see Crew.forked
 	done    chan struct{} // closed when left is 0
 }
@@ -58,21 +58,23 @@ type result struct {
 	panic any
 }
 
-// A member that waits for work or for a result keeps looking for a while before it goes to sleep, because waking a
-// processor takes as long as many tasks do. A round takes a few microseconds, and then other goroutines may run.
+// A worker that waits for work or for a result spins for a while before it sleeps, because waking a processor takes as
+// long as many tasks do. It spins in rounds of a few microseconds, and yields to other goroutines after each round.
 const (
 	looksPerRound = 4000
 	usualRounds   = 8
 	hurriedRounds = 100
 	patientRounds = 40 // see expectTasks
-	// hurriedShare divides Config.MinRows in a hurry, when the other members need not be woken.
+	// hurriedShare divides Config.MinRows during a backlog. The other workers are then awake already, so smaller tasks
+	// are worth running in parallel.
 	hurriedShare = 8
 )
 
-// SetHurry says whether the query has a backlog. Its members then share smaller tasks, and stay awake between them.
+// SetHurry sets whether the query has a backlog. During a backlog, smaller tasks run in parallel too, and the workers
+// spin longer between them.
 func (c *Crew) SetHurry(hurry bool) { c.hurry.Store(hurry) }
 
-// isSmall reports whether so many rows are not worth sharing.
+// isSmall reports whether rows is too small a number to be worth processing in parallel.
 func (c *Crew) isSmall(rows int) bool {
 	if c.hurry.Load() {
 		return rows < c.config.MinRows/hurriedShare
@@ -106,8 +108,8 @@ func New(c Config) *Crew { return &Crew{config: c, busy: make([]bool, max(1, c.S
 // Len implements dataflow.Workers.
 func (c *Crew) Len() int { return len(c.busy) }
 
-// Each implements dataflow.Workers. The caller takes every task that no other member has begun, so it never waits for a
-// member that is busy with something else.
+// Each implements dataflow.Workers. The caller runs every task that no other worker has started, so it never waits for
+// a worker that is busy with something else.
 func (c *Crew) Each(tasks, rows int, task func(number int) error) error {
 	if tasks <= 1 || c.isSmall(rows) || c.Len() == 1 {
 		for number := range tasks {
@@ -139,7 +141,7 @@ func (c *Crew) Each(tasks, rows int, task func(number int) error) error {
 	return nil
 }
 
-// await returns when all tasks have ended.
+// await blocks until all tasks of f have finished.
 func (c *Crew) await(f *fork) {
 	for left := f.left.Load(); left > 0; left = f.left.Load() {
 		if !c.spin(&f.left, left) {
@@ -148,8 +150,8 @@ func (c *Crew) await(f *fork) {
 	}
 }
 
-// join runs tasks of a fork until all have been begun. Each member begins at a place of its own, so that the state of
-// an owner tends to stay in the cache of one processor.
+// join runs tasks of f until all have been started. Each worker starts at a different task, so that a task number tends
+// to get the same worker each time, and its state stays in the cache of one processor.
 func (c *Crew) join(f *fork, member int) {
 	tasks := len(f.results)
 	for i := range tasks {
@@ -175,14 +177,14 @@ func (c *Crew) run(f *fork, number int) {
 	r.err = f.task(number)
 }
 
-// Wake tells the crew that there is a new piece of background work.
+// Wake notifies the crew of a new unit of background work.
 func (c *Crew) Wake() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.wake(1)
 }
 
-// wake tells the members that there is work, and starts at most so many further ones. The caller holds c.mu.
+// wake notifies the running workers of new work, and starts up to most additional ones. The caller holds c.mu.
 func (c *Crew) wake(most int) {
 	c.news.Add(1)
 	for member := 1; member < len(c.busy) && most > 0; member++ {
@@ -193,10 +195,10 @@ func (c *Crew) wake(most int) {
 	}
 }
 
-// Wait returns when the other members have run out of work. It must not be called at the same time as Each or Wake.
+// Wait blocks until the other workers have run out of work. It must not be called concurrently with Each or Wake.
 func (c *Crew) Wait() { c.members.Wait() }
 
-// work is the goroutine of a member.
+// work is the main loop of a worker's goroutine.
 func (c *Crew) work(member int) {
 	for {
 		f, seen := c.oldestFork()
@@ -212,15 +214,16 @@ func (c *Crew) work(member int) {
 	}
 }
 
-// expectTasks waits briefly for a fork after f, because a member that begins background work misses the next tasks. The
-// wait grows with Config.FillLevel: while the queue is full enough, that work can be left for a longer pause.
+// expectTasks spins briefly until the next fork after f, because a worker that starts background work would miss the
+// tasks of that fork. It spins longer the higher Config.FillLevel is, because background work is less urgent while its
+// output queue is well filled.
 func (c *Crew) expectTasks(f *fork) {
 	if c.config.FillLevel != nil && c.forked.Load() == f.number {
 		spinFor(int(c.config.FillLevel()*patientRounds), &c.forked, f.number)
 	}
 }
 
-// oldestFork returns a fork with tasks, or nil, and the value of c.news at that time.
+// oldestFork returns the oldest fork that may have unstarted tasks, or nil. seen is the current value of c.news.
 func (c *Crew) oldestFork() (f *fork, seen uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -230,7 +233,8 @@ func (c *Crew) oldestFork() (f *fork, seen uint64) {
 	return f, c.news.Load()
 }
 
-// stays waits briefly for new work. If there is none, the member leaves the crew.
+// stays spins briefly, and reports whether c.news has changed from seen. If it has not, stays marks the worker as idle,
+// and its goroutine must exit.
 func (c *Crew) stays(member int, seen uint64) bool {
 	if c.spin(&c.news, seen) {
 		return true

@@ -4,8 +4,9 @@ import "context"
 
 type localMetadataKey struct{}
 
-// WithLocalMetadata returns a context that reads the documents of the metadata shard without a confirmation, and
-// so without a majority. It is for the references of a local document, whose targets were written before it.
+// WithLocalMetadata returns a context in which documents of the metadata shard are read from the local replica, without
+// a confirmation and thus without needing a majority. Use it to follow references from a document that the node already
+// has: their targets were written earlier, so the node has them too.
 func WithLocalMetadata(ctx context.Context) context.Context {
 	return context.WithValue(ctx, localMetadataKey{}, true)
 }

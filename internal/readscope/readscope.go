@@ -1,12 +1,12 @@
-// Package readscope lets the reads of one request share their confirmations.
+// Package readscope lets the linearizable reads of one request share their confirmations.
 //
-// A linearizable read first confirms its shard, which takes one round trip at the leader and two elsewhere. A request
-// has to see only what was acknowledged before it arrived, so one confirmation for each shard is enough, and all of
-// them can be in flight together. Within a Scope, a confirmation therefore covers the writes before the start of the
-// scope, not those before the call.
+// A linearizable read first confirms its shard: it makes sure that the local replica has all acknowledged writes. That
+// takes one round trip at the leader, and two elsewhere. A request only has to see the writes that were acknowledged
+// before it arrived, so one confirmation per shard is enough, and all of them can run in parallel. Within a Scope, a
+// confirmation therefore covers the writes before the start of the scope, rather than all writes before the call.
 //
-// Code that confirms a shard because of something that it has read in another data shard, or because a write was
-// refused, needs the stronger guarantee, and has to use Without.
+// That is too weak for code that confirms a shard because of something it has read in another data shard, or because a
+// write was refused. Such code must use Without.
 package readscope
 
 import (
@@ -16,13 +16,13 @@ import (
 	"sync"
 )
 
-// Shards is a set of shards. Those whose IDs differ by a multiple of 64 share a bit, so it is only a hint.
+// Shards is a bit set of shard IDs modulo 64. Different shards can share a bit, so the set is only a hint.
 type Shards uint64
 
 // The empty and the full set.
 const None, All = Shards(0), ^Shards(0)
 
-// Of returns the set of some shards.
+// Of returns the set of the shards with the given IDs.
 func Of(ids ...uint64) (set Shards) {
 	for _, id := range ids {
 		set |= 1 << (id % 64)
@@ -30,30 +30,32 @@ func Of(ids ...uint64) (set Shards) {
 	return set
 }
 
-// Node makes the confirmations of a Scope.
+// Node performs the confirmations for a Scope.
 type Node interface {
 	// Available returns the shards that are worth confirming in advance.
 	Available() []uint64
-	// Near reports whether round trips are so short that they matter less than the work of needless confirmations.
+	// Near reports whether round trips to the other nodes are so short that confirming shards in advance would waste more
+	// work than it saves time.
 	Near() bool
-	// Revision identifies the metadata that can refer to a shard. A confirmation that began at another revision is not
-	// reused: the metadata may now name something that has moved to the shard or been created there since.
+	// Revision returns the revision of the metadata that can refer to shard. A confirmation that began at a different
+	// revision is not reused, because the metadata may now refer to data that was moved to the shard or created there
+	// afterwards.
 	Revision(shard uint64) uint64
-	// Confirm makes one attempt.
+	// Confirm confirms shard, without retrying.
 	Confirm(ctx context.Context, shard uint64) error
-	// Start is like Confirm, but does not wait. It calls done once, within a limited time.
+	// Start is like Confirm, but does not block. It calls done exactly once, within a bounded time.
 	Start(ctx context.Context, shard uint64, done func(error))
 }
 
-// Scope has the confirmations of one request. It is safe for concurrent use.
+// Scope caches the confirmations of one request. It is safe for concurrent use.
 type Scope struct {
-	life context.Context // of the confirmations that are made in advance
+	life context.Context // the context of the confirmations that are started in advance
 
 	mu       sync.Mutex
 	expected Shards
 	asked    Shards // the part of expected whose confirmations have been started
 	used     Shards
-	repeated bool // they have been started again after a change of the metadata
+	repeated bool // the confirmations have been restarted after a change of the metadata
 	byShard  map[uint64]*confirmation
 }
 
@@ -63,12 +65,12 @@ type confirmation struct {
 	err      error
 }
 
-// New returns an empty scope. Its work in the background ends with ctx.
+// New returns an empty scope. Its background work is cancelled with ctx.
 func New(ctx context.Context) *Scope { return &Scope{life: ctx} }
 
 type scopeKey struct{}
 
-// NewContext returns a context with a scope, which may be nil.
+// NewContext returns a context that carries s, which may be nil.
 func NewContext(ctx context.Context, s *Scope) context.Context {
 	if FromContext(ctx) == s {
 		return ctx
@@ -82,8 +84,8 @@ func FromContext(ctx context.Context) *Scope {
 	return s
 }
 
-// With returns a context whose next confirmation also starts those of the expected shards. Nothing waits for these
-// unless it needs them. With begins a scope if ctx has none.
+// With returns a context in which the next confirmation also starts confirming the expected shards, in the background.
+// A read waits only for the shards that it needs. With creates a scope if ctx has none.
 func With(ctx context.Context, expected Shards) context.Context {
 	s := FromContext(ctx)
 	if s == nil {
@@ -95,10 +97,10 @@ func With(ctx context.Context, expected Shards) context.Context {
 	return ctx
 }
 
-// Without returns a context in which each confirmation begins with its call.
+// Without returns a context without a scope, so that each confirmation covers all writes before its call.
 func Without(ctx context.Context) context.Context { return NewContext(ctx, nil) }
 
-// Restart moves the start of the scope of ctx, if there is one, to the present.
+// Restart discards the confirmations in the scope of ctx, if it has one. Later reads see all writes up to now.
 func Restart(ctx context.Context) {
 	if s := FromContext(ctx); s != nil {
 		s.mu.Lock()
@@ -114,19 +116,20 @@ func (s *Scope) Used() Shards {
 	return s.used
 }
 
-// Confirm waits for a confirmation of a shard that began within the scope. After an error, the next call makes another
-// attempt.
+// Confirm waits for a confirmation of shard that began within the scope, and starts one if there is none. A failed
+// confirmation is not cached.
 func (s *Scope) Confirm(ctx context.Context, n Node, shard uint64) error {
 	revision := n.Revision(shard)
 	s.mu.Lock()
 	if c := s.byShard[shard]; c != nil && c.revision != revision && !s.repeated {
-		// The others are outdated too. Asking all again at every change of busy metadata would take quadratic work.
+		// The other confirmations are probably outdated too, so restart them together. Do that only once per scope: with
+		// metadata that keeps changing, it would take quadratic work.
 		maps.DeleteFunc(s.byShard, func(id uint64, c *confirmation) bool { return c.revision != n.Revision(id) })
 		s.asked, s.repeated = None, true
 	}
 	s.used |= Of(shard)
 	s.startExpected(n, shard)
-	known, c := s.byShard, s.byShard[shard] // a result must not get into the map of a later Restart
+	known, c := s.byShard, s.byShard[shard] // keep this map: the result is not valid after a Restart
 	s.mu.Unlock()
 	var err error
 	switch {
@@ -152,11 +155,11 @@ func (s *Scope) Confirm(ctx context.Context, n Node, shard uint64) error {
 	return nil
 }
 
-// lookupShards is the number of shards that a lookup in a view needs: the metadata, the view and its input. Between
-// near nodes, a scope asks all shards only once it has needed more.
+// lookupShards is the number of shards that a lookup in a view needs: those of the metadata, the view and its input. If
+// Node.Near is true, a scope confirms all shards in advance only once it has used more than that.
 const lookupShards = 3
 
-// startExpected starts the confirmations of the expected shards but one. The caller holds s.mu.
+// startExpected starts confirming the expected shards, other than except. The caller holds s.mu.
 func (s *Scope) startExpected(n Node, except uint64) {
 	if s.byShard == nil {
 		s.byShard = make(map[uint64]*confirmation)

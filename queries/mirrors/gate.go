@@ -2,17 +2,18 @@ package mirrors
 
 import "leat/dataflow"
 
-// Gate delays the watermarks that an idle partition of a mirror takes on. Its broker may have become unreachable since
-// its last confirmation, while other partitions still get records. So a watermark passes only when the partition has
-// been confirmed after the records from which that watermark follows. The zero value is ready for use.
+// Gate delays the watermark that an idle partition of a mirror adopts from the other partitions. The partition may only
+// seem idle, because its broker has become unreachable while the others still get records. So a watermark passes the
+// gate only once the partition has a confirmation that is newer than the records which caused that watermark. The zero
+// value is ready for use.
 type Gate struct {
-	passed  *dataflow.Time // the highest one so far
-	waiting dataflow.Time  // the oldest one that has not passed, so that a steady load cannot delay all of them
-	asOfMs  int64          // of waiting; 0 if there is none
+	passed  *dataflow.Time // the highest watermark that has passed
+	waiting dataflow.Time  // the oldest pending watermark; the newest might never pass under steady load
+	asOfMs  int64          // the asOfMs of waiting; 0 if no watermark is pending
 }
 
-// Pass returns the highest watermark up to w that the partition may take on, MinTime if there is none. w follows from
-// records that had arrived by asOfMs.
+// Pass returns the highest watermark up to w that the partition may adopt, or MinTime if there is none. The records
+// that caused w had arrived by asOfMs, and the partition was last confirmed at confirmedMs.
 func (g *Gate) Pass(w dataflow.Time, asOfMs, confirmedMs int64) dataflow.Time {
 	passed := dataflow.MinTime
 	if g.passed != nil {
@@ -31,5 +32,6 @@ func (g *Gate) Pass(w dataflow.Time, asOfMs, confirmedMs int64) dataflow.Time {
 	return min(passed, w)
 }
 
-// WaitsSince returns the time for whose confirmation a watermark waits, in ms; 0 if none does.
+// WaitsSince returns the time in ms that a confirmation must reach for the pending watermark to pass, or 0 if none is
+// pending.
 func (g *Gate) WaitsSince() int64 { return g.asOfMs }

@@ -1,6 +1,6 @@
-// Package mirrors tells queries how current the topics of Kafka sources are. The log time of such a topic goes on
-// during an outage, so its idleness and its age follow from the broker's confirmations instead. The same holds for a
-// derived topic, which sinks fill from mirrors.
+// Package mirrors reports how current the mirrors are, that is, the topics that sources copy from Kafka. Log time keeps
+// advancing while Kafka is down, so it cannot show whether a mirror is idle or how old it is. The broker's
+// confirmations are used instead. The same applies to derived topics, which sinks fill from mirrors.
 package mirrors
 
 import (
@@ -17,7 +17,8 @@ import (
 const (
 	// cacheTime is how long loaded confirmations are used, so that the partitions of a topic share one read.
 	cacheTime = 50 * time.Millisecond
-	// minQuietMs is the shortest wait that Quiet returns. During an outage, the missing time does not shrink.
+	// minQuietMs is the shortest wait that Quiet returns. During an outage the remaining time does not shrink, so a very
+	// short one would make the caller poll too often.
 	minQuietMs = 200
 )
 
@@ -33,7 +34,7 @@ type Config struct {
 	Docs   confirmation.DocReader
 	Now    func() time.Time
 	Locate func(topic string, p int32) (bus.Location, bool)
-	// Origins returns the mirrors from which queries fill a topic, also indirectly.
+	// Origins returns the mirrors from which queries fill topic, directly or indirectly.
 	Origins func(topic string) ([]bus.Topic, error)
 }
 
@@ -79,11 +80,11 @@ func (r *Reader) load(mirror bus.Topic, p int32) (confirmation.Partition, error)
 	return l.topic.Partition(p), l.err
 }
 
-// Age says up to which time a mirror has all records of its broker.
+// Age is the time up to which a mirror is known to have all records of its broker.
 type Age struct {
-	AsOfMs    int64 // a partition without a confirmation counts from the beginning of its copy
-	Partition int32 // the one that AsOfMs is from
-	Copying   bool  // in some partition, no fetch has reached the end yet
+	AsOfMs    int64 // for a partition without a confirmation, the time at which its copy began
+	Partition int32 // the partition that determines AsOfMs
+	Copying   bool  // some partition has never been fetched up to its end
 }
 
 // Age returns the age of a mirror.
@@ -104,16 +105,17 @@ func (r *Reader) Age(mirror bus.Topic) (Age, error) {
 	return age, nil
 }
 
-// beganMs returns when the source began to copy a partition, which may have been added to an old topic.
+// beganMs returns when the source began to copy partition p. That can be later than the creation of the topic, because
+// partitions can be added.
 func (r *Reader) beganMs(mirror bus.Topic, p int32) int64 {
 	at, _ := r.config.Locate(mirror.Name, p)
-	position, _ := r.config.Docs.Doc(at.Shard, bus.MirrorKey(mirror.ID, p)) // without it, the earlier time counts
+	position, _ := r.config.Docs.Doc(at.Shard, bus.MirrorKey(mirror.ID, p)) // after an error, the topic's time is used
 	return max(mirror.CreatedMs, position.CreatedMs)
 }
 
-// Confirmed returns the last confirmation of a partition, or the zero value if it cannot be read. needed is false
-// unless the topic is a mirror or derived from one. For a derived topic, End is 0, and the series is the time during
-// which all partitions of its mirrors have been current. A nil Reader knows no mirrors.
+// Confirmed returns the last confirmation of partition p of the topic name, or the zero value if it cannot be read.
+// needed is false unless the topic is a mirror or derived from one. For a derived topic, End is 0, and SinceMs to AtMs
+// is the period in which all partitions of its mirrors have been current. If r is nil, needed is always false.
 func (r *Reader) Confirmed(name string, p int32) (c confirmation.Partition, needed bool) {
 	if r == nil {
 		return c, false
@@ -140,7 +142,8 @@ func (r *Reader) Confirmed(name string, p int32) (c confirmation.Partition, need
 	return c, true
 }
 
-// Quiet is engine.Topics.Quiet, but counts only confirmed time for mirrors and derived topics.
+// Quiet implements engine.Topics.Quiet. For mirrors and derived topics, only time that the broker has confirmed counts
+// as quiet.
 func (r *Reader) Quiet(
 	ctx context.Context, name string, p int32, spanMs int64,
 ) (leftMs int64, end log.Offset, err error) {
@@ -161,7 +164,8 @@ func (r *Reader) Quiet(
 	return leftMs, end, err
 }
 
-// Recovering reports whether an outage, which may have ended, keeps a partition of a topic from being idle.
+// Recovering reports whether a current or recent outage prevents some partition of the topic name from counting as
+// idle.
 func (r *Reader) Recovering(name string, idleMs int64) bool {
 	topic, _ := r.config.Topics.Topic(name)
 	for p := range topic.Partitions {

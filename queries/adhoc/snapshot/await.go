@@ -18,11 +18,11 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// delayedPatience limits the wait for a view that is stale although its query runs. Often that query needs only a
-// moment, as after it has been resumed, or when a transaction holds back only one of its inputs.
+// delayedPatience limits the wait for a view that is stale although its query is running. Such a query often catches up
+// quickly, for example after it was resumed, or when a transaction holds back only one of its inputs.
 const delayedPatience = 500 * time.Millisecond
 
-// waiting is one call of Await.
+// waiting is the state of one call of Await.
 type waiting struct {
 	*Reader
 	until     time.Time
@@ -31,37 +31,39 @@ type waiting struct {
 	confirmed []uint64 // shards
 	awaited   []awaitedView
 	ends      map[string][]log.Offset // see moments.Goal.Share; nil if each goal has its own
-	// futile is true while the inputs of a view are looked at that will not process them soon. Nothing is waited for then,
-	// but the notices about these inputs are still collected.
+	// futile is true while Await visits the inputs of a view that will not process them soon. It then does not wait for
+	// these inputs, but still collects the notices about them.
 	futile bool
-	// readers are the queries whose inputs are being awaited. Finding out whether one has failed takes longer than a
-	// lookup, so that is left until an input is behind.
+	// readers is the stack of the queries whose inputs are being awaited. Checking whether a query has failed costs more
+	// than a lookup by key, so they are checked only once an input turns out to be behind.
 	readers []*catalogue.Query
-	gaveUp  bool // a view has not processed its inputs, for which there is a notice
+	gaveUp  bool // the wait for a view ended before it had caught up, and a notice says so
 }
 
-// awaitedView is a call of awaitView.
+// awaitedView identifies a call of awaitView, so that it is not repeated.
 type awaitedView struct {
 	id     string // of the query
 	futile bool
 }
 
-// Patience says how Await waits for views and for the open transactions of producers.
+// Patience configures how long Await waits for views and for the open transactions of producers, and what happens when
+// that time, Most, is up.
 type Patience struct {
 	Most time.Duration
-	// Writes makes it an error if a transaction still withholds acknowledged records after that time. An UPDATE that has
-	// not seen them would overwrite them. The lock of another statement is waited for without this limit.
+	// Writes is set for a statement that writes. Await then fails if a transaction still withholds acknowledged records
+	// after Most, because an UPDATE that has not seen them would overwrite them. Most does not limit the wait for the
+	// lock of another statement.
 	Writes bool
-	// Populated makes it an error if a view has no result after that time, because a table that it reads is being copied
-	// or backfilled. The database may never have had the state that the empty view shows.
+	// Populated makes Await fail if a view has no result after Most, because a table that it reads is being copied or
+	// backfilled. The empty view would show a state that the database may never have had.
 	Populated bool
-	// Past means that the statement reads at a moment that has been chosen before. It needs only the notices.
+	// Past is set if the statement reads at a moment that was chosen earlier. Await then only collects notices.
 	Past bool
 }
 
-// Await returns when this node has the records that were acknowledged before the call, and the views among the tables
-// have processed them. It adds a notice for each table that is still behind when its patience ends. It does not wait
-// for a view that is paused, has failed, or is known to be stale for a reason that keeps it from processing them.
+// Await blocks until this node has the records of tables that were acknowledged before the call, and the views among
+// tables have processed them. It adds a notice for each table that is still behind after p.Most. It does not wait for a
+// view that is paused, has failed, or is known to be stalled.
 func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices *Notices) (m Moment, err error) {
 	began := time.Now()
 	m = Moment{waiting: waiting{Reader: r, patience: p, notices: notices}, tables: tables}
@@ -93,11 +95,11 @@ func (r *Reader) Await(ctx context.Context, tables []Table, p Patience, notices 
 	return m, nil
 }
 
-// awaitTable waits for a view that the statement reads itself, and adds the notices about it.
+// awaitTable waits for a view that the statement reads directly, and adds the notices about it.
 func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Time) error {
 	q, err := w.version(of)
 	if err != nil {
-		if w.patience.Past { // Fix says that the moment is lost
+		if w.patience.Past { // Fix will report that the moment is lost
 			return nil
 		}
 		return err
@@ -119,7 +121,7 @@ func (w *waiting) awaitTable(ctx context.Context, of *spec.Writer, began time.Ti
 	return err
 }
 
-// noticeStale does nothing if stale is nil.
+// noticeStale adds a notice that view is stale, unless stale is nil.
 func (w *waiting) noticeStale(view string, stale *monitor.Stale) {
 	if stale != nil {
 		w.notices.add("view %q is stale: %s; %s", view, stale.Message, stale.Advice)
@@ -138,7 +140,7 @@ func (w *waiting) noticeSource(topic bus.Topic) {
 	w.noticeTable(topic, cause)
 }
 
-// noticeTable does nothing for the zero Wait.
+// noticeTable adds a notice that topic is stale, unless cause is the zero value.
 func (w *waiting) noticeTable(topic bus.Topic, cause monitor.Wait) {
 	if cause.Reason != "" {
 		w.notices.add("table %q is stale: %s; %s", topic.Name, cause.Message, cause.Advice)
@@ -153,7 +155,7 @@ func (w *waiting) confirm(ctx context.Context, shard uint64) error {
 	return w.config.Confirm(ctx, shard)
 }
 
-// awaitTopic returns when this node can read the acknowledged records of a topic.
+// awaitTopic blocks until this node can read the acknowledged records of topic.
 func (w *waiting) awaitTopic(ctx context.Context, topic bus.Topic) error {
 	for p := range topic.Partitions {
 		at, err := w.config.Topics.Partition(topic.Name, p)
@@ -162,7 +164,7 @@ func (w *waiting) awaitTopic(ctx context.Context, topic bus.Topic) error {
 		} else { // it may just have been created through another node
 			err = w.config.Topics.Barrier(ctx, bus.MetaShard, topic.Name)
 		}
-		if err == nil && !topic.Owned { // a source has no transactions of producers
+		if err == nil && !topic.Owned { // producers cannot write to the topic of a source
 			err = w.awaitTransactions(ctx, topic.Name, p)
 		}
 		if err != nil {
@@ -172,8 +174,8 @@ func (w *waiting) awaitTopic(ctx context.Context, topic bus.Topic) error {
 	return nil
 }
 
-// awaitTransactions returns once the acknowledged records of a partition can be read. It does not wait for a
-// transaction that withholds only uncommitted records.
+// awaitTransactions blocks until no open transaction hides acknowledged records of partition p. It does not wait for a
+// transaction that hides only uncommitted records.
 func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) error {
 	topics := w.config.Topics
 	at, err := topics.Partition(topic, p)
@@ -202,7 +204,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
-		if impatient == nil { // the wait for another statement uses up no patience
+		if impatient == nil { // waiting for another statement does not count against Patience.Most
 			w.until = time.Now().Add(left)
 			readscope.Restart(ctx)
 		}
@@ -210,7 +212,7 @@ func (w *waiting) awaitTransactions(ctx context.Context, topic string, p int32) 
 	return err
 }
 
-// awaitView waits for the queries that a view reads, and then for its own. It returns Goal.Seen, or nil.
+// awaitView waits for the inputs of q, recursively, and then for q itself. It returns Goal.Seen, or nil.
 func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) (*checkpoint.Checkpoint, error) {
 	call := awaitedView{q.ID, w.futile}
 	if slices.Contains(w.awaited, call) {
@@ -237,7 +239,7 @@ func (w *waiting) awaitView(ctx context.Context, q *catalogue.Query) (*checkpoin
 	if w.ends != nil && !w.futile && !w.gaveUp {
 		goal.Share(inputs, w.ends)
 	}
-	// A query that reads a stopped one together with other inputs cannot go on.
+	// A query that reads up to cuts cannot advance in any input while one of its input queries is stopped.
 	w.futile = w.futile || w.gaveUp && len(inputs) > 1 && q.Parsed.Rows.IsTable() && w.isInStep(q)
 	err = w.awaitGoal(ctx, q, &goal)
 	return goal.Seen, err
@@ -249,7 +251,7 @@ func (w *waiting) isInStep(q *catalogue.Query) bool {
 	return saved != nil && saved.Inputs != nil
 }
 
-// awaitGoal waits until a query has reached a goal, or adds a notice that says why it has not.
+// awaitGoal waits until q has reached goal, or adds a notice that says why it has not.
 func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal *moments.Goal) error {
 	for {
 		job, local := w.config.Jobs.Activity(q)
@@ -271,7 +273,7 @@ func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal *momen
 	}
 }
 
-// awaitInput waits until one of the inputs of a query has all that was acknowledged before the statement.
+// awaitInput waits until input, one of the inputs of q, has all records that were acknowledged before the statement.
 func (w *waiting) awaitInput(ctx context.Context, q *catalogue.Query, input *spec.Source) error {
 	if input.Writer == nil {
 		topic, exists := w.config.Topics.Topic(input.Topic)
@@ -294,7 +296,7 @@ func (w *waiting) awaitInput(ctx context.Context, q *catalogue.Query, input *spe
 	return err
 }
 
-// whyHopeless says why a query will not process its inputs in time, or returns "".
+// whyHopeless returns the reason why q will not process its inputs in time, or "" if it still may.
 func (w *waiting) whyHopeless(q *catalogue.Query) string {
 	switch {
 	case q.Paused:
@@ -307,7 +309,7 @@ func (w *waiting) whyHopeless(q *catalogue.Query) string {
 	return ""
 }
 
-// givesUp reports whether the wait for a query that is behind has to end. A notice then says why.
+// givesUp reports whether to stop waiting for q, which is behind. If so, it adds a notice with the reason.
 func (w *waiting) givesUp(q *catalogue.Query) bool {
 	why := w.whyHopeless(q)
 	switch {
@@ -333,7 +335,7 @@ func (w *waiting) givesUp(q *catalogue.Query) bool {
 	return true
 }
 
-// readsUnpopulated reports whether a query reads one that has no result, and is paused or has failed.
+// readsUnpopulated reports whether q depends on a query that has no result yet and is paused or has failed.
 func (w *waiting) readsUnpopulated(q *catalogue.Query) bool {
 	for i := range q.Reads {
 		writer, err := w.version(&q.Reads[i])

@@ -50,7 +50,7 @@ func (k *Kept) IsChosen() bool {
 	return k.ms != 0
 }
 
-// Release gives up the moment, so that the next statement chooses another one.
+// Release unpins and forgets the moment, so that the next statement chooses a new one.
 func (k *Kept) Release() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -61,9 +61,9 @@ func (k *Kept) Release() {
 	k.ms, k.release, k.inputs, k.topics = 0, nil, nil, nil
 }
 
-// withEarlier notes the inputs of a statement, and returns them together with those of the earlier ones.
-// The moment is lost if one of those has read another version of a query, which may have another definition, or
-// another topic with the same name.
+// withEarlier records the inputs of a statement, and returns them together with those of the earlier statements. It
+// fails with errMomentLost if an earlier statement read a different version of one of the queries, which may have a
+// different definition, or a different topic of the same name.
 func (k *Kept) withEarlier(r *Reader, inputs []spec.Input) ([]spec.Input, error) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -83,7 +83,7 @@ func (k *Kept) withEarlier(r *Reader, inputs []spec.Input) ([]spec.Input, error)
 	return slices.Clone(k.inputs), nil
 }
 
-// noteTopic reports whether a topic is the first one that has been read under its name.
+// noteTopic records the ID of t, and reports whether no other topic has been read under its name.
 func (k *Kept) noteTopic(t bus.Topic) bool {
 	if k.topics == nil {
 		k.topics = map[string]uint64{}

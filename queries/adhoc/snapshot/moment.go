@@ -16,20 +16,21 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Moment says where the tables of one SELECT end. Await returns it. Until Fix has been called, and for the tables that
-// Fix has not been given, each read takes the newest rows. A nil *Moment has only such tables.
+// Moment holds the offsets up to which one SELECT reads its tables. Await returns it, and Fix chooses the offsets. A
+// read returns the newest rows if Fix has not been called, if the table was not passed to Await, or if the *Moment is
+// nil.
 type Moment struct {
 	waiting
 	tables []Table
 	kept   *Kept // nil unless the statement belongs to a transaction
 
 	cut  *moments.Cut          // nil if no table needs one
-	held map[string]*view.Rows // by the topics of views
+	held map[string]*view.Rows // snapshots of views, by the name of their topic
 }
 
-// Fix chooses a cut of the tables that Await was called with. If kept is not nil, that is the cut of its moment.
-// Otherwise Fix waits for one as long as Await would, and then adds a notice and takes the newest rows of each table.
-// The caller has to call Close.
+// Fix chooses a cut of the tables that were passed to Await. If kept is not nil, it takes the cut at the moment of
+// kept. Otherwise it waits for a cut within the time limit of Await; if it finds none, it adds a notice and takes the
+// newest rows of each table. The caller must call Close.
 func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 	m.kept = kept
 	inputs := inputsOf(m.tables)
@@ -56,10 +57,11 @@ func (m *Moment) Fix(ctx context.Context, kept *Kept) (err error) {
 	return m.endWithRounds()
 }
 
-// IsBehind reports whether Await has given up on a view, for which there is a notice.
+// IsBehind reports whether Await stopped waiting for a view that had not caught up. It has then added a notice.
 func (m *Moment) IsBehind() bool { return m.gaveUp }
 
-// Retake is like Fix for a statement that has waited for something else since.
+// Retake discards the cut and calls Fix again, with a new time limit. It is for a statement that has waited for
+// something else since Fix.
 func (m *Moment) Retake(ctx context.Context) error {
 	m.Close()
 	m.cut, m.until = nil, time.Now().Add(m.patience.Most)
@@ -69,12 +71,12 @@ func (m *Moment) Retake(ctx context.Context) error {
 // Close releases the rows of the views.
 func (m *Moment) Close() {
 	for _, rows := range m.held {
-		_ = rows.Close() // its readers have returned its errors
+		_ = rows.Close() // the reads have already returned any error
 	}
 	m.held = nil
 }
 
-// inputsOf returns the topics in which the rows of some tables are, each once.
+// inputsOf returns the topics that hold the rows of tables, without duplicates.
 func inputsOf(tables []Table) (inputs []spec.Input) {
 	for _, t := range tables {
 		in := spec.Input{Topic: t.Topic}
@@ -88,7 +90,7 @@ func inputsOf(tables []Table) (inputs []spec.Input) {
 	return inputs
 }
 
-// withInput adds an input to a list unless its topic is in it.
+// withInput appends in to list, unless list already has its topic.
 func withInput(list []spec.Input, in spec.Input) []spec.Input {
 	if slices.ContainsFunc(list, func(other spec.Input) bool { return other.Topic == in.Topic }) {
 		return list
@@ -96,8 +98,8 @@ func withInput(list []spec.Input, in spec.Input) []spec.Input {
 	return append(list, in)
 }
 
-// needsCut reports whether the newest rows of the tables may not belong together. They do within one partition, and in
-// the results of one query.
+// needsCut reports whether the newest rows of the tables may be inconsistent with each other. They are always
+// consistent if they come from one partition, or from the results of one query.
 func (m *Moment) needsCut(topics []string) bool {
 	if len(topics) != 1 {
 		return len(topics) > 1
@@ -109,7 +111,8 @@ func (m *Moment) needsCut(topics []string) bool {
 	return len(m.tables) > 1 || !byKey || len(keys) > 1
 }
 
-// seek waits for a cut. It leaves m.cut nil if it gives up, for which there is a notice.
+// seek waits for a cut of topics, and stores it in m.cut. If it finds none in time, it adds a notice and leaves m.cut
+// nil.
 func (m *Moment) seek(ctx context.Context, topics []string) error {
 	if err := m.holdViews(ctx); err != nil {
 		return err
@@ -160,7 +163,7 @@ func (m *Moment) holdViews(ctx context.Context) error {
 	return nil
 }
 
-// futility says why the wait for a cut has to end, or returns "".
+// futility returns the reason to stop waiting for the incomplete cut, or "" to keep waiting.
 func (m *Moment) futility(cut *moments.Cut) string {
 	for _, behind := range cut.Behind {
 		if behind.Name == "" {
@@ -193,8 +196,8 @@ func (m *Moment) isReplaced(q moments.Query) bool {
 	return q.Name != "" && err != nil
 }
 
-// endWithRounds makes the results of each query end with its last round. A stream that is behind shows all rows that it
-// has written, because it may not have ended a round for long.
+// endWithRounds limits the results of each query to its last complete round. The exception is a stream that is behind:
+// it shows all rows that it has written, because its last round may have ended long ago.
 func (m *Moment) endWithRounds() (err error) {
 	var topics []string
 	for _, t := range m.tables {
@@ -247,14 +250,15 @@ func (m *Moment) round(of *spec.Writer, maxBytes int64) view.Round {
 	return view.Round{End: &m.cut.Offsets[of.Topic()][0], Held: m.held[of.Topic()], MaxBytes: maxBytes}
 }
 
-// end makes a topic end at the cut. The caller ends the table of a source itself, see cutOf.
+// end limits the partitions of t to the offsets of the cut. It skips the table of a source, which the caller limits
+// with cutOf.
 func (m *Moment) end(ctx context.Context, t *frozenTopic) error {
 	if m == nil || m.cut == nil || m.cut.Offsets[t.Name] == nil || t.Owned {
 		return nil
 	}
 	ends := map[int32]log.Offset{}
 	for p := range t.partitions {
-		ends[int32(p)] = 0 // a partition that has been added since
+		ends[int32(p)] = 0 // stays 0 for a partition that was added after the cut
 	}
 	for p, end := range m.cut.Offsets[t.Name] {
 		ends[int32(p)] = end
@@ -265,7 +269,7 @@ func (m *Moment) end(ctx context.Context, t *frozenTopic) error {
 	return m.checkBeginning(ctx, t)
 }
 
-// checkBeginning returns an error if a topic has lost its first records since an earlier statement chose the moment.
+// checkBeginning returns an error if the oldest records of t were deleted after an earlier statement chose the moment.
 func (m *Moment) checkBeginning(ctx context.Context, t *frozenTopic) error {
 	ends, err := m.config.Moments.Log.Ends(ctx, []string{t.Name}, m.cut.Ms)
 	switch {
@@ -277,7 +281,7 @@ func (m *Moment) checkBeginning(ctx context.Context, t *frozenTopic) error {
 	return errMomentLost(fmt.Sprintf("the oldest records of topic %q have been deleted", t.Name))
 }
 
-// cutOf returns the cut of a source, which must not be changed.
+// cutOf returns the cut of source at m, or its newest cut if m has none. The caller must not modify the result.
 func (r *Reader) cutOf(m *Moment, shard uint64, source string) (bus.Cut, error) {
 	if m != nil && m.cut != nil {
 		if cut, ok := m.cut.Sources[source]; ok {

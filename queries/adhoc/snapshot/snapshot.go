@@ -92,21 +92,22 @@ func NewReader(c Config) *Reader {
 // Table is a table that a statement reads.
 type Table struct {
 	*sqltable.Definition
-	// Needed has the only values of some columns for which the statement needs rows, by the numbers of the columns.
+	// Needed maps column numbers to values. The statement needs only the rows that have one of these values in each such
+	// column.
 	Needed map[int][]codecs.Value
 	// Keys takes the place of Needed if it is not nil. It has distinct record keys of rows for which HasOneKey is true.
 	Keys  [][]byte
 	Times *Times // nil if the statement may need rows with any times
-	// Present means that the table has a key, but that the plan takes each record for a row. So it gets only the records
-	// of the present rows. MayBeIndexed has to be true for the table as it is declared.
+	// Present is set if the table has a key, but the plan treats each record as a row. The plan then gets only the
+	// records of the current rows. MayBeIndexed must be true for the table as it is declared.
 	Present   bool
 	Versioned bool // the statement needs the earlier versions of its rows too
 	Starred   bool // the statement may select all columns with *
-	// Ends has offsets at which some partitions of the topic are taken to end. None is above the stable offset.
+	// Ends has the offsets at which to stop reading some partitions of the topic. None is above the stable offset.
 	Ends map[int32]log.Offset
 }
 
-// Notices are sentences that say why an answer may not be what its reader expects.
+// Notices are messages for the client that explain why a result may be stale or unexpected.
 type Notices []string
 
 func (n *Notices) add(format string, args ...any) {
@@ -170,7 +171,7 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	if run.Counts != nil {
 		*run.Counts = last.Rows
 	}
-	if ctx.Err() == nil { // also after Row has ended the run, because it has got enough rows
+	if ctx.Err() == nil { // also if Row has stopped the run because it has enough rows
 		err = cmp.Or(bad.finish(ctx, notices), err)
 	}
 	for _, w := range topics.watches {
@@ -186,7 +187,8 @@ func (r *Reader) Run(ctx context.Context, run Run, notices *Notices) error {
 	return explainDeleted(err)
 }
 
-// explainDeleted replaces the error of a read whose records are gone by one after which the statement may start over.
+// explainDeleted converts the error of a read whose records were deleted into one that allows the statement to be
+// retried.
 func explainDeleted(err error) error {
 	if f := fault.As(err); f != nil && (f.Kind == fault.OutOfRange || f.Code == "deletions_removed") {
 		return errChanged("records were deleted")
@@ -194,14 +196,14 @@ func explainDeleted(err error) error {
 	return err
 }
 
-// errChanged says that the rows with which a statement began are no longer there.
+// errChanged returns the error for a statement whose snapshot is no longer available.
 func errChanged(what string) error {
 	return sqlstate.Errorf(sqlstate.SerializationFailure, "%s while the statement was reading", what).
 		WithHint("Run the statement again.")
 }
 
-// CheckVersions returns an error if a query among some tables has been rebuilt or restarted since they were looked up.
-// The statement then has to be bound again.
+// CheckVersions returns an error if any query among tables was rebuilt or restarted after it was looked up. The
+// statement must then be bound again.
 func (r *Reader) CheckVersions(tables []Table) error {
 	for _, t := range tables {
 		if t.Kind != sqltable.Query {

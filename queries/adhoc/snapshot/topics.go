@@ -15,24 +15,26 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// topics are the topics of one run. Those of the log end where they did when it began.
+// topics implements engine.SourceTopics for one run of a plan. Topics in the log are frozen: they end at the offsets
+// that they had when the run began.
 type topics struct {
 	engine.SourceTopics
 	frozen map[string]*frozenTopic
 	served map[string]*servedTopic
-	// These have the frozen topics of which the run gets only some records.
+	// These two hold the frozen topics of which the run reads only some records.
 	skippers map[string]*skipper
 	present  map[string][]presentPartition
 	watches  []*fieldWatch
 }
 
-// frozenTopic is a topic of the log.
+// frozenTopic is a topic in the log, with the offsets of its partitions at the start of the run.
 type frozenTopic struct {
 	bus.Topic
 	partitions []bus.Partition
 }
 
-// endAt makes some partitions end earlier. It fails if compaction has removed records for the sake of later ones.
+// endAt moves the ends of the partitions in ends back to the given offsets. It fails if compaction has passed such an
+// offset, because it may then have removed a record that only a later one replaces.
 func (t *frozenTopic) endAt(ends map[int32]log.Offset) error {
 	for p, end := range ends {
 		if int(p) >= len(t.partitions) {
@@ -50,11 +52,11 @@ func errCompacted(topic string) error {
 	return errChanged(fmt.Sprintf("topic %q was compacted", topic))
 }
 
-// servedTopic has one partition, with the rows of a view, a namespace or a lookup.
+// servedTopic is a virtual topic with one partition, which has the rows of a view, a namespace or a lookup by key.
 type servedTopic struct {
 	count log.Offset
-	scan  *view.Scan // nil if rows has them all
-	// positions has those of the records that a lookup has found in a topic.
+	scan  *view.Scan // nil if all rows are in the field rows
+	// positions has the position in the log of each record that a lookup has found.
 	positions []position
 
 	mu   sync.Mutex
@@ -112,15 +114,16 @@ func (r *Reader) open(ctx context.Context, run Run, notices *Notices) (*topics, 
 	return t, nil
 }
 
-// isView reports whether the rows are in the view of a query. That has only the last window of each group, so the
-// rows of windows are read from the results.
+// isView reports whether the rows of t are read from the view of a query. A view has only the last window of each
+// group, so the rows of a query with windows are read from its results instead.
 func (t Table) isView() bool { return t.Kind == sqltable.Query && t.IsServed() }
 
-// freeze fixes the ends of a topic. sourceEnds has those of the tables of sources.
+// freeze records the offsets at which the topic of s ends for this run. sourceEnds has these offsets for the tables of
+// sources.
 func (t *topics) freeze(ctx context.Context, s *plan.Source, m *Moment, sourceEnds map[string]log.Offset) error {
 	topic, exists := t.SourceTopics.Topic(s.Topic)
 	if !exists {
-		if s.Writer != nil { // the query has not started, for which there is a notice
+		if s.Writer != nil { // the query has not started, and a notice already says so
 			t.served[s.Topic] = &servedTopic{}
 		}
 		return nil
@@ -147,7 +150,8 @@ func partitionsOf(topics engine.SourceTopics, topic bus.Topic) (list []bus.Parti
 	return list, nil
 }
 
-// serve replaces the topic of a table if its rows are not in the log, or if the statement needs only some keys.
+// serve replaces the topic of table by a servedTopic if its rows are not in the log, or if the statement needs only
+// some keys.
 func (r *Reader) serve(ctx context.Context, t *topics, table Table, run Run) error {
 	name := table.Topic
 	if t.served[name] != nil {
@@ -177,7 +181,7 @@ func (r *Reader) serve(ctx context.Context, t *topics, table Table, run Run) err
 	return err
 }
 
-// close is called at the end of a run.
+// close releases the resources of t at the end of a run.
 func (r *Reader) close(t *topics) {
 	for _, s := range t.skippers {
 		r.zones.fit(s.zones)
@@ -239,8 +243,8 @@ func (t *topics) reader(topic string, p int32) readFunc {
 	return func(from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 		frames, err := t.SourceTopics.Read(topic, p, from, maxBytes, buf)
 		if began, _ := t.stored(topic, p); err == nil && began.Compacted {
-			// Compaction may have removed a record for the sake of one after the end of the snapshot, or a deletion whose
-			// row has been read.
+			// Compaction may have removed a record that is replaced only after the end of the snapshot, or the tombstone of a
+			// row that the run has already read.
 			var now bus.Partition
 			now, err = t.SourceTopics.Partition(topic, p)
 			if now.CompactedTo > began.Next || now.Deletions > max(began.Deletions, from) {

@@ -1,5 +1,5 @@
-// Package statements executes SQL statements, whatever protocol has brought them. A statement gives typed columns,
-// rows, notices and a command tag, or an error with a SQLSTATE.
+// Package statements executes SQL statements, independently of the protocol that delivered them. A statement returns
+// typed columns, rows, notices and a command tag, or an error with a SQLSTATE.
 package statements
 
 import (
@@ -33,7 +33,7 @@ type Config struct {
 	Limits    Limits
 	Scheduler *workload.Scheduler // nil = one without a limit on memory
 	Logger    *slog.Logger        // for panics, and failed statements about the catalogue; nil = slog.Default
-	// ReadsAll makes scans read every record. Tests compare the rows of other scans with theirs.
+	// ReadsAll disables the skipping of records in scans. Tests use it as a reference for the scans that skip.
 	ReadsAll bool
 }
 
@@ -45,8 +45,8 @@ type Records interface {
 // Limits bound what statements may use. A zero field means its default.
 type Limits struct {
 	Wait time.Duration // for views to process earlier writes: 5 seconds
-	// MemoryBytes limits the state of a statement's operators: 1 GiB. The rows that it holds in order to sort or to write
-	// them may take another quarter of that.
+	// MemoryBytes limits the state of a statement's operators; the default is 1 GiB. The rows that the statement buffers
+	// for sorting or writing may take another quarter of that.
 	MemoryBytes int64
 	RecordBytes int // of the record for one row: 1 MiB
 }
@@ -72,11 +72,11 @@ func New(c Config) *Executor {
 // Request is a script of statements.
 type Request struct {
 	SQL string
-	// Params are the constants for $1, $2 and so on, in all statements. scalar.Text makes one that has no type yet.
+	// Params are the values of $1, $2 and so on, for all statements. scalar.Text makes an untyped one.
 	Params  []*scalar.Expr
 	Guard   Guard         // nil allows everything
 	Timeout time.Duration // 0 = DefaultTimeout
-	// AwaitSources makes each statement wait until the sources that it reads have what their databases had committed.
+	// AwaitSources makes each statement wait until the sources that it reads have caught up with their databases.
 	AwaitSources bool
 	// AllowLoss is change.Redefinition.AllowLoss. The setting leat.allow_loss has the same effect.
 	AllowLoss bool
@@ -84,19 +84,19 @@ type Request struct {
 	FromNow change.FromNow
 	// MadeTopic is for Converge: the ID of the topic that the caller has created for the table of a CREATE TABLE.
 	MadeTopic uint64
-	// CopyData has the rows for a COPY … FROM STDIN that no rows follow in SQL.
+	// CopyData has the rows for a COPY … FROM STDIN whose data is not inline in SQL.
 	CopyData string
 	Settings *settings.Values // of the session; nil if there is none
 	// ListCursors returns the cursors of the session, and must be safe for concurrent use. It is nil without a session.
 	ListCursors func() []pgcatalog.Cursor
 	// Transaction is nil unless the statements are part of a transaction that keeps its moment.
 	Transaction *Transaction
-	// CopyColumns are those for which the client has sent CopyData; nil if it has not been told any.
+	// CopyColumns are the columns that were announced to the client for CopyData; nil if none were.
 	CopyColumns []Column
 	// Skipped, unless it is nil, is called for a statement that does nothing because of IF EXISTS or IF NOT EXISTS.
 	Skipped func()
-	// Interrupt makes a blocked call of the Receiver fail. Another goroutine calls it if the statement has to give up its
-	// memory. It must not block, and may be nil.
+	// Interrupt makes a blocked call of the Receiver fail. Another goroutine calls it to abort the statement when its
+	// memory is needed. It must not block, and may be nil.
 	Interrupt func()
 
 	endless bool // Timeout applies only to steps of the request
@@ -105,13 +105,13 @@ type Request struct {
 // DefaultTimeout is the time after which a request is cancelled.
 const DefaultTimeout = time.Minute
 
-// execution is one call of Execute.
+// execution is the state of one call of Execute.
 type execution struct {
 	*Executor
 	Request
 	queries *queries.Manager
 	to      Receiver
-	// definer is the guard as the request has given it. Guard is definer.Reading(), except while a definition is changed.
+	// definer is the request's original guard. Guard is definer.Reading(), except while a definition is being changed.
 	definer    Guard
 	converged  *change.Redefined // gets the result of Converge; nil for any other call
 	target     *sql.Object       // the table that the current statement changes, if any
@@ -131,9 +131,9 @@ type execution struct {
 	keeping    bool               // it is being bound for a keptPlan
 }
 
-// Execute executes the statements of a request in order, and stops at the first that fails. The earlier ones keep their
-// effect. None is executed if one cannot be parsed. The error has a *sqlstate.Error, whose position refers to the
-// script. It also has a fault if the cause is in the node or the token, not in the statement.
+// Execute executes the statements of r in order, and stops at the first that fails. The earlier ones are not rolled
+// back. If any statement has a syntax error, none is executed. The error wraps a *sqlstate.Error, whose position refers
+// to the script. It also wraps a fault if the cause is the node or the token rather than the statement.
 func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) error {
 	return x.do(ctx, r, to, func(ctx context.Context, e *execution) error {
 		if buffer, ok := to.(Buffer); ok {
@@ -143,7 +143,7 @@ func (x *Executor) Execute(ctx context.Context, r Request, to Receiver) error {
 	})
 }
 
-// do runs a step within the limits of a request, and gives its error a SQLSTATE.
+// do runs a step within the limits of a request, and attaches a SQLSTATE to its error.
 func (x *Executor) do(
 	ctx context.Context, r Request, to Receiver, step func(context.Context, *execution) error,
 ) (err error) {
@@ -163,7 +163,7 @@ func (x *Executor) do(
 		if p := recover(); fault.LogPanic(x.config.Logger, "a statement", p) {
 			err = fault.New(fault.Internal, "internal", "%v", p)
 		}
-		// A write that may have been stored has to say so.
+		// Keep the error of a write with an unknown outcome, because the client must know that it may be stored.
 		if shortage := e.task.End(); shortage != nil && err != nil && fault.CodeOf(err) != codeUnknownOutcome {
 			err = shortage
 		}

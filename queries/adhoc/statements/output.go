@@ -14,21 +14,21 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// errEnough ends a run that has given all the rows that its LIMIT allows.
+// errEnough stops a run that has returned as many rows as its LIMIT allows.
 var errEnough = errors.New("the limit has been reached")
 
 // valueBytes is the size of a codecs.Value without its text.
 const valueBytes = 32
 
-// output turns the rows of a plan, which have no order, into the SQL values of an answer.
+// output converts the unordered rows of a plan to SQL values, applies ORDER BY and LIMIT, and passes them to take.
 type output struct {
 	query *sql.Query
 	take  func([]codecs.Value) error
-	count int64 // of the rows that take has got
-	// buffer has these rows, or is nil if they cannot be taken back.
+	count int64 // number of rows passed to take
+	// buffer holds the rows that were passed to take, so that they can be dropped again. It is nil if they are streamed.
 	buffer Buffer
 
-	// A row has the columns of the query, and then the values by which it is sorted.
+	// A row consists of the columns of the query, followed by its sort keys.
 	decode  *scalar.RowCoder
 	decoder codecs.Decoder // nil before the first call of addJSON
 	text    [1][]byte
@@ -71,7 +71,7 @@ func (o *output) addJSON(row []byte) error {
 	return o.addCells(o.cells)
 }
 
-// addCells adds a row whose values are as scalar.Encode gives them.
+// addCells adds a row whose values are in the form that scalar.Encode returns.
 func (o *output) addCells(cells []codecs.Value) error {
 	row, err := o.decode.Convert(cells)
 	if err != nil {
@@ -107,8 +107,8 @@ func (o *output) pass(row []codecs.Value) error {
 	return err
 }
 
-// hasFirstRows reports whether there are at least n rows to be sorted, the last of which has one of some times in the
-// first column of the order.
+// hasFirstRows reports whether at least n rows are waiting to be sorted, and the first sort key of the last one in sort
+// order lies within times.
 func (o *output) hasFirstRows(ctx context.Context, n int64, times logical.TimeRange) bool {
 	rows := o.sorter.entries
 	if len(rows) == 0 || int64(len(rows)) < n {
@@ -125,7 +125,7 @@ func (o *output) forgetSorted() {
 	o.held.release()
 }
 
-// forget drops all rows that can be taken back.
+// forget drops the rows that wait to be sorted, and those in the buffer.
 func (o *output) forget() {
 	o.forgetSorted()
 	if o.buffer != nil && o.count > 0 {
@@ -134,10 +134,11 @@ func (o *output) forget() {
 	}
 }
 
-// rowsPerStep is the number of sorted rows that take some milliseconds to pass on.
+// rowsPerStep is the number of sorted rows that finish passes on between two calls of Step. They take a few
+// milliseconds.
 const rowsPerStep = 4096
 
-// finish passes on the rows that had to be sorted.
+// finish sorts the collected rows, and passes them on.
 func (o *output) finish(ctx context.Context) error {
 	o.sorter.sort(ctx, o.held.task, o.query.Order)
 	err := ctx.Err()

@@ -32,7 +32,7 @@ type SpecRequest struct {
 // SpecSummary describes a completed run.
 type SpecSummary struct {
 	Counts      checkpoint.RowCounts
-	DeadLetters []json.RawMessage // the first ones; Counts covers all
+	DeadLetters []json.RawMessage // only the first few; Counts has the total
 	Warnings    []string
 }
 
@@ -47,9 +47,9 @@ const BoundedQueryAdvice = `Narrow the "filter", or create a query with "until":
 	"which keeps its state and results on disk. " +
 	`If its event times are unordered, also set "max_out_of_orderness": "3650d".`
 
-// RunSpec runs a spec over all existing records, with the snapshot, the limits and the rights of a single SELECT. No
-// row is late, all windows close, and nothing is stored. Errors are as for Execute. After one, the rows so far are
-// incomplete.
+// RunSpec runs a spec over all existing records, with the same snapshot, limits and access checks as a single SELECT.
+// No row is late, all windows close, and nothing is stored. It returns the same errors as Execute. After an error, the
+// rows already passed to r.Row are incomplete.
 func (x *Executor) RunSpec(ctx context.Context, r SpecRequest) (SpecSummary, error) {
 	var run specRun
 	limits := Request{Guard: r.Guard, Timeout: cmp.Or(r.Timeout, DefaultTimeout)}
@@ -78,8 +78,8 @@ type specRun struct {
 	*execution
 	request   SpecRequest
 	summary   SpecSummary
-	hasRows   bool // the caller has got a row, so the run cannot start over
-	deadBytes int  // in summary.DeadLetters
+	hasRows   bool // a row has been passed to the caller, so the run cannot be retried
+	deadBytes int  // total size of summary.DeadLetters
 }
 
 func (r *specRun) execute(ctx context.Context) error {
@@ -107,7 +107,7 @@ func (r *specRun) execute(ctx context.Context) error {
 			Row: r.addRow, DeadLetter: r.addDeadLetter, Counts: counts,
 		}, &notices)
 	})
-	// The result log of a query that has been rebuilt meanwhile may have looked empty.
+	// If a query was rebuilt during the run, its result log may have appeared empty.
 	if err := cmp.Or(r.queries.Snapshots().CheckVersions(tables), err); err != nil {
 		return err
 	}
@@ -119,8 +119,8 @@ func (r *specRun) execute(ctx context.Context) error {
 	return nil
 }
 
-// awaitMirrors waits until the topics of Kafka sources have the records of their brokers, for at most half of the
-// timeout. It adds a notice for each source that it gives up on.
+// awaitMirrors waits until the Kafka mirrors among tables have caught up with their brokers, for at most half of the
+// timeout. It adds a notice for each source that has not caught up by then.
 func (r *specRun) awaitMirrors(ctx context.Context, tables []snapshot.Table, notices *snapshot.Notices) error {
 	if r.config.Sources == nil {
 		return nil
@@ -146,13 +146,13 @@ func (r *specRun) awaitMirrors(ctx context.Context, tables []snapshot.Table, not
 	return nil
 }
 
-// compile returns the plan of the spec and its warnings, if the client may run it.
+// compile checks that the client may run the spec, and returns its plan and its warnings.
 func (r *specRun) compile(ctx context.Context) (*plan.Plan, snapshot.Notices, error) {
 	text := r.request.Spec
 	if err := r.holdTrees(len(text)); err != nil {
 		return nil, nil, err
 	}
-	// This comes first, because compile errors reveal topics and their fields.
+	// Check access first, because compile errors reveal topics and their fields.
 	if err := cmp.Or(r.Guard.Check(Read, ""), r.Guard.CheckSpec(text, r.queries.SinkKinds())); err != nil {
 		return nil, nil, err
 	}

@@ -31,8 +31,8 @@ type bound struct {
 	buffer  Buffer           // see output.buffer
 }
 
-// changedTopic is the topic to which a statement writes, which has been awaited before its SELECT runs. It is zero for
-// any other SELECT.
+// changedTopic is the topic to which a statement writes. The statement has already waited for it when its SELECT runs.
+// It is zero for a SELECT that is not part of a write.
 type changedTopic struct {
 	name string
 	ends map[int32]log.Offset // see snapshot.Table.Ends
@@ -71,7 +71,7 @@ func (e *execution) bindNow(ctx context.Context, s *sql.Select, o sql.Options) (
 	return bound{Query: q, catalog: catalog}, catalog.Advise(err)
 }
 
-// bindAnswer binds a SELECT whose rows the client gets.
+// bindAnswer binds a SELECT whose rows are sent to the client.
 func (e *execution) bindAnswer(ctx context.Context, s *sql.Select) (bound, error) {
 	if err := e.Guard.Check(Read, ""); err != nil {
 		return bound{}, err
@@ -87,8 +87,8 @@ func (q bound) columns() []Column {
 	return columns
 }
 
-// answer passes the rows of a SELECT to the receiver. If a view switches to another definition before the first row,
-// or an enum gets another label, the statement is bound again. So the receiver gets the columns only with that row.
+// answer runs s, and sends its rows to the receiver. If a view is rebuilt or an enum gains a label before the first row
+// is sent, the statement is bound again. That may change its columns, so they are sent only with the first row.
 func (e *execution) answer(ctx context.Context, s *sql.Select) (tag string, _ error) {
 	for attempt := 1; ; attempt++ {
 		q, err := e.bindAnswer(ctx, s)
@@ -121,8 +121,8 @@ func (e *execution) isReplaced(q bound) bool {
 var errLabelsChanged = sqlstate.Errorf(sqlstate.SerializationFailure,
 	"the labels of an enum changed while the statement was reading").WithHint("Run the statement again.")
 
-// checkLabels returns an error if the rows of a SELECT may have a label that its plan cannot order. A source stores a
-// label before the rows that have it, so the check has to follow the choice of the rows.
+// checkLabels returns an error if the rows of q may have an enum label that its plan does not know, and so cannot sort.
+// A source stores a label before the rows that have it, so the check must come after the rows have been chosen.
 func (q bound) checkLabels() error {
 	if slices.ContainsFunc(q.Compared, (*sqltype.UserType).IsEnum) && !q.catalog.HasPresentLabels() {
 		return errLabelsChanged
@@ -130,7 +130,7 @@ func (q bound) checkLabels() error {
 	return nil
 }
 
-// answerBound calls describe before it gives the receiver anything else. q has been bound from s.
+// answerBound runs q, which was bound from s. It calls describe before it sends anything else to the receiver.
 func (e *execution) answerBound(
 	ctx context.Context, s *sql.Select, q bound, describe func() error,
 ) (count int64, err error) {
@@ -170,10 +170,11 @@ func (e *execution) await(
 // patience returns how long a statement waits for its tables.
 func (e *execution) patience() time.Duration { return min(e.config.Limits.Wait, e.Timeout/2) }
 
-// maxAttempts is how often a SELECT begins if compaction or retention removes its records before it has returned a row.
+// maxAttempts limits the attempts of a SELECT whose records are removed by compaction or retention before it has
+// returned a row.
 const maxAttempts = 3
 
-// rows calls take with the SQL values of each row of a SELECT, in its order.
+// rows runs q, and calls take with the SQL values of each row, in the order of the result.
 func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value) error) (count int64, err error) {
 	notices := snapshot.Notices(slices.Clone(q.Warnings))
 	tables := q.tables()
@@ -199,7 +200,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 		return 0, err
 	}
 	e.analysis.waitedSince(began)
-	// Notices precede the rows as far as they are known by then.
+	// The notices that are already known are sent before the rows.
 	notified := 0
 	notify := func() {
 		e.notify(notices[notified:]...)
@@ -240,7 +241,7 @@ func (e *execution) rows(ctx context.Context, q bound, take func([]codecs.Value)
 	}
 }
 
-// compute gives out the rows of a SELECT. Constants and the rows of a lookup need no operators, and so no plan.
+// compute passes the rows of a SELECT to out. Constants and lookups by key need no operators, and so no plan.
 func (e *execution) compute(
 	ctx context.Context, q bound, tables []snapshot.Table, out *output, notices *snapshot.Notices,
 ) error {
@@ -364,7 +365,7 @@ func (p *projection) addRecord(view *sqltable.Definition, row []byte, out *outpu
 	return p.add(out)
 }
 
-// decode puts a row into the batch, or returns the reason why the table cannot read it.
+// decode decodes row into the batch. It returns the reason if row does not fit table.
 func (p *projection) decode(table *sqltable.Definition, row []byte) (reason string) {
 	if p.decoder == nil {
 		p.decoder = table.Decoder(p.paths)
@@ -384,7 +385,7 @@ func (p *projection) addValues(row []codecs.Value, out *output) error {
 	return p.add(out)
 }
 
-// add gives out the row in the batch, if it passes the filter.
+// add passes the row in the batch to out, if it satisfies the filter.
 func (p *projection) add(out *output) error {
 	holds, err := p.evaluate(uncountedWork)
 	if errors.Is(p.batch.Spend(0), dataflow.ErrTooMuchWork) {
@@ -401,7 +402,7 @@ func (p *projection) add(out *output) error {
 	return out.addCells(p.cells)
 }
 
-// evaluate computes the filter, and the cells if it holds, within a number of steps.
+// evaluate evaluates the filter and, if it is true, the output cells. steps limits the work.
 func (p *projection) evaluate(steps int) (bool, error) {
 	p.batch.BeginRow()
 	holds, err := codecs.BoolValue(true), p.batch.Spend(dataflow.MaxRowWork-steps)
@@ -442,7 +443,7 @@ func (e *execution) describePlan(ctx context.Context, c *sql.Explain) error {
 	return e.sendPlan(q.Explain())
 }
 
-// sendPlan gives the receiver a row for each line of a text.
+// sendPlan sends each line of text to the receiver as a row.
 func (e *execution) sendPlan(text string) error {
 	err := e.to.Columns(planColumns())
 	for line := range strings.Lines(text) {

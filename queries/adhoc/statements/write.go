@@ -31,26 +31,26 @@ type writer struct {
 	checkGenerated func(record []byte) error
 	name           sql.Object
 	topic          bus.Topic
-	columns        []sqltable.Column // of a row of SQL values: those of table, and then the generated ones
+	columns        []sqltable.Column // the columns of a row: those of table, then the generated ones
 	encode         *scalar.RowCoder
-	collect        func(*writer) error // gives the writer the rows of the statement
+	collect        func(*writer) error // passes the rows of the statement to the writer
 	awaited        bool                // the node has the records of the table that were acknowledged before the statement
 	checksKeys     bool                // a key of the table may be ambiguous
 	rebind         bool                // an attempt has failed because a view that it reads has been rebuilt
 	truncates      bool                // the statement is TRUNCATE, which also deletes what its transaction has not seen
 	conflict       error               // see errConflict
-	offered        []Column            // those of RETURNING, once the receiver has them
-	decoder        codecs.Decoder      // of columns; nil before the first call of decode
-	cells          codecs.Columns      // its output
+	offered        []Column            // the columns of RETURNING, once they have been sent to the receiver
+	decoder        codecs.Decoder      // decodes columns; nil before the first call of decode
+	cells          codecs.Columns      // the output of decoder
 
 	attempt
 }
 
-// attempt is what a writer forgets when the statement runs again.
+// attempt is the state of a writer that is reset when the statement is retried.
 type attempt struct {
 	records *tablewrite.Attempt
 	held    heldRows
-	count   int64           // of the rows
+	count   int64           // number of rows affected
 	seen    map[string]bool // the keys of the rows that UPDATE or DELETE has changed
 	notices []string
 	// replaced is a notice about rows that replace others. The client gets it only if the records are stored.
@@ -62,7 +62,8 @@ type attempt struct {
 	overwrites overwrites
 }
 
-// write executes a statement that changes a table. collect gives its rows to the writer, once for each attempt.
+// write executes a statement that changes the table name. collect is called once for each attempt, and passes the rows
+// of the statement to the writer.
 func (e *execution) write(
 	ctx context.Context, verb string, name sql.Object, collect func(*writer) error,
 ) (tag string, _ error) {
@@ -139,7 +140,7 @@ func typesOf(columns []sqltable.Column) (types []sqltype.Type) {
 	return types
 }
 
-// writable finds a table that the client may write, even if it may not read it.
+// writable looks up a table and checks that the client may write to it. It does not require the right to read it.
 func (e *execution) writable(ctx context.Context, name sql.Name) (*sqltable.Definition, error) {
 	if err := e.Guard.Check(Write, ""); err != nil {
 		return nil, err
@@ -195,7 +196,8 @@ func (w *writer) RowKeys() func(*log.Record) []byte {
 	return snapshot.RowKeys(w.table)
 }
 
-// heldNotices is a Receiver that keeps the notices of an attempt, because the client gets only those of the last one.
+// heldNotices is a Receiver that buffers the notices of an attempt, because the client gets only those of the last
+// attempt.
 type heldNotices struct {
 	Receiver
 	list *[]string
@@ -207,7 +209,8 @@ func (h heldNotices) Notice(text string) {
 	}
 }
 
-// read calls take with each row of a SELECT of the statement. It tells the attempt what that reads of the table.
+// read runs q, a SELECT within the statement, and calls take with each row. It records in the attempt which parts of
+// the target table q reads.
 func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) error) error {
 	q.changed.name, q.changed.ends = w.topic.Name, w.records.Ends()
 	for _, t := range q.tables() {
@@ -218,7 +221,7 @@ func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) er
 			return err
 		}
 	}
-	if w.records.IsDelayed() { // the other tables must not be older than the writes that it has waited for
+	if w.records.IsDelayed() { // reads of other tables must see the writes that it waited for
 		readscope.Restart(ctx)
 	}
 	_, err := w.rows(ctx, q, take)
@@ -226,10 +229,10 @@ func (w *writer) read(ctx context.Context, q bound, take func([]codecs.Value) er
 	return err
 }
 
-// beginRead precedes the read of a table over the topic that the statement changes.
+// beginRead must be called before the statement reads t, which is a table over the topic that it writes to.
 func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
 	if !w.awaited {
-		if _, err := w.await(ctx, []snapshot.Table{t}, new(snapshot.Notices)); err != nil { // it has errors instead
+		if _, err := w.await(ctx, []snapshot.Table{t}, new(snapshot.Notices)); err != nil { // writes get no notices
 			return err
 		}
 		w.awaited = true
@@ -240,7 +243,7 @@ func (w *writer) beginRead(ctx context.Context, t snapshot.Table) error {
 	return w.records.ReadAll(ctx)
 }
 
-// record returns the record of a row of SQL values.
+// record encodes row, which consists of SQL values, as the key and the value of a record.
 func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	cells, err := w.encode.Convert(row)
 	if err != nil {
@@ -255,8 +258,8 @@ func (w *writer) record(row []codecs.Value) (key, value []byte, err error) {
 	return key, value, err
 }
 
-// decode returns the row of SQL values that readers get for a record. It is valid until the next call. Columns with
-// record functions are null.
+// decode returns the SQL values that a reader would get for record. They are valid until the next call. Generated
+// columns that call functions such as record_time() are null.
 func (w *writer) decode(record []byte) (row []codecs.Value, err error) {
 	if w.decoder == nil {
 		var paths []codecs.Path
@@ -278,7 +281,7 @@ func (w *writer) decode(record []byte) (row []codecs.Value, err error) {
 	return row, err
 }
 
-// project calls take with the outputs of a SELECT for some rows of its table. simple is q.Simple().
+// project evaluates the select list of q for each of rows, and calls take with the result. simple is q.Simple().
 func (w *writer) project(
 	ctx context.Context, q bound, simple *sql.Simple, rows iter.Seq[[]codecs.Value], take func([]codecs.Value) error,
 ) error {
@@ -292,7 +295,8 @@ func (w *writer) project(
 	return nil
 }
 
-// put adds the record of a row of SQL values, and returns its key. selected has the values of returning.selected.
+// put encodes row and adds its record to the attempt. It returns the record key. selected has the values of
+// returning.selected.
 func (w *writer) put(row []codecs.Value, selected ...codecs.Value) (key []byte, _ error) {
 	key, value, err := w.record(row)
 	if err != nil {
@@ -309,7 +313,7 @@ func (w *writer) put(row []codecs.Value, selected ...codecs.Value) (key []byte, 
 	return key, cmp.Or(w.noteWritten(key, value), w.addReturned(value, selected))
 }
 
-// remove adds the record that deletes the row of a key.
+// remove adds a tombstone for key to the attempt.
 func (w *writer) remove(key []byte) error {
 	if err := w.hold(len(key)); err != nil {
 		return err
@@ -318,7 +322,7 @@ func (w *writer) remove(key []byte) error {
 	return w.noteWritten(key, nil)
 }
 
-// hold checks the limits for a further record of some size.
+// hold checks that a record of size bytes is within the size limit, and accounts for its memory.
 func (w *writer) hold(size int) error {
 	if most := w.config.Limits.RecordBytes; size > most {
 		return sqlstate.Errorf(sqlstate.ProgramLimitExceeded, "row is too big: size %d, maximum size %d", size, most)

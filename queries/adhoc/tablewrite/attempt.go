@@ -10,15 +10,15 @@ import (
 	"leat/log/bus"
 )
 
-// appendBytes is the size at which the records for a partition continue in another block, and above which the blocks
-// of several partitions do not share a command.
+// appendBytes is the size at which a partition's block is full and the next one begins. It also limits the total size
+// of the blocks in one command.
 const appendBytes = 8 << 20
 
 // Attempt is one run of a statement: what it has read of its table, and the records that it is going to write.
 type Attempt struct {
 	write  *write
-	locked map[int32]log.Offset // the ends of the locked partitions; nil without a lock
-	ends   map[int32]log.Offset // from before the first read; nil if the statement does not read its table
+	locked map[int32]log.Offset // end offsets of the locked partitions; nil without a lock
+	ends   map[int32]log.Offset // end offsets before the first read; nil if the table is not read
 	read   map[int32]bool
 
 	// Deletions are appended first, because UPDATE may give a row the key that another row had. finish moves them to
@@ -26,15 +26,15 @@ type Attempt struct {
 	deletions, records blocks
 }
 
-// blocks has records by their partitions. Records without a key are in bus.AnyPartition.
+// blocks maps partitions to their records. Records without a key are under bus.AnyPartition.
 type blocks map[int32][]log.Block
 
 func newAttempt(w *write, locked map[int32]log.Offset) *Attempt {
 	return &Attempt{write: w, locked: locked, read: map[int32]bool{}, deletions: blocks{}, records: blocks{}}
 }
 
-// ReadKeys has to be called before the statement reads the rows with some keys. The node must already have the records
-// that were acknowledged before the statement began.
+// ReadKeys must be called before the statement reads the rows with the given keys. The node must already have the
+// records that were acknowledged before the statement began.
 func (a *Attempt) ReadKeys(ctx context.Context, keys [][]byte) error {
 	partitions := make([]int32, len(keys))
 	for i, key := range keys {
@@ -48,10 +48,10 @@ func (a *Attempt) ReadAll(ctx context.Context) error {
 	return a.beginRead(ctx, allPartitions(a.write.topic))
 }
 
-// Ends returns the offsets at which the reads of the statement have to stop, for those partitions that have one.
+// Ends returns the offsets at which the statement must stop reading the locked partitions. It is nil without a lock.
 func (a *Attempt) Ends() map[int32]log.Offset { return a.locked }
 
-// IsDelayed reports whether the statement has taken a lock, or has waited for another write or been refused by one.
+// IsDelayed reports whether the statement has taken a lock, waited for another write, or conflicted with one.
 func (a *Attempt) IsDelayed() bool { return a.locked != nil || a.write.contended }
 
 func allPartitions(topic bus.Topic) (all []int32) {
@@ -75,8 +75,9 @@ func (a *Attempt) beginRead(ctx context.Context, partitions []int32) (err error)
 	return err
 }
 
-// takeEnds returns the stable offsets of all partitions, once it is the statement's turn. The write would be refused
-// because of the open transactions in the partitions that are read. So it first waits for them, outside its turn.
+// takeEnds waits for the statement's turn, and returns the stable offsets of all partitions. An open transaction in a
+// partition that the statement reads would make its write fail. So takeEnds first waits for such transactions to end,
+// without holding the turn.
 func (a *Attempt) takeEnds(ctx context.Context) (map[int32]log.Offset, error) {
 	w := a.write
 	withheld := map[int32]log.Offset{}
@@ -112,7 +113,7 @@ func (a *Attempt) takeEnds(ctx context.Context) (map[int32]log.Offset, error) {
 // Put adds the record of a row. key is nil if the table has none.
 func (a *Attempt) Put(key, value []byte) { a.add(a.records, key, value) }
 
-// Delete adds a record that deletes the row of a key. It precedes the records of Put.
+// Delete adds a tombstone for key. Tombstones are written before the records of Put.
 func (a *Attempt) Delete(key []byte) { a.add(a.deletions, key, nil) }
 
 func (a *Attempt) add(to blocks, key, value []byte) {
@@ -132,7 +133,8 @@ func (a *Attempt) partitionOf(key []byte) int32 {
 	return a.write.log.KeyPartition(key, a.write.topic.KeyHash, a.write.topic.Partitions)
 }
 
-// finish puts the deletions before the rows. The first rows of a partition share a block with its last deletions.
+// finish moves the deletions in front of the rows in a.records. In each partition, the last block of deletions is
+// merged with the first block of rows.
 func (a *Attempt) finish() {
 	for partition, list := range a.deletions {
 		if rows := a.records[partition]; len(rows) > 0 {
@@ -142,7 +144,7 @@ func (a *Attempt) finish() {
 		a.records[partition] = list
 	}
 	a.deletions = nil
-	// Only a single Append can leave the choice of a partition to the log.
+	// The log can choose the partition only for a single, unconditional Append. Otherwise choose it here.
 	if keyless := a.records[bus.AnyPartition]; len(keyless) > 1 || keyless != nil && a.hasRead() {
 		a.records = blocks{a.write.anyPartition(): keyless}
 	}
@@ -170,14 +172,14 @@ func (a *Attempt) sizeBytes() (size int) {
 	return size
 }
 
-// partitions returns those that the attempt has read or is going to write, in ascending order.
+// partitions returns the partitions that the attempt has read or will write, in ascending order.
 func (a *Attempt) partitions() []int32 {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(a.read)), maps.Keys(a.records))
 	slices.Sort(all)
 	return slices.Compact(all)
 }
 
-// expectedEnd returns the end that one of the attempt's partitions must still have, or bus.AnyEnd.
+// expectedEnd returns the end offset that partition must still have at the commit, or bus.AnyEnd.
 func (a *Attempt) expectedEnd(partition int32) log.Offset {
 	if !a.hasRead() {
 		return bus.AnyEnd
@@ -185,7 +187,8 @@ func (a *Attempt) expectedEnd(partition int32) log.Offset {
 	return a.ends[partition]
 }
 
-// holdsAt reports whether the partitions of the attempt are among some with given ends, and end as it expects.
+// holdsAt reports whether the attempt is still valid under a lock with the end offsets ends: all its partitions are
+// locked, and none has changed since it was read.
 func (a *Attempt) holdsAt(ends map[int32]log.Offset) bool {
 	return !slices.ContainsFunc(a.partitions(), func(p int32) bool {
 		end, found := ends[p]
@@ -193,7 +196,7 @@ func (a *Attempt) holdsAt(ends map[int32]log.Offset) bool {
 	})
 }
 
-// recordsOf iterates over the records of blocks that a statement has made, which are therefore well formed.
+// recordsOf iterates over the records in list. The blocks must come from a statement, and so be well formed.
 func recordsOf(list ...log.Block) iter.Seq[*log.Record] {
 	return func(yield func(*log.Record) bool) {
 		var r log.Record

@@ -17,8 +17,8 @@ import (
 // parallelAppends is the number of partitions to which a statement appends at the same time.
 const parallelAppends = 16
 
-// writeLocked writes under a lock of some partitions. If they have changed since the last attempt, it first runs the
-// statement again, over the records that they had when they were locked.
+// writeLocked locks partitions and writes the records. If the partitions have changed since the last attempt, it first
+// runs the statement again, over the records that they had when they were locked.
 func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 	if w.locksAll {
 		partitions = allPartitions(w.topic)
@@ -34,7 +34,7 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 		}
 	}
 	accepted, all := w.acceptOffers(ctx, lock.Ends())
-	// The other statements get an answer even after a panic, because they wait for it without a time limit.
+	// Answer the accepted offers even after a panic, because their statements wait without a timeout.
 	outcome := error(fault.New(fault.Timeout, codeUnknownOutcome, "the statement that shared its lock has crashed"))
 	defer func() { answerOffers(accepted, outcome) }()
 	w.prepareEarly(ctx, lock, all)
@@ -49,8 +49,9 @@ func (w *write) writeLocked(ctx context.Context, partitions []int32) error {
 // earlyPreparer is a bus.Lock that can prepare its commit during the appends.
 type earlyPreparer interface{ PrepareEarly(ctx context.Context) }
 
-// prepareEarly does that if the appends will be quick, because readers of moments wait for a prepared transaction. Such
-// a lock is lost if it meets the transaction of a producer, so a statement tries this only once.
+// prepareEarly prepares the commit of lock during the appends. It does so only if they will be quick, because readers
+// of moments wait for a prepared transaction. A prepared lock is lost if it meets a producer's transaction, so a
+// statement tries this only once.
 func (w *write) prepareEarly(ctx context.Context, lock bus.Lock, a *Attempt) {
 	if p, ok := lock.(earlyPreparer); ok && a.isSmall() && !w.metProducer && !w.preparedEarly {
 		w.preparedEarly = true
@@ -58,8 +59,8 @@ func (w *write) prepareEarly(ctx context.Context, lock bus.Lock, a *Attempt) {
 	}
 }
 
-// awaitLock takes the turn and a lock. If another statement has accepted the records meanwhile, it returns no lock, and
-// the outcome of that statement.
+// awaitLock waits for the statement's turn, and then locks partitions. If another statement has accepted the records as
+// an offer in the meantime, it returns a nil lock and the outcome of that statement's commit.
 func (w *write) awaitLock(ctx context.Context, partitions []int32) (bus.Lock, error) {
 	var own *offer
 	if w.last.canShare() {
@@ -83,7 +84,7 @@ func (w *write) awaitLock(ctx context.Context, partitions []int32) (bus.Lock, er
 	return lock, nil
 }
 
-// computeAt runs the statement over locked partitions.
+// computeAt runs the statement over the locked partitions, up to the offsets in ends.
 func (w *write) computeAt(ctx context.Context, ends map[int32]log.Offset) error {
 	if err := w.awaitStable(ctx, ends); err != nil {
 		return err
@@ -128,9 +129,10 @@ func (w *write) anyPartition() int32 {
 
 // lockedPartition appends the records of a statement to one partition.
 //
-// The statement takes effect when it gets its lock. So a record that a producer appends after that is newer, although
-// it may precede the statement's record for the same row. The statement leaves its own record out if it learns of the
-// other one in time. Otherwise it appends a copy of the producer's record after its own, before it commits.
+// The statement takes effect when it gets its lock, but a lock does not stop producers. A record that a producer
+// appends afterwards is therefore logically newer, even if it precedes the statement's record for the same row in the
+// log. If the statement sees the producer's record in time, it omits its own. Otherwise it appends a copy of the
+// producer's record after its own, before it commits.
 type lockedPartition struct {
 	log       Log
 	lock      bus.Lock
@@ -139,8 +141,8 @@ type lockedPartition struct {
 	blocks    []log.Block
 	rowKey    func(*log.Record) []byte // nil if the records do not depend on the rows that they replace
 
-	next    log.Offset            // the records before it have been looked at
-	keys    map[string]bool       // of blocks; nil until a producer has appended a record
+	next    log.Offset            // the records before this offset have been scanned
+	keys    map[string]bool       // the keys in blocks; nil until a producer has appended a record
 	newer   map[string]log.Record // the latest record of a producer for each of these keys
 	covered map[string]bool       // the keys in newer whose latest record in the partition is the statement's
 }
@@ -170,7 +172,7 @@ func (p *lockedPartition) write(ctx context.Context) error {
 	return nil
 }
 
-// catchUp looks at the records up to the present end of the partition.
+// catchUp scans the records of producers up to the current end of the partition.
 func (p *lockedPartition) catchUp(ctx context.Context) error {
 	if p.rowKey == nil {
 		return nil
@@ -182,7 +184,8 @@ func (p *lockedPartition) catchUp(ctx context.Context) error {
 	return err
 }
 
-// advance looks at the records of producers up to an offset. It returns the keys that it has set in newer.
+// advance scans the records of producers from p.next up to the offset to. It returns the keys that it has set in
+// p.newer.
 func (p *lockedPartition) advance(ctx context.Context, to log.Offset) (found map[string]bool, _ error) {
 	if p.rowKey == nil || to <= p.next {
 		return nil, nil
@@ -205,7 +208,7 @@ func (p *lockedPartition) advance(ctx context.Context, to log.Offset) (found map
 	return found, err
 }
 
-// withoutReplaced returns the records of a block for which there is no newer one.
+// withoutReplaced returns the records of block that no producer has superseded.
 func (p *lockedPartition) withoutReplaced(block log.Block) (rest log.Block) {
 	if len(p.newer) == 0 {
 		return block
@@ -218,7 +221,8 @@ func (p *lockedPartition) withoutReplaced(block log.Block) (rest log.Block) {
 	return rest
 }
 
-// append appends a block, and notes the records of producers that it has covered.
+// append appends block. If a producer's record for one of its keys got in just before it, the key is added to
+// p.covered.
 func (p *lockedPartition) append(ctx context.Context, block log.Block) error {
 	if block.Count == 0 {
 		return nil

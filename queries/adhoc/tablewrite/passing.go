@@ -11,26 +11,27 @@ import (
 	"leat/log/bus"
 )
 
-// A statement that reads its table may wait for a producer's transaction while it has the turn or a lock. One that does
-// not read must never wait for a producer. So it passes the other statements if a producer's transaction is open in the
-// table: it neither takes a lock nor respects one, and takes turns only with those that pass too. Its records are still
-// committed all or none, and other statements treat them like those of a producer.
+// A statement that reads its table may wait for a producer's transaction while it holds the turn or a lock. A statement
+// that does not read its table must never wait for a producer, so it must not queue behind such a statement either. If
+// a producer's transaction is open in the table, it therefore bypasses ("passes") the other statements: it neither
+// takes nor respects locks, and queues only with other passing statements. Its records are still committed atomically,
+// and other statements treat them like those of a producer.
 
 var errPass = errors.New("a producer's transaction is open")
 
-// mayPass reports whether the statement has to look out for the transactions of producers.
+// mayPass reports whether the statement would begin to pass if a producer's transaction were open.
 func (w *write) mayPass() bool { return !w.passes() && !w.last.hasRead() }
 
 func (w *write) passes() bool { return w.turn.queue.passing }
 
-// pass lets all further attempts of the statement pass.
+// pass releases the turn, and makes all further attempts of the statement bypass the other statements.
 func (w *write) pass() {
 	w.turn.leave()
 	w.turn.queue.passing = true
 }
 
-// watchProducers returns the context in which the statement waits for its turn and its lock. It is cancelled with
-// errPass when the statement has to pass.
+// watchProducers returns the context in which the statement waits for its turn and its lock. If the statement may pass,
+// that context is cancelled with errPass once a producer's transaction is open.
 func (w *write) watchProducers(ctx context.Context) (_ context.Context, stop func()) {
 	if !w.mayPass() {
 		return ctx, func() {}
@@ -51,7 +52,8 @@ func (w *write) watchProducers(ctx context.Context) (_ context.Context, stop fun
 	}
 }
 
-// explainWait converts the error of a wait in a context of watchProducers.
+// explainWait converts err, which has ended a wait in the context from watchProducers. If the cause is errPass, it
+// makes the statement pass, and returns an error that causes an immediate retry.
 func (w *write) explainWait(waiting context.Context, err error) error {
 	if !errors.Is(context.Cause(waiting), errPass) {
 		return err

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// Repeated returns how many records of Put have the key of an earlier one, and one such key.
+// Repeated returns how many records have the same key as an earlier record of the attempt, and one such key.
 func (a *Attempt) Repeated() (count int, example []byte) {
 	// Sorted hashes take a fraction of the memory of a set of keys. A collision could only cause a wrong notice.
 	seed := maphash.MakeSeed()

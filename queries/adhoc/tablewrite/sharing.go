@@ -10,11 +10,11 @@ import (
 	"leat/log/bus"
 )
 
-// A lock takes several raft commits, during which the other statements of the node queue up. Those that have not read
-// the table can be ordered anywhere. So the statement whose turn it is commits their records after its own, if it has
-// not read the table either.
+// A lock takes several raft commits, during which the other statements of the node queue up. Statements that have not
+// read the table can be committed in any order. So they use group commit: if the statement that holds the lock has not
+// read the table either, it commits their records after its own.
 
-// offer has the records of a statement that waits for its turn, and that another statement may commit.
+// offer holds the records of a waiting statement, which the statement that has the turn may commit for it.
 type offer struct {
 	attempt *Attempt
 	arrived time.Time
@@ -33,7 +33,8 @@ func arrivalOf(ctx context.Context) time.Time {
 // canShare reports whether the records of an attempt can be committed together with others.
 func (a *Attempt) canShare() bool { return !a.hasRead() && a.sizeBytes() <= appendBytes }
 
-// acceptOffers returns the offers that the last attempt can commit under its lock, and an attempt with all records.
+// acceptOffers accepts the offers that can be committed under the lock, whose partitions end at locked. It returns
+// them, and an attempt with the records of w.last and of these offers.
 func (w *write) acceptOffers(ctx context.Context, locked map[int32]log.Offset) (accepted []*offer, all *Attempt) {
 	if !w.last.canShare() {
 		return nil, w.last
@@ -43,7 +44,8 @@ func (w *write) acceptOffers(ctx context.Context, locked map[int32]log.Offset) (
 		if o.client != nil && o.client.Abandoned() {
 			return false
 		}
-		// The log refuses a request that is stale, but it only checks this one. An older request may be stale already.
+		// The log refuses stale requests, but checks only that of the committing statement. So skip older offers, which may
+		// already be stale.
 		if o.arrived.Before(arrived) || !o.attempt.holdsAt(locked) || size+o.attempt.sizeBytes() > appendBytes {
 			return false
 		}
@@ -83,8 +85,8 @@ func (a *Attempt) include(other *Attempt) {
 	}
 }
 
-// answerOffers tells the statements of accepted offers the outcome of their commit. After an error that proves that
-// nothing was committed they try again by themselves, because the error may concern only the accepting statement.
+// answerOffers sends the outcome of the commit to the statements of the accepted offers. If an error proves that
+// nothing was committed, each of them retries by itself, because the error may concern only the accepting statement.
 func answerOffers(accepted []*offer, outcome error) {
 	if outcome != nil && fault.KindOf(outcome) != fault.Timeout {
 		outcome = fault.New(fault.Conflict, bus.CodeLockLost, "the statement that shared its lock has failed")

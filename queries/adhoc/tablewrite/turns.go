@@ -6,24 +6,25 @@ import (
 	"sync"
 )
 
-// turns queues the statements of a node by topic. Without it, all but one of them would be refused in each round.
+// turns serializes the statements of a node that write to the same topic. If they ran concurrently, all but one would
+// conflict and have to retry.
 type turns struct {
 	mu     sync.Mutex
-	queues map[queueID]*queue // only those with users
+	queues map[queueID]*queue // a queue is deleted when it has no users
 }
 
 type queueID struct {
 	topic   uint64
-	passing bool // the queue is that of the statements which pass the others
+	passing bool // the queue for statements that bypass locks; see passing.go
 }
 
 type queue struct {
-	taken  chan struct{} // has an element while it is some statement's turn
-	users  int           // that have the turn or wait for it; guarded by turns.mu
-	offers []*offer      // of those that wait, oldest first; guarded by turns.mu
+	taken  chan struct{} // a semaphore: full while a statement has the turn
+	users  int           // statements that have the turn or wait for it; guarded by turns.mu
+	offers []*offer      // offers of the waiting statements, oldest first; guarded by turns.mu
 }
 
-// join returns a queue. The caller has to call part.
+// join returns the queue id, and creates it if necessary. The caller must call part when it is done.
 func (t *turns) join(id queueID) *queue {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -53,8 +54,9 @@ type turn struct {
 	held  *queue // nil unless it is this statement's turn
 }
 
-// take returns when it is the statement's turn. If it has to wait, it calls waits first. Meanwhile another statement
-// may accept the offer o, unless that is nil. Then take returns its outcome instead, and the statement has no turn.
+// take blocks until it is the statement's turn. If it has to wait, it first calls waits. Meanwhile another statement
+// may accept the offer o, which may be nil. take then returns true and the outcome of that commit, without taking the
+// turn.
 func (t *turn) take(ctx context.Context, o *offer, waits func()) (accepted bool, _ error) {
 	if t.held != nil {
 		return false, nil
@@ -96,7 +98,7 @@ func (t *turns) post(q *queue, o *offer) {
 	q.offers = append(q.offers, o)
 }
 
-// withdraw removes an offer. It returns false if that has been accepted.
+// withdraw removes o from q. It returns false if o has already been accepted.
 func (t *turns) withdraw(q *queue, o *offer) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -107,7 +109,7 @@ func (t *turns) withdraw(q *queue, o *offer) bool {
 	return at >= 0
 }
 
-// accept removes and returns the offers for which fits returns true. It has to be the statement's turn.
+// accept removes and returns the offers for which fits returns true. The caller must have the turn.
 func (t *turn) accept(fits func(*offer) bool) (accepted []*offer) {
 	t.of.mu.Lock()
 	defer t.of.mu.Unlock()

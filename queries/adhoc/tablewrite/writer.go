@@ -1,9 +1,10 @@
-// Package tablewrite stores the records of a statement: all or none, and as if no other write to its table had come
-// between its reads and its commit.
+// Package tablewrite stores the records of a SQL statement atomically and in isolation: all or none, and as if no other
+// write to its table had happened between its reads and its commit.
 //
-// A statement first runs without a lock. If its records are few and in one shard, they are one bus.Txn, which expects
-// the ends that the statement has read. After a refusal the statement runs again. Any other statement, and one that has
-// been refused too often, writes under a bus.Lock, so that a busy table cannot starve it. These are the invariants:
+// A statement first runs optimistically, without a lock. If its records are small and in one shard, they are written as
+// one bus.Txn, which applies only if the partitions still have the end offsets that the statement read. If it is
+// refused, the statement is retried. Any other statement writes under a bus.Lock. So does one that has been refused too
+// often, so that a busy table cannot starve it. These are the invariants:
 //
 //  1. A statement that reads its table takes the ends of the partitions before it reads them.
 //  2. Its records are committed only if the partitions that it has read or written still had these ends when they were
@@ -27,7 +28,7 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// Log has the topics to which statements write. Errors are faults.
+// Log is the replicated log to which statements write. Its errors are faults.
 type Log interface {
 	Topic(name string) (bus.Topic, bool)
 	KeyPartition(key []byte, hash bus.KeyHash, partitions int32) int32
@@ -37,37 +38,37 @@ type Log interface {
 	Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// CheckLocks returns Unavailable "not_ready" while a node may lack Lock and the expectations of a bus.Txn.
+	// CheckLocks returns Unavailable "not_ready" while some node may not support Lock and bus.Txn.Expects.
 	CheckLocks(ctx context.Context) error
 	Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
-	// BeginPassing is like Lock, but the transaction neither waits for locks nor excludes them.
+	// BeginPassing is like Lock, but its transaction neither waits for locks nor blocks them.
 	BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
 }
 
 // Statement is a statement that changes a table.
 type Statement interface {
-	// Compute runs the statement, and adds its records to an attempt. Only the last call counts. An error with
-	// sqlstate.SerializationFailure asks for another attempt.
+	// Compute runs the statement, and adds its records to a. It may be called several times, and only the records of the
+	// last call are stored. An error with sqlstate.SerializationFailure requests a retry.
 	Compute(ctx context.Context, a *Attempt) error
 	// IsCheap reports whether Compute takes about as long as a raft commit, or less.
 	IsCheap() bool
-	// RowKeys returns a function that gives the key of the row which a record of any producer changes. The function is for
-	// one goroutine. It is nil if the table has no key.
+	// RowKeys returns a function that extracts the row key from a record, whoever produced it. That function is not safe
+	// for concurrent use. RowKeys returns nil if the table has no key.
 	RowKeys() func(*log.Record) []byte
 }
 
 const (
-	// cheapAttempts is how often a cheap statement tries to write without a lock, which costs five raft commits or more.
+	// cheapAttempts is how often a cheap statement tries to write without a lock. A lock costs five raft commits or more.
 	cheapAttempts = 4
-	// firstPause and maxPause bound the random pause after a refusal whose cause may persist.
+	// firstPause and maxPause bound the randomized backoff after a refusal whose cause may persist.
 	firstPause, maxPause = 2 * time.Millisecond, 100 * time.Millisecond
-	// appendTime limits a write that the time limit of its statement no longer cancels.
+	// appendTime is the timeout of an append. Once it has begun, the timeout of its statement no longer cancels it.
 	appendTime = 10 * time.Second
 )
 
 const codeUnknownOutcome = "unknown_outcome"
 
-// Writer executes the statements of a node that write. It is safe for concurrent use.
+// Writer executes the writing statements of one node. It is safe for concurrent use.
 type Writer struct {
 	log   Log
 	turns turns
@@ -76,9 +77,9 @@ type Writer struct {
 // New returns a writer.
 func New(l Log) *Writer { return &Writer{log: l} }
 
-// Write runs a statement until its records are stored. Unless the error is Timeout "unknown_outcome", a statement that
-// has failed has written nothing. The error is sqlstate.SerializationFailure if the deadline of ctx has passed after
-// other writes have delayed the statement.
+// Write runs s, with retries, until its records are stored in topic. After an error nothing has been written, unless
+// the error is Timeout "unknown_outcome". If the deadline of ctx passes after other writes have delayed the statement,
+// the error is sqlstate.SerializationFailure.
 func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error {
 	one := &write{log: w.log, statement: s, topic: topic, turn: turn{of: &w.turns, queue: queueID{topic: topic.ID}}}
 	defer one.turn.leave()
@@ -93,16 +94,17 @@ func (w *Writer) Write(ctx context.Context, topic bus.Topic, s Statement) error 
 	return err
 }
 
-// write is one call of Write.
+// write is the state of one call of Write.
 type write struct {
 	log       Log
 	statement Statement
 	topic     bus.Topic
 	turn      turn
-	last      *Attempt // the latest one that is complete; nil if there is none
-	locksAll  bool     // an attempt under a lock has needed other partitions than the one before it
+	last      *Attempt // the latest complete attempt, or nil
+	locksAll  bool     // lock all partitions, because an attempt needed one that was not locked
 	contended bool     // the statement has waited for another write, or has been refused because of one
-	// metProducer means that it has waited for a producer's transaction. Each attempt may have to wait for another one.
+	// metProducer is set once the statement has waited for a producer's transaction. Each retry may have to wait for
+	// another.
 	metProducer   bool
 	preparedEarly bool // an attempt has called PrepareEarly
 }
@@ -112,7 +114,7 @@ func (w *write) run(ctx context.Context) error {
 	for refusals := 0; ; refusals++ {
 		err := w.try(ctx, refusals == 0 || refusals < cheapAttempts && w.statement.IsCheap() && !w.metProducer)
 		switch codeOf(err) {
-		case bus.CodePartitionChanged: // the other write is over, so this is the best time for the next attempt
+		case bus.CodePartitionChanged: // the conflicting write has finished, so retry at once
 			w.contended = true
 			continue
 		case bus.CodePartitionLocked:
@@ -136,7 +138,8 @@ func codeOf(err error) string {
 	return fault.CodeOf(err)
 }
 
-// try makes one attempt to store the records. It takes a lock unless it is optimistic and one command suffices.
+// try makes one attempt to store the records. It takes a lock, unless optimistic is true and the records fit in one
+// command.
 func (w *write) try(ctx context.Context, optimistic bool) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -162,7 +165,7 @@ func (w *write) try(ctx context.Context, optimistic bool) error {
 		w.pass()
 	}
 	if oneCommand && (optimistic || w.passes()) {
-		// After NotFound, the topic has been deleted or its creation is incomplete. Lock tells these apart.
+		// NotFound means that the topic was deleted or is still being created. Lock distinguishes the two cases.
 		if err := w.transact(ctx, shard, a); fault.KindOf(err) != fault.NotFound {
 			return err
 		}
@@ -170,14 +173,15 @@ func (w *write) try(ctx context.Context, optimistic bool) error {
 	return w.writeLocked(ctx, partitions)
 }
 
-// compute makes a new attempt the last one. locked has the ends of the locked partitions, or is nil.
+// compute runs the statement in a new attempt, and stores that in w.last. locked has the end offsets of the locked
+// partitions, and is nil without a lock.
 func (w *write) compute(ctx context.Context, locked map[int32]log.Offset) error {
 	w.last = nil
 	now, exists := w.log.Topic(w.topic.Name)
 	if !exists || now.ID != w.topic.ID {
 		return sqlstate.Errorf(sqlstate.UndefinedTable, "topic %q was deleted while the statement ran", w.topic.Name)
 	}
-	w.topic = now // it may have got more partitions
+	w.topic = now // it may have gained partitions
 	a := newAttempt(w, locked)
 	if err := w.statement.Compute(ctx, a); err != nil {
 		return err
@@ -187,7 +191,7 @@ func (w *write) compute(ctx context.Context, locked map[int32]log.Offset) error 
 	return ctx.Err()
 }
 
-// sharedShard returns the shard that has all of some partitions.
+// sharedShard returns the shard that holds all of partitions. shared is false if there is no such shard.
 func (w *write) sharedShard(partitions []int32) (shard uint64, shared bool) {
 	for _, p := range partitions {
 		at, known := w.log.Locate(w.topic.Name, p)
@@ -216,13 +220,14 @@ func (w *write) transact(ctx context.Context, shard uint64, a *Attempt) error {
 	return err
 }
 
-// takeTurn waits until no other statement of this node is between reading the table and writing to it. See
-// turn.take for the offer, which may be nil.
+// takeTurn waits until no other statement of this node is between reading the table and writing to it. o may be nil;
+// see turn.take.
 func (w *write) takeTurn(ctx context.Context, o *offer) (accepted bool, _ error) {
 	return w.turn.take(ctx, o, func() { w.contended = true })
 }
 
-// awaitStable waits until the transactions have ended that have records before some offsets of partitions.
+// awaitStable waits until the stable offset of each partition has reached its offset in ends, that is, until no open
+// transaction has records before it.
 func (w *write) awaitStable(ctx context.Context, ends map[int32]log.Offset) error {
 	for partition, end := range ends {
 		if err := w.awaitPartition(ctx, partition, end); err != nil {

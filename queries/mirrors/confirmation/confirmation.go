@@ -1,12 +1,12 @@
-// Package confirmation records when a broker has confirmed that a mirrored partition lacks none of its records. A
-// mirror gets no records during an outage either, so only these confirmations tell queries that a partition is idle.
+// Package confirmation records when a broker has confirmed that a mirrored partition has all its records. Without these
+// confirmations, queries could not distinguish an idle partition from an outage of Kafka.
 //
 // Each shard has documents for its own partitions. Their keys begin with bus.SourcePrefix:
 //
 //	confirmed/ID  the partitions of the topic with that ID; it does not change while they are all silent
 //	heartbeat     by topic, the time up to which its silent partitions are confirmed
 //
-// Each document is a statement about the past, so an outdated or missing one delays queries but never misleads them.
+// Each document states a fact about the past, so an outdated or missing one delays queries, but never makes them wrong.
 // Times are in ms, by the clock of the node that copies the partition.
 package confirmation
 
@@ -22,12 +22,13 @@ type Partition struct {
 	// End is an offset of the mirror. All records that were committed in the broker at AtMs are before it.
 	End  log.Offset `json:"end,omitempty"`
 	AtMs int64      `json:"at_ms,omitempty"`
-	// SinceMs is when the unbroken series of confirmations of End began. It is 0 after an interruption, and while a
-	// transaction is open in the broker.
+	// SinceMs is when the current period of silence began: since then, all confirmations have had the same End. It is 0
+	// after an interruption, and while a transaction is open in the broker.
 	SinceMs int64 `json:"since_ms,omitempty"`
-	// EarlierMs is the total length of the earlier series with the same End.
+	// EarlierMs is the total length of the earlier periods of silence with the same End.
 	EarlierMs int64 `json:"earlier_ms,omitempty"`
-	// CurrentMs is when the unbroken series of confirmations of any End began. It is 0 after an interruption.
+	// CurrentMs is the time since which the partition has been confirmed without interruption, whether or not End has
+	// changed. It is 0 after an interruption.
 	CurrentMs int64 `json:"current_ms,omitempty"`
 }
 
@@ -37,8 +38,8 @@ const recoveryMs = 30_000
 // SilentMs returns for how long the broker has confirmed that there is no record after End.
 func (p Partition) SilentMs() int64 { return p.EarlierMs + p.seriesMs() }
 
-// UntilIdleMs returns how much confirmed silence is missing until the partition is idle; 0 or less if it is. After an
-// interruption, the timeout begins again, but for at most recoveryMs.
+// UntilIdleMs returns how much longer the partition must be silent to count as idle after timeoutMs; 0 or less if it is
+// idle. After an interruption, it must be silent again for timeoutMs or recoveryMs, whichever is shorter.
 func (p Partition) UntilIdleMs(timeoutMs int64) int64 {
 	return max(timeoutMs-p.SilentMs(), min(timeoutMs, recoveryMs)-p.seriesMs())
 }
@@ -50,8 +51,8 @@ func (p Partition) seriesMs() int64 {
 	return p.AtMs - p.SinceMs
 }
 
-// IsSettled reports whether the partition is being confirmed, and has been for longer than an interruption can delay an
-// idle timeout.
+// IsSettled reports whether the partition has a recent confirmation, and its last interruption is too long ago to delay
+// an idle timeout of timeoutMs.
 func (p Partition) IsSettled(nowMs, timeoutMs int64) bool {
 	return p.CurrentMs != 0 && nowMs-p.AtMs <= maxGapMs && p.AtMs-p.CurrentMs >= min(timeoutMs, recoveryMs)+2*maxGapMs
 }
@@ -66,7 +67,7 @@ func (p *Partition) interrupt() {
 // Topic has the confirmations of a topic by partition. It may lack the last partitions.
 type Topic []Partition
 
-// Partition returns the confirmation of any partition.
+// Partition returns the confirmation of partition p, or the zero value if t has none.
 func (t Topic) Partition(p int32) Partition {
 	if int(p) >= len(t) {
 		return Partition{}
@@ -74,7 +75,7 @@ func (t Topic) Partition(p int32) Partition {
 	return t[p]
 }
 
-// heartbeat has, by the ID of a topic, the lowest AtMs of its partitions that have a SinceMs.
+// heartbeat maps the ID of a topic to the lowest AtMs of its silent partitions, which are those with a SinceMs.
 type heartbeat map[uint64]int64
 
 func heartbeatKey(source string) string { return bus.SourcePrefix(source) + "heartbeat" }
@@ -90,7 +91,8 @@ type DocReader interface {
 
 // Load returns the confirmations of the partitions that a topic has in a shard. It works on any node.
 func Load(docs DocReader, shard uint64, source string, topic uint64) (Topic, error) {
-	// The heartbeat comes first: a later one would not cover a partition that has got records in between.
+	// Read the heartbeat first. If it were read after the topic, it could wrongly extend the silence of a partition that
+	// has received records between the two reads.
 	beat, _, err := load[heartbeat](docs, shard, heartbeatKey(source))
 	if err != nil {
 		return nil, err

@@ -16,8 +16,8 @@ import (
 const (
 	// maxGapMs is the longest time between two confirmations that does not count as an interruption.
 	maxGapMs = 3000
-	// The pauses between two writes. The short one applies for busyWrites writes after a change, because windows then
-	// wait for the next confirmation of the idle partitions.
+	// The pauses between two writes. busyPause applies to the next busyWrites writes after a change, because windows are
+	// then waiting for the next confirmation of the idle partitions.
 	idlePause  = time.Second
 	busyPause  = 250 * time.Millisecond
 	busyWrites = 4
@@ -33,8 +33,8 @@ type Documents interface {
 
 // Fetch describes a fetch that has reached the last stable offset of a partition, and whose records are stored.
 type Fetch struct {
-	Sent time.Time  // before the request was sent
-	End  log.Offset // of the mirror, after these records
+	Sent time.Time  // a time just before the request was sent
+	End  log.Offset // the mirror's end offset after these records
 	Open bool       // the broker withholds further records because of an open transaction
 }
 
@@ -50,11 +50,11 @@ type Publisher struct {
 	topics map[uint64]Topic
 	kept   []uint64 // see Keep; nil = all
 
-	// These belong to the caller of Publish.
+	// Only the goroutine that calls Publish uses the following fields.
 	inherited map[uint64]Topic // what earlier runs have stored; nil before the first load
 	stored    map[uint64]Topic // nil after an error, when the documents are unknown
 	beat      heartbeat
-	version   uint64 // of the heartbeat, which fences each write
+	version   uint64 // version of the heartbeat document, which fences each write
 	busy      int    // remaining writes with busyPause
 }
 
@@ -63,7 +63,7 @@ func NewPublisher(docs Documents, node supervisor.Node, shard uint64, source str
 	return &Publisher{docs: docs, node: node, shard: shard, source: source, topics: map[uint64]Topic{}}
 }
 
-// Confirm notes a fetch. The calls for one partition have to be in the order of the fetches.
+// Confirm records f as a confirmation of a partition. Calls for one partition must be in the order of the fetches.
 func (p *Publisher) Confirm(topic uint64, partition int32, f Fetch) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -86,7 +86,7 @@ func (p *Publisher) Confirm(topic uint64, partition int32, f Fetch) {
 	}
 }
 
-// Interrupt notes that a fetch has failed. The time until the next confirmation does not count as silence.
+// Interrupt records that a fetch has failed. The time until the next confirmation does not count as silence.
 func (p *Publisher) Interrupt(topic uint64, partition int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -95,7 +95,7 @@ func (p *Publisher) Interrupt(topic uint64, partition int32) {
 	}
 }
 
-// Keep makes the next write delete the confirmations of all topics but those with these IDs.
+// Keep makes the next write delete the confirmations of all topics whose IDs are not in topics.
 func (p *Publisher) Keep(topics []uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -183,7 +183,7 @@ func (p *Publisher) snapshot() map[uint64]Topic {
 	}
 	for id, t := range p.topics {
 		for i := range t {
-			if nowMs-t[i].AtMs > maxGapMs { // or it would hold back the heartbeat of the other partitions
+			if nowMs-t[i].AtMs > maxGapMs { // otherwise it would hold back the heartbeat of the others
 				t[i].interrupt()
 			}
 		}

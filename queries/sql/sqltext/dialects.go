@@ -13,8 +13,8 @@ const (
 	windowAdvice = "Write FROM tumble(events, at, INTERVAL '1 minute'), or hop or session, and GROUP BY window_start."
 )
 
-// misread refuses the syntax of other dialects that Postgres's grammar accepts with another meaning: a backtick is an
-// operator there, and ASOF is an alias. recent has the last tokens, the newest first.
+// misread rejects syntax of other dialects that Postgres would accept with a different meaning: it parses a backtick as
+// an operator, and ASOF as an alias. recent has the last tokens, the newest first.
 func misread(recent [3]Token) error {
 	if recent[0].Text == "`" {
 		return sqlstate.At(sqlstate.Errorf(sqlstate.SyntaxError, "syntax error at or near \"`\"").
@@ -68,9 +68,10 @@ var foreignSyntax = []struct{ phrases, advice string }{
 	{", from|, )", "Remove the last comma."},
 }
 
-// Advice says what to write instead of the syntax that the parser has refused at an offset. It may return "".
+// Advice returns a hint for a syntax error at offset in statement, or "" if it has none.
 func Advice(statement string, offset int) string {
-	// The parser often takes the first foreign word for a name, and fails a little later.
+	// Look at the tokens around offset, because the parser often accepts the first foreign keyword as a name, and fails a
+	// little later.
 	const reach = 3
 	var before, after []Token
 	for t := range Tokens(statement, 0) {

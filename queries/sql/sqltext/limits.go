@@ -8,17 +8,19 @@ import (
 )
 
 const (
-	// maxNesting limits parentheses, brackets and CASE within each other.
+	// maxNesting limits the nesting depth of parentheses, brackets and CASE.
 	maxNesting = 200
-	// maxHeight limits the tokens on a path through the syntax tree, and so the recursion of all later phases.
+	// maxHeight limits the height of the syntax tree, in tokens, and so the recursion depth of all later phases.
 	maxHeight = 2500
-	// maxRework limits what the parser reads again after backtracking, in tokens.
+	// maxRework limits the number of tokens that the parser reads again after backtracking.
 	maxRework = 500_000
-	// An attempt of the parser that fails counts the characters before it. So many take as long as one token.
+	// Each time the parser backtracks, it also counts the characters up to that position. Counting bytesPerToken of them
+	// takes as long as parsing one token.
 	bytesPerToken = 128
 )
 
-// Check refuses a statement that must not reach the parser, in time that is linear in its length.
+// Check rejects a statement that must not reach the parser: one that is not valid UTF-8, is too complex, or has foreign
+// syntax that the parser would misread. It takes linear time.
 func Check(statement string) error {
 	for at, r := range statement {
 		if r == 0 || r == utf8.RuneError && !strings.HasPrefix(statement[at:], "\ufffd") {
@@ -103,7 +105,7 @@ func (g *gauge) add(t, previous Token) {
 
 func (l *level) endItem() { l.earlier, l.chain, l.inner = max(l.earlier, l.chain+l.inner), 0, 0 }
 
-// attempt notes that the parser reads a level up to n times for each time that it gets there.
+// attempt records that the parser may read level l up to n times whenever it reaches it, because it backtracks at t.
 func (g *gauge) attempt(l *level, n int, t Token) {
 	g.rework += l.passes * (10 + t.Offset/bytesPerToken)
 	l.passes *= n

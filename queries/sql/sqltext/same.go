@@ -43,7 +43,8 @@ func foldASCII(word string) string {
 	}, word)
 }
 
-// mayJoin reports whether two tokens may be one for Postgres if nothing separates them, as in <=, 1.5 and x'1F'.
+// mayJoin reports whether Postgres may read first and second as one token if they are adjacent, as in <=, 1.5 and
+// x'1F'.
 func mayJoin(first, second Token) bool {
 	const punctuation, operators = "(),[]", "+-*/<>=~!@#%^|?:"
 	if first.Text == "" || strings.Contains(punctuation, first.Text) || strings.Contains(punctuation, second.Text) {
@@ -63,7 +64,7 @@ func mayJoin(first, second Token) bool {
 	return true
 }
 
-// Mentions returns the words of a statement that may be names, folded and without their quotes.
+// Mentions returns the words of statement that may be names, in lower case and without their quotes.
 func Mentions(statement string) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for t := range Tokens(statement, 0) {

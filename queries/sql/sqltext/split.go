@@ -11,7 +11,7 @@ type Piece struct {
 	Offset int    // of Text in the script
 	// Data has the lines that follow COPY … FROM STDIN, up to a line `\.` or the end of the script, as in psql.
 	Data string
-	// LacksData is set for such a COPY that no line follows.
+	// LacksData is set for a COPY … FROM STDIN that is not followed by any line.
 	LacksData bool
 	End       int // the offset after the semicolon and the data
 }
@@ -56,8 +56,8 @@ func nextPiece(script string, at int, withData bool) Piece {
 	return piece
 }
 
-// copyData returns the data of a COPY whose semicolon ends at an offset. There is none if another statement follows on
-// the same line.
+// copyData returns the data of a COPY whose semicolon ends at the offset at, and the offset after the data. There is no
+// data if another statement follows on the same line.
 func copyData(script string, at int) (data string, end int) {
 	start := span(script, at, func(c byte) bool { return c == ' ' || c == '\t' })
 	if strings.HasPrefix(script[start:], "--") {

@@ -26,8 +26,8 @@ func (t Token) Is(words ...string) bool {
 	return false
 }
 
-// Tokens returns the tokens of text from an offset on, without comments. Strings and comments end where they do for
-// Postgres. One that is not closed is a token that ends with the text, so that the parser reports it.
+// Tokens returns the tokens of text, starting at offset and skipping comments. Strings and comments end where they do
+// in Postgres. An unterminated string or comment is one token up to the end of text, so that the parser reports it.
 func Tokens(text string, offset int) iter.Seq[Token] {
 	return func(yield func(Token) bool) {
 		for at := skipSpace(text, offset); at < len(text); {
@@ -56,7 +56,7 @@ func MayHaveLostLines(text string) bool {
 func isDigit(c byte) bool  { return '0' <= c && c <= '9' }
 func isLetter(c byte) bool { return 'a' <= c|0x20 && c|0x20 <= 'z' || c == '_' || c >= 0x80 }
 
-// skipSpace returns the offset after the white space and the comments that begin at an offset.
+// skipSpace returns the first offset at or after at that is not in white space or a comment.
 func skipSpace(text string, at int) int {
 	for at < len(text) {
 		switch rest := text[at:]; {
@@ -77,7 +77,7 @@ func skipSpace(text string, at int) int {
 	return at
 }
 
-// commentLength measures a block comment, which may contain others.
+// commentLength returns the length of the block comment at the start of text. Block comments can be nested.
 func commentLength(text string) (length int, closed bool) {
 	for depth := 0; length+1 < len(text); length++ {
 		switch text[length : length+2] {
@@ -126,8 +126,8 @@ func tokenLength(text string) int {
 	return 1
 }
 
-// quotedLength measures the string or name that text begins with. A string with backslash escapes continues with the
-// string that follows it, in which backslashes are then escapes too.
+// quotedLength returns the length of the quoted string or name at the start of text. If escapes is true, backslashes
+// are escapes, and a string that directly follows continues this one, with the same escapes.
 func quotedLength(text string, escapes bool) int {
 	quote := text[0]
 	for at := 1; at < len(text); at++ {
