@@ -83,12 +83,17 @@ func (d *joinedDecoder) Decode(values [][]byte, into *Columns) []RowError {
 	return bad
 }
 
+// formatDecoder returns the format's own decoder inside a result of DecodeJoined.
+func formatDecoder(d Decoder) Decoder {
+	if joined, is := d.(*joinedDecoder); is {
+		return joined.Decoder
+	}
+	return d
+}
+
 // KeepDetails makes a decoder attach a Detail to the values that need one, if its format has any.
 func KeepDetails(d Decoder) {
-	if joined, is := d.(*joinedDecoder); is {
-		d = joined.Decoder
-	}
-	if binary, is := d.(interface{ KeepDetails() }); is {
+	if binary, is := formatDecoder(d).(interface{ KeepDetails() }); is {
 		binary.KeepDetails()
 	}
 }

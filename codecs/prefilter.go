@@ -25,10 +25,7 @@ type SafeDecoder interface {
 
 // SafeBytes returns the result of SafeDecoder for a decoder of DecodeJoined, or 0 if it is unknown.
 func SafeBytes(d Decoder) int {
-	if joined, is := d.(*joinedDecoder); is {
-		d = joined.Decoder
-	}
-	if safe, is := d.(SafeDecoder); is {
+	if safe, is := formatDecoder(d).(SafeDecoder); is {
 		return safe.SafeBytes()
 	}
 	return 0
