@@ -27,16 +27,18 @@ type question struct {
 // compile returns the program that reads a value of p and sets the cells that t requests.
 func compile(p *plan, t *asked.Tree, width int) *program { return compileWith(nil, p, t, width) }
 
-// compileBoth is like compile, and also sets program.quick if validators pay.
-func compileBoth(p *plan, t *asked.Tree, width int) *program {
-	main := compile(p, t, width)
-	if p.height <= maxDepth { // validators do not check the depth
-		validators := &validatorCompiler{}
-		quick := compileWith(validators, p, t, width)
-		if validators.compiled > 0 {
-			main.quick = quick
-		}
+// compileWithQuickPath is like compile, and also sets program.quick if validators can check unread fields faster.
+func compileWithQuickPath(p *plan, t *asked.Tree, width int) *program {
+	if p.height > maxDepth { // validators do not check the depth
+		return compile(p, t, width)
 	}
+	validators := &validatorCompiler{}
+	quick := compileWith(validators, p, t, width)
+	if validators.compiled == 0 { // it is the program that compile returns
+		return quick
+	}
+	main := compile(p, t, width)
+	main.quick = quick
 	return main
 }
 

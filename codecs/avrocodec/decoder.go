@@ -100,8 +100,8 @@ func newDecoder(paths []codecs.Path) (*Decoder, *asked.Tree) {
 // build compiles the programs of d, which read values of p and set the cells that t requests.
 func (d *Decoder) build(p *plan, t *asked.Tree) {
 	d.root = p
-	if d.main = compileBoth(p, t, d.width); d.main.texts {
-		d.check = compileBoth(p, nil, 0)
+	if d.main = compileWithQuickPath(p, t, d.width); d.main.texts {
+		d.check = compileWithQuickPath(p, nil, 0)
 	}
 }
 

@@ -52,7 +52,7 @@ func (p unreadPair) decode(t testing.TB, record []byte) (reason string, accepted
 	if want, wantReason := codecstest.One(p[1], record); cells[0] != want[0] || reason != wantReason {
 		t.Fatalf("% x is %v, %q with validators, and %v, %q without", record, cells, reason, want, wantReason)
 	}
-	quick := compileBoth(p[0].root, nil, 0).quick
+	quick := compileWithQuickPath(p[0].root, nil, 0).quick
 	return reason, quick != nil && p[0].accepts(quick, record)
 }
 
