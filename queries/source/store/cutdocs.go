@@ -6,8 +6,8 @@ import (
 	"leat/log/bus"
 )
 
-// minBasedTables is the number of tables from which a cut is stored with a base, see bus.Cut.Base.
-const minBasedTables = 32
+// minTablesForBase is the number of tables from which a cut is stored with a base, see bus.Cut.Base.
+const minTablesForBase = 32
 
 // storedCut is the cut of a Writer. It knows how the cut differs from its stored base, so that a commit costs as much
 // as the tables that change, however many there are.
@@ -33,7 +33,7 @@ func (c *storedCut) set(topic uint64, at bus.TopicCut) {
 // changes again has cost as much as it does.
 func (c *storedCut) takeDocs(source string, supportsBase bool) (docs []bus.Doc) {
 	cut := c.Cut
-	if !supportsBase || len(c.Topics) < minBasedTables {
+	if !supportsBase || len(c.Topics) < minTablesForBase {
 		cut.Base = 0
 		return []bus.Doc{{Key: bus.CutKey(source), Value: bus.EncodeDoc(cut)}}
 	}
