@@ -51,8 +51,8 @@ func (e *indexEstimate) add(key, value []byte) error {
 	return errSmallBlocks
 }
 
-// reopen makes compactions use s.blockBytes, which Pebble accepts only when it is opened. If a cursor or a snapshot is
-// open, that is left to a later call. The caller is in Store.use and holds writing, and all batches have been flushed.
+// reopen makes compactions use s.blockBytes, which Pebble accepts only when it is opened. If a cursor is open, that is
+// left to a later call. The caller is in Store.use and holds writing, and all batches have been flushed.
 func (s *Store) reopen() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -6,8 +6,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-func get(r pebble.Reader, dst, key []byte) (value []byte, found bool, err error) {
-	value, closer, err := r.Get(key)
+func get(db *pebble.DB, dst, key []byte) (value []byte, found bool, err error) {
+	value, closer, err := db.Get(key)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return dst, false, nil
 	}
@@ -17,78 +17,14 @@ func get(r pebble.Reader, dst, key []byte) (value []byte, found bool, err error)
 	return append(dst, value...), true, closer.Close()
 }
 
-// reader returns a snapshot, or the database for nil. The store has to be held.
-func (s *Store) reader(of *pebble.Snapshot) pebble.Reader {
-	if of != nil {
-		return of
-	}
-	return s.db
-}
-
-func (s *Store) get(of *pebble.Snapshot, dst, key []byte) (value []byte, found bool, err error) {
+// Get appends the value of a key to dst. For many keys, or keys that may not exist, Cursor.SeekPrefixGE is faster.
+func (s *Store) Get(dst, key []byte) (value []byte, found bool, err error) {
 	err = s.use(func() (err error) {
 		s.scheduler.noteSeek(1)
-		value, found, err = get(s.reader(of), dst, key)
+		value, found, err = get(s.db, dst, key)
 		return err
 	})
 	return value, found && err == nil, err
-}
-
-// Get appends the value of a key to dst. For many keys, or keys that may not exist, Cursor.SeekPrefixGE is faster.
-func (s *Store) Get(dst, key []byte) (value []byte, found bool, err error) {
-	return s.get(nil, dst, key)
-}
-
-// NewCursor returns a cursor that sees the batches so far, and no later ones. It sees the keys that are not less than
-// from, and less than to. Each may be nil, and must not change while the cursor is open.
-func (s *Store) NewCursor(from, to []byte) (*Cursor, error) { return s.newCursor(nil, from, to) }
-
-// Snapshot is the contents of a store at one time. It is safe for concurrent use. Until it is closed, the store keeps
-// the values that have been replaced since.
-type Snapshot struct {
-	store    *Store
-	snapshot *pebble.Snapshot
-	position []byte
-}
-
-// Snapshot returns the present contents.
-func (s *Store) Snapshot() (*Snapshot, error) {
-	if err := s.hold(); err != nil {
-		return nil, err
-	}
-	v := &Snapshot{store: s}
-	err := s.use(func() (err error) {
-		v.snapshot = s.db.NewSnapshot()
-		v.position, _, err = get(v.snapshot, nil, []byte(KeyLimit))
-		return err
-	})
-	if err != nil {
-		v.Close()
-		return nil, err
-	}
-	return v, nil
-}
-
-// Position is like Store.Position.
-func (v *Snapshot) Position() []byte { return v.position }
-
-// Get is like Store.Get.
-func (v *Snapshot) Get(dst, key []byte) (value []byte, found bool, err error) {
-	return v.store.get(v.snapshot, dst, key)
-}
-
-// NewCursor is like Store.NewCursor.
-func (v *Snapshot) NewCursor(from, to []byte) (*Cursor, error) {
-	return v.store.newCursor(v.snapshot, from, to)
-}
-
-// Close has to be called once.
-func (v *Snapshot) Close() {
-	defer v.store.drop()
-	defer v.store.survive(nil)
-	if v.snapshot != nil {
-		_ = v.snapshot.Close() // it has no errors
-	}
 }
 
 // Cursor reads the entries in the order of their keys. It implements keyed.Cursor, and is not safe for concurrent use.
@@ -100,7 +36,9 @@ type Cursor struct {
 	value []byte
 }
 
-func (s *Store) newCursor(of *pebble.Snapshot, from, to []byte) (*Cursor, error) {
+// NewCursor returns a cursor that sees the batches so far, and no later ones. It sees the keys that are not less than
+// from, and less than to. Each may be nil, and must not change while the cursor is open.
+func (s *Store) NewCursor(from, to []byte) (*Cursor, error) {
 	if err := s.hold(); err != nil {
 		return nil, err
 	}
@@ -109,7 +47,7 @@ func (s *Store) newCursor(of *pebble.Snapshot, from, to []byte) (*Cursor, error)
 	}
 	c := &Cursor{store: s}
 	err := s.use(func() (err error) {
-		c.iter, err = s.reader(of).NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to, UseL6Filters: true})
+		c.iter, err = s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to, UseL6Filters: true})
 		return err
 	})
 	if err != nil {

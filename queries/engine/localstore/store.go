@@ -48,7 +48,7 @@ type Store struct {
 	written  bool                        // there has been a write, perhaps before the store was opened; guarded by writing
 
 	mu       sync.Mutex
-	users    int           // calls, cursors and snapshots that use db, and 1 until Close
+	users    int           // calls and cursors that use db, and 1 until Close
 	closed   bool          // Close has been called
 	released chan struct{} // closed after db
 	position []byte
@@ -174,7 +174,7 @@ func (s *Store) drop() {
 	}()
 }
 
-// Close closes the store. It loses the batches since the last Flush. Cursors and snapshots that are still open fail,
+// Close closes the store. It loses the batches since the last Flush. Cursors that are still open fail,
 // and have to be closed. The name can be opened again at once.
 func (s *Store) Close() {
 	s.end(errClosed)

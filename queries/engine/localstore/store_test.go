@@ -43,26 +43,27 @@ func commit(t testing.TB, s *Store, position string, pairs ...string) {
 	must(t, b.Commit(t.Context(), []byte(position)))
 }
 
-type reader interface {
-	Position() []byte
-	NewCursor(from, to []byte) (*Cursor, error)
-}
-
-func contents(r reader) (string, error) {
-	c, err := r.NewCursor(nil, nil)
+func contents(s *Store) (string, error) {
+	c, err := s.NewCursor(nil, nil)
 	if err != nil {
 		return "", err
 	}
-	text := fmt.Appendf(nil, "%s:", r.Position())
+	text, err := entries(c)
+	return fmt.Sprintf("%s:%s", s.Position(), text), err
+}
+
+// entries reads all entries of a cursor, and closes it.
+func entries(c *Cursor) (string, error) {
+	var text []byte
 	for more := c.First(); more; more = c.Next() {
 		text = fmt.Appendf(text, " %s=%s", c.Key(), c.Value())
 	}
 	return string(text), c.Close()
 }
 
-func expect(t *testing.T, r reader, want string) {
+func expect(t *testing.T, s *Store, want string) {
 	t.Helper()
-	if got, err := contents(r); got != want || err != nil {
+	if got, err := contents(s); got != want || err != nil {
 		t.Fatalf("the store has %q, %v; want %q", got, err, want)
 	}
 }
@@ -72,7 +73,7 @@ func TestBatchesAreAtomicWithTheirPosition(t *testing.T) {
 	s := open(t, f, byLetter)
 	expect(t, s, ":")
 	commit(t, s, "1", "a1", "x", "a2", "y", "b1", "z")
-	before, err := s.Snapshot()
+	before, err := s.NewCursor(nil, nil)
 	must(t, err)
 	must(t, s.Ingest(t.Context(), []byte("2"), func(table *Table) {
 		table.Delete([]byte("a1"))
@@ -81,8 +82,9 @@ func TestBatchesAreAtomicWithTheirPosition(t *testing.T) {
 	commit(t, s, "3", "b1", "")
 	must(t, s.Flush(t.Context()))
 	commit(t, s, "4", "c1", "lost")
-	expect(t, before, "1: a1=x a2=y b1=z")
-	before.Close()
+	if got, err := entries(before); got != " a1=x a2=y b1=z" || err != nil {
+		t.Fatalf("a cursor from before the later batches has %q, %v", got, err)
+	}
 	expect(t, s, "4: a2=y a3=w c1=lost")
 
 	c, err := s.NewCursor(nil, nil)

@@ -45,7 +45,7 @@ func (b *Batch) DeleteRange(from, to []byte) {
 func (b *Batch) Bytes() int { return b.batch.Len() }
 
 // Commit applies all changes and sets the position, or does nothing. In both cases the batch is empty afterwards. New
-// cursors and snapshots see the changes at once. It waits if flushes or compactions are behind.
+// cursors see the changes at once. It waits if flushes or compactions are behind.
 func (b *Batch) Commit(ctx context.Context, position []byte) error {
 	b.store.writing.Lock()
 	defer b.store.writing.Unlock()
