@@ -78,7 +78,7 @@ type ManagerConfig struct {
 	// DescribeCopy returns statistics of the local copy. It may be nil.
 	DescribeCopy func(id string) status.CopyStatus
 	// Stores holds large views on the local disk. If it is nil, all views have to fit in memory.
-	Stores *localstore.Folder
+	Stores localstore.Folder
 	// Version is the version of the cluster. It has to be up to date after Topics.Barrier.
 	Version feature.Source
 	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.

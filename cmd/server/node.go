@@ -52,7 +52,7 @@ type runningNode struct {
 	memory  *memory.Budget
 	ballast int64 // bytes of the heap that use no memory
 
-	stores     *localstore.Folder
+	stores     localstore.Folder
 	storeFiles int // open files that they may use
 	copies     *statecopy.Copies
 	backups    *backup.Schedule // nil if the node makes none

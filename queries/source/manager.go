@@ -47,7 +47,7 @@ type Config struct {
 	NodeName string // "" if the node runs alone
 	Topics   Topics
 	Docs     Documents
-	Stores   *localstore.Folder
+	Stores   localstore.Folder
 	Memory   *memory.Pool // counts the buffers of the sources
 	Kinds    []Kind
 	Version  feature.Source

@@ -69,7 +69,7 @@ func leads(shards ...uint64) func(*source.Config) {
 type node struct {
 	*source.Manager
 	r      *rig
-	stores *localstore.Folder
+	stores localstore.Folder
 	stop   func()
 }
 

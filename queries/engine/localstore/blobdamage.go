@@ -39,7 +39,7 @@ func checkFooter(file vfs.File) error {
 
 // checkBlobsExist returns an error if the manifest names a blob file that is missing. Pebble lists the directory when
 // it opens, and does not even try to open such a file. No compaction may have begun.
-func (s *Store) checkBlobsExist() error {
+func (s *pebbleStore) checkBlobsExist() error {
 	for each := range s.db.DebugCurrentVersion().BlobFiles.All() {
 		path := s.files.PathJoin(s.folder.path(s.name), each.Physical.FileNum.String()+".blob")
 		if _, err := s.files.Stat(path); err != nil {

@@ -58,43 +58,37 @@ func (z *Sizes) Add(key, value []byte) {
 // PreferLoad reports whether the changes are better written with Load. Long keys need Ingest, see blocks.go.
 func (z *Sizes) PreferLoad() bool { return z.large > z.small && !z.longKeys }
 
-// Loader takes the changes for Load, like a Table.
-type Loader struct {
-	batch Batch
+// loader is the Writer of Load.
+type loader struct {
+	batch pebbleBatch
 	apply func() error
 	err   error
 }
 
-// Put sets the value of a key.
-func (l *Loader) Put(key, value []byte) {
+func (l *loader) Put(key, value []byte) {
 	if l.admits() {
 		l.batch.Put(key, value)
 	}
 }
 
-// Delete removes a key.
-func (l *Loader) Delete(key []byte) {
+func (l *loader) Delete(key []byte) {
 	if l.admits() {
 		l.batch.Delete(key)
 	}
 }
 
 // admits applies the batch if it is full, and reports whether the load goes on.
-func (l *Loader) admits() bool {
+func (l *loader) admits() bool {
 	if l.err == nil && l.batch.Bytes() >= loadBatchBytes {
 		l.err = l.apply()
 	}
 	return l.err == nil
 }
 
-// Load is like Ingest for changes that mostly have large values. Pebble cannot ingest blob files, so the values of an
-// ingested table are written a second time by its first compaction. Load writes a series of batches instead.
-//
-// So it is not atomic. Readers see the first changes with the old position, and these remain after an error or a crash.
-func (s *Store) Load(ctx context.Context, position []byte, fill func(*Loader)) error {
+func (s *pebbleStore) Load(ctx context.Context, position []byte, fill func(Writer)) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
-	l := Loader{batch: Batch{store: s}}
+	l := loader{batch: pebbleBatch{store: s}}
 	// Without the key of the position, the tables of these batches do not overlap.
 	l.apply = func() error { return l.batch.apply(ctx, s.Position()) }
 	fill(&l)

@@ -24,7 +24,7 @@ const (
 
 // wideStore is a store of large values. It counts the bytes that it writes.
 type wideStore struct {
-	*Store
+	*pebbleStore
 	t       *testing.T
 	written atomic.Int64
 	values  map[string]byte // by key: the byte that its value repeats
@@ -36,7 +36,7 @@ func newWideStore(t *testing.T, c Config) *wideStore {
 		w.written.Add(int64(n))
 		return nil
 	}
-	w.Store = open(t, NewFolder(c), Options{Format: "test", FewBatches: true})
+	w.pebbleStore = open(t, newFolder(c), Options{Format: "test", FewBatches: true})
 	return w
 }
 
@@ -47,7 +47,7 @@ func (w *wideStore) load(number byte, lasting int) {
 }
 
 func (w *wideStore) tryLoad(number byte, lasting int) error {
-	return w.Load(w.t.Context(), []byte{number}, func(l *Loader) {
+	return w.Load(w.t.Context(), []byte{number}, func(l Writer) {
 		for k := range wideKeys {
 			key := []byte{byte(k)}
 			if k < lasting {
@@ -158,7 +158,7 @@ func TestErrorsOfWritingABlob(t *testing.T) {
 				}
 				return nil
 			}))
-			s := open(t, NewFolder(Config{Dir: "d", files: files}), byLetter)
+			s := open(t, newFolder(Config{Dir: "d", files: files}), byLetter)
 			err, full := writeRound(t.Context(), s, 1), cause == syscall.ENOSPC
 			if !fault.Retryable(err) || (fault.KindOf(err) == fault.DiskFull) != full || (s.Err() == nil) != full {
 				t.Fatalf("after %v a write returns %v, and the store has the error %v", cause, err, s.Err())
@@ -177,7 +177,7 @@ func TestErrorsOfWritingABlob(t *testing.T) {
 func TestAnInterruptedLoadKeepsThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var full atomic.Bool
-		f := NewFolder(Config{Admit: func(int) error {
+		f := newFolder(Config{Admit: func(int) error {
 			if full.Load() {
 				return fault.New(fault.DiskFull, "disk_full", "no space")
 			}
@@ -190,7 +190,7 @@ func TestAnInterruptedLoadKeepsThePosition(t *testing.T) {
 			fullAt, stored int
 			position       string
 		}{{50, 40, "old"}, {entries, entries, "new"}} {
-			err := s.Load(t.Context(), []byte("new"), func(l *Loader) {
+			err := s.Load(t.Context(), []byte("new"), func(l Writer) {
 				for k := range entries {
 					synctest.Wait()
 					if k == c.fullAt {

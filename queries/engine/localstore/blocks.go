@@ -53,7 +53,7 @@ func (e *indexEstimate) add(key, value []byte) error {
 
 // reopen makes compactions use s.blockBytes, which Pebble accepts only when it is opened. If a cursor is open, that is
 // left to a later call. The caller is in Store.use and holds writing, and all batches have been flushed.
-func (s *Store) reopen() (err error) {
+func (s *pebbleStore) reopen() (err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.options.Levels[0].BlockSize == s.blockBytes || s.closed || s.users > 2 { // the caller, and 1 until Close

@@ -20,9 +20,9 @@ func TestIndexesOfLongKeysAreSmall(t *testing.T) {
 		{"different beginnings", "k%-4000d", minBlockBytes},
 		{"different ends", "k%04000d", 64 << 10},
 	} {
-		s := open(t, NewFolder(Config{}), byLetter)
+		s := open(t, newFolder(Config{}), byLetter)
 		ingest := func(position string) {
-			must(t, s.Ingest(t.Context(), []byte(position), func(table *Table) {
+			must(t, s.Ingest(t.Context(), []byte(position), func(table Writer) {
 				for i := range keys {
 					table.Put(fmt.Appendf(nil, c.format, 1000+i), []byte(position))
 				}

@@ -29,11 +29,11 @@ const rounds = 6
 var padding = strings.Repeat(".", largeValueBytes)
 
 // writeRound gives some keys the number of a round as their value, and makes that durable. One value is large.
-func writeRound(ctx context.Context, s *Store, round int) error {
+func writeRound(ctx context.Context, s *pebbleStore, round int) error {
 	value := fmt.Append(nil, round)
 	large := fmt.Append(nil, round, padding)
 	if round%2 == 0 {
-		return s.Ingest(ctx, value, func(t *Table) {
+		return s.Ingest(ctx, value, func(t Writer) {
 			t.Put([]byte("a"), value)
 			t.Put([]byte("b"), large)
 		})
@@ -48,8 +48,8 @@ func writeRound(ctx context.Context, s *Store, round int) error {
 }
 
 // writeRounds opens a store, writes all rounds and reads them. It fails the test if it reads anything else.
-func writeRounds(t *testing.T, f *Folder) error {
-	s, err := f.Open("s", byLetter)
+func writeRounds(t *testing.T, f *pebbleFolder) error {
+	s, err := f.openStore("s", byLetter)
 	if err != nil {
 		return err
 	}
@@ -69,13 +69,13 @@ func writeRounds(t *testing.T, f *Folder) error {
 }
 
 // compacts reports whether a compaction is running or about to begin, in a store that postpones none.
-func compacts(s *Store) bool {
+func compacts(s *pebbleStore) bool {
 	waiting, _ := s.db.GetWaitingCompaction()
 	return waiting || s.db.Metrics().Compact.NumInProgress > 0
 }
 
 // checkRound fails the test if the entries of a store can be read and are not those of its position.
-func checkRound(t *testing.T, s *Store) error {
+func checkRound(t *testing.T, s *pebbleStore) error {
 	t.Helper()
 	got, err := contents(s)
 	if want := fmt.Sprintf("%s: a=%[1]s b=%[1]s%s", s.Position(), padding); err == nil && got != want && got != ":" {
@@ -101,7 +101,7 @@ func TestAnErrorOfAnyOperationOnlyCostsTheStore(t *testing.T) {
 					}
 					return nil
 				}))
-				f := NewFolder(Config{Dir: "d", files: files, pause: time.Millisecond})
+				f := newFolder(Config{Dir: "d", files: files, pause: time.Millisecond})
 				if err := writeRounds(t, f); err != nil && !fault.Retryable(err) {
 					t.Fatalf("%v from operation %d: %v cannot be retried", c, at, err)
 				}
@@ -128,7 +128,7 @@ func TestDamagedFilesAreNeverRead(t *testing.T) {
 		},
 	}
 	whole := t.TempDir()
-	s := open(t, NewFolder(Config{Dir: whole}), byLetter)
+	s := open(t, newFolder(Config{Dir: whole}), byLetter)
 	must(t, errors.Join(writeRound(t.Context(), s, 0), writeRound(t.Context(), s, 1)))
 	s.Close()
 	files, err := os.ReadDir(filepath.Join(whole, "s"))
@@ -141,7 +141,7 @@ func TestDamagedFilesAreNeverRead(t *testing.T) {
 				path := filepath.Join(dir, "s", file.Name())
 				text, err := os.ReadFile(path)
 				must(t, errors.Join(err, damage(path, text)))
-				f := NewFolder(Config{Dir: dir})
+				f := newFolder(Config{Dir: dir})
 				s := open(t, f, byLetter)
 				if checkRound(t, s) != nil {
 					s.Close()
@@ -157,7 +157,7 @@ func TestAFullDiskKeepsTheStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var space atomic.Int64
 		space.Store(1 << 20)
-		s := open(t, NewFolder(Config{Admit: func(bytes int) error {
+		s := open(t, newFolder(Config{Admit: func(bytes int) error {
 			if int64(bytes) > space.Load() {
 				return fault.New(fault.DiskFull, "disk_full", "no space")
 			}
@@ -187,7 +187,7 @@ func TestAFullDiskKeepsTheStore(t *testing.T) {
 }
 
 func TestAPanicMakesTheStoreFail(t *testing.T) {
-	f := NewFolder(Config{})
+	f := newFolder(Config{})
 	s := open(t, f, Options{PrefixLen: func(key []byte) int {
 		if string(key) == "bad" {
 			panic("test")
@@ -219,9 +219,9 @@ func TestHasPanicked(t *testing.T) {
 
 func TestMemtablesShareHalfOfTheMemory(t *testing.T) {
 	const memory, stores = 64 << 20, 12
-	f := NewFolder(Config{MemoryBytes: memory})
+	f := newFolder(Config{MemoryBytes: memory})
 	for i := range stores {
-		s, err := f.Open(fmt.Sprint(i), byLetter)
+		s, err := f.openStore(fmt.Sprint(i), byLetter)
 		must(t, err)
 		defer s.Close()
 	}

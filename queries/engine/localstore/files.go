@@ -17,7 +17,7 @@ import (
 // the directory while Pebble is still finishing its work.
 type files struct {
 	vfs.FS
-	store *Store
+	store *pebbleStore
 
 	mu           sync.RWMutex // held for reading during a change of the directory
 	disconnected bool

@@ -65,13 +65,12 @@ const (
 	maxMemtable     = 8 << 20
 )
 
-// Folder has the stores of a node. It is safe for concurrent use. Without open stores it has no goroutines and takes no
-// memory.
-type Folder struct {
+// pebbleFolder implements Folder.
+type pebbleFolder struct {
 	config Config
 
 	mu        sync.Mutex
-	open      map[string]*Store
+	open      map[string]*pebbleStore
 	users     int // stores that use the caches
 	cache     *pebble.Cache
 	tables    *pebble.FileCache
@@ -83,7 +82,13 @@ type Folder struct {
 }
 
 // NewFolder returns a folder. It does not touch the disk.
-func NewFolder(config Config) *Folder {
+//
+// Inlining it would make the types of Pebble reachable from the caller.
+//
+//go:noinline
+func NewFolder(config Config) Folder { return newFolder(config) }
+
+func newFolder(config Config) *pebbleFolder {
 	if config.files == nil {
 		config.files = pebbleFS(config.FS)
 		if config.Dir == "" {
@@ -101,16 +106,22 @@ func NewFolder(config Config) *Folder {
 	}
 	config.MemoryBytes, config.OpenFiles = max(config.MemoryBytes, minMemory), max(config.OpenFiles, minOpenFiles)
 	config.pause = cmp.Or(config.pause, retryPause)
-	f := &Folder{config: config, open: map[string]*Store{}}
+	f := &pebbleFolder{config: config, open: map[string]*pebbleStore{}}
 	config.Memory.Pool(memory.Caches).Track(f.fitCache)
 	return f
 }
 
-func (f *Folder) path(name string) string { return f.config.files.PathJoin(f.config.Dir, name) }
+func (f *pebbleFolder) path(name string) string { return f.config.files.PathJoin(f.config.Dir, name) }
 
-// Open opens a store, or creates it. A store that cannot be opened is replaced with an empty one. The name has to be a
-// valid name of a file, and must not be that of an open store. It begins with a word for the owner, such as "state-".
-func (f *Folder) Open(name string, options Options) (*Store, error) {
+func (f *pebbleFolder) Open(name string, options Options) (Store, error) {
+	s, err := f.openStore(name, options)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+func (f *pebbleFolder) openStore(name string, options Options) (*pebbleStore, error) {
 	existed := f.Has(name)
 	s, err := f.openOnce(name, options)
 	if err != nil && existed && !f.Has(name) {
@@ -119,7 +130,7 @@ func (f *Folder) Open(name string, options Options) (*Store, error) {
 	return s, err
 }
 
-func (f *Folder) openOnce(name string, options Options) (*Store, error) {
+func (f *pebbleFolder) openOnce(name string, options Options) (*pebbleStore, error) {
 	s := newStore(f, name)
 	if err := f.add(s, options); err != nil {
 		return nil, err
@@ -133,7 +144,7 @@ func (f *Folder) openOnce(name string, options Options) (*Store, error) {
 
 // add gives a store its share of the memory. Pebble subtracts memtables from the cache. They get at most half of it,
 // except that each store has memtables of the minimum size.
-func (f *Folder) add(s *Store, options Options) error {
+func (f *pebbleFolder) add(s *pebbleStore, options Options) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.open[s.name] != nil {
@@ -155,7 +166,7 @@ func (f *Folder) add(s *Store, options Options) error {
 }
 
 // forget makes the name of a store available.
-func (f *Folder) forget(s *Store) {
+func (f *pebbleFolder) forget(s *pebbleStore) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.open[s.name] == s {
@@ -164,7 +175,7 @@ func (f *Folder) forget(s *Store) {
 }
 
 // release takes back what add has given to a store.
-func (f *Folder) release(s *Store) {
+func (f *pebbleFolder) release(s *pebbleStore) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.memtables -= memtableCopies * s.memtable
@@ -176,14 +187,12 @@ func (f *Folder) release(s *Store) {
 	}
 }
 
-// Has reports whether a store exists.
-func (f *Folder) Has(name string) bool {
+func (f *pebbleFolder) Has(name string) bool {
 	_, err := f.config.files.Stat(f.path(name))
 	return err == nil
 }
 
-// Names returns the names of all stores, in no particular order.
-func (f *Folder) Names() ([]string, error) {
+func (f *pebbleFolder) Names() ([]string, error) {
 	names, err := f.config.files.List(f.config.Dir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fault.New(fault.Unavailable, "not_ready", "list the local stores: %w", err)
@@ -191,8 +200,7 @@ func (f *Folder) Names() ([]string, error) {
 	return names, nil
 }
 
-// DiskBytes returns the size of the files of a store, which need not be open. It is 0 if there is no such store.
-func (f *Folder) DiskBytes(name string) (bytes int64) {
+func (f *pebbleFolder) DiskBytes(name string) (bytes int64) {
 	files := f.config.files
 	names, _ := files.List(f.path(name))
 	for _, file := range names {
@@ -203,8 +211,7 @@ func (f *Folder) DiskBytes(name string) (bytes int64) {
 	return bytes
 }
 
-// Delete deletes a store, if it exists. If it is open, it fails, and its owner still has to close it.
-func (f *Folder) Delete(name string) error {
+func (f *pebbleFolder) Delete(name string) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if s := f.open[name]; s != nil {
@@ -225,8 +232,7 @@ func HasPanicked(output string) bool {
 	return strings.HasPrefix(output, "panic: ") && strings.Contains(first, "github.com/cockroachdb/pebble/v2")
 }
 
-// DeleteAll deletes all stores, as far as it can.
-func (f *Folder) DeleteAll() {
+func (f *pebbleFolder) DeleteAll() {
 	names, err := f.Names()
 	for _, name := range names {
 		err = errors.Join(err, f.Delete(name))

@@ -12,12 +12,12 @@ const (
 )
 
 // countStore adds (1) or removes (-1) the memory of a store.
-func (f *Folder) countStore(s *Store, sign int64) {
+func (f *pebbleFolder) countStore(s *pebbleStore, sign int64) {
 	f.config.Memory.Pool(memory.QueryBuffers).Add(sign * (storeBytes + usualMemtables*s.memtable))
 }
 
 // fitCache shrinks or grows the block cache to what the other caches of the node leave, and returns its size.
-func (f *Folder) fitCache() int64 {
+func (f *pebbleFolder) fitCache() int64 {
 	if !f.mu.TryLock() { // Delete holds it while it waits for the disk
 		return f.cached.Load()
 	}
@@ -36,7 +36,7 @@ func (f *Folder) fitCache() int64 {
 }
 
 // withhold sets by how many bytes the cache is smaller than configured. A negative number makes it larger. It needs mu.
-func (f *Folder) withhold(bytes int64) {
+func (f *pebbleFolder) withhold(bytes int64) {
 	bytes -= bytes % cacheStep
 	switch {
 	case bytes == f.withheld:

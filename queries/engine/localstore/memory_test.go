@@ -12,15 +12,15 @@ import (
 )
 
 // loadStore opens a store, and loads so many mebibytes of large values.
-func loadStore(t *testing.T, f *Folder, number, mib int) *Store {
-	s, err := f.Open(fmt.Sprint("test-", number), Options{Format: "test", FewBatches: true})
+func loadStore(t *testing.T, f *pebbleFolder, number, mib int) *pebbleStore {
+	s, err := f.openStore(fmt.Sprint("test-", number), Options{Format: "test", FewBatches: true})
 	must(t, err)
 	t.Cleanup(s.Close)
-	must(t, s.Load(t.Context(), []byte{1}, func(l *Loader) { putValues(l, mib) }))
+	must(t, s.Load(t.Context(), []byte{1}, func(l Writer) { putValues(l, mib) }))
 	return s
 }
 
-func putValues(l *Loader, mib int) {
+func putValues(l Writer, mib int) {
 	for k := range uint32(mib << 10) {
 		l.Put(binary.BigEndian.AppendUint32(nil, k), make([]byte, 1<<10))
 	}
@@ -30,8 +30,8 @@ func TestCacheFollowsTheBudget(t *testing.T) {
 	t.Parallel()
 	const size = 8 << 20
 	node := memory.NewBudget(128 << 20)
-	f := NewFolder(Config{MemoryBytes: size, Memory: node})
-	stores := []*Store{loadStore(t, f, 0, 12)}
+	f := newFolder(Config{MemoryBytes: size, Memory: node})
+	stores := []*pebbleStore{loadStore(t, f, 0, 12)}
 	wantCached := func(when string, least, most int64) {
 		node.Balance()
 		_, err := contents(stores[0])
@@ -64,13 +64,13 @@ func TestCacheFollowsTheBudget(t *testing.T) {
 
 func TestIdleStoresKeepNoBatches(t *testing.T) {
 	t.Parallel()
-	f := NewFolder(Config{Dir: t.TempDir()})
+	f := newFolder(Config{Dir: t.TempDir()})
 	for _, mib := range []int{3, 6} {
-		s, err := f.Open(fmt.Sprint("test-", mib), Options{Format: "test", FewBatches: true})
+		s, err := f.openStore(fmt.Sprint("test-", mib), Options{Format: "test", FewBatches: true})
 		must(t, err)
 		t.Cleanup(s.Close)
 		var last weak.Pointer[byte]
-		must(t, s.Load(t.Context(), []byte{1}, func(l *Loader) {
+		must(t, s.Load(t.Context(), []byte{1}, func(l Writer) {
 			putValues(l, mib)
 			last = weak.Make(&l.batch.batch.Repr()[0])
 		}))

@@ -39,7 +39,7 @@ const (
 	maxFirstLevel = 512 << 20
 )
 
-func (s *Store) pebbleOptions(options Options) *pebble.Options {
+func (s *pebbleStore) pebbleOptions(options Options) *pebble.Options {
 	comparer := *pebble.DefaultComparer
 	comparer.Name, comparer.ComparePointSuffixes = "leat."+options.Format, bytes.Compare
 	if options.PrefixLen != nil {
@@ -89,7 +89,7 @@ func (s *Store) pebbleOptions(options Options) *pebble.Options {
 }
 
 // logger implements pebble.Logger.
-type logger struct{ store *Store }
+type logger struct{ store *pebbleStore }
 
 func (logger) Infof(string, ...any) {}
 

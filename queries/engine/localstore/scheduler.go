@@ -60,7 +60,7 @@ func (b *backlog) isDue(c *Config) bool {
 // scheduler starts the compactions of one pebble.DB, one at a time. It implements pebble.CompactionScheduler and
 // pebble.CompactionGrantHandle. Pebble calls those methods with its own locks, so a goroutine makes the decisions.
 type scheduler struct {
-	store   *Store
+	store   *pebbleStore
 	overlap int32 // at which Pebble asks for a compaction of the new tables
 
 	woken, stopped chan struct{}
@@ -89,7 +89,7 @@ func (t *tally) add(entries, obsolete int64) {
 // take returns the counts and resets them.
 func (t *tally) take() (entries, obsolete int64) { return t.entries.Swap(0), t.obsolete.Swap(0) }
 
-func newScheduler(s *Store, options Options) *scheduler {
+func newScheduler(s *pebbleStore, options Options) *scheduler {
 	c := &scheduler{store: s, overlap: batchOverlap, woken: make(chan struct{}, 1), stopped: make(chan struct{})}
 	if options.FewBatches {
 		c.overlap = ingestOverlap

@@ -26,7 +26,7 @@ func (l load) run(t *testing.T) (overlap int32, written float64) {
 		bytes.Add(int64(n))
 		return nil
 	}
-	s := open(t, NewFolder(l.config), Options{Format: "test", FewBatches: !l.batches})
+	s := open(t, newFolder(l.config), Options{Format: "test", FewBatches: !l.batches})
 	value := make([]byte, l.values)
 	for write := range l.writes {
 		fill := func(put func(key, value []byte)) {
@@ -47,7 +47,7 @@ func (l load) run(t *testing.T) (overlap int32, written float64) {
 			must(t, b.Commit(t.Context(), []byte("p")))
 			must(t, s.Flush(t.Context()))
 		} else {
-			must(t, s.Ingest(t.Context(), nil, func(table *Table) { fill(table.Put) }))
+			must(t, s.Ingest(t.Context(), nil, func(table Writer) { fill(table.Put) }))
 		}
 		c, err := s.NewCursor(nil, nil)
 		must(t, err)
@@ -110,7 +110,7 @@ func TestReasonsToCompact(t *testing.T) {
 // TestReadsTriggerCompaction checks that reads start a postponed compaction, without any further write.
 func TestReadsTriggerCompaction(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := open(t, NewFolder(ample), Options{Format: "test"})
+		s := open(t, newFolder(ample), Options{Format: "test"})
 		for write := range 2 * batchOverlap {
 			commit(t, s, "p", string(rune('a'+write)), "x")
 			must(t, s.Flush(t.Context()))
@@ -132,9 +132,9 @@ func TestReadsTriggerCompaction(t *testing.T) {
 func TestDeleteRangeTriggersCompaction(t *testing.T) {
 	for to, freed := range map[string]bool{"b": false, "z": true} {
 		synctest.Test(t, func(t *testing.T) {
-			s := open(t, NewFolder(ample), Options{Format: "test"})
+			s := open(t, newFolder(ample), Options{Format: "test"})
 			for write := range 4 * batchOverlap {
-				must(t, s.Ingest(t.Context(), nil, func(table *Table) {
+				must(t, s.Ingest(t.Context(), nil, func(table Writer) {
 					for k := byte('a'); k < 'z'; k++ {
 						table.Put([]byte{k, byte(write)}, make([]byte, 2000))
 					}

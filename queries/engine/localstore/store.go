@@ -24,9 +24,9 @@ var (
 	errDeleted = errors.New("it has been deleted")
 )
 
-// Store is an open store. It is safe for concurrent use.
-type Store struct {
-	folder    *Folder
+// pebbleStore implements Store.
+type pebbleStore struct {
+	folder    *pebbleFolder
 	name      string
 	files     *files
 	memtable  int64 // size of a memtable in bytes
@@ -54,8 +54,8 @@ type Store struct {
 	position []byte
 }
 
-func newStore(f *Folder, name string) *Store {
-	s := &Store{
+func newStore(f *pebbleFolder, name string) *pebbleStore {
+	s := &pebbleStore{
 		folder: f, name: name, users: 1, blockBytes: minBlockBytes,
 		ended: make(chan struct{}), progress: make(chan struct{}, 1), released: make(chan struct{}),
 		closing: make(chan struct{}),
@@ -64,7 +64,7 @@ func newStore(f *Folder, name string) *Store {
 	return s
 }
 
-func (s *Store) open(options Options) error {
+func (s *pebbleStore) open(options Options) error {
 	return s.use(func() (err error) {
 		s.described = options
 		if err = s.openPebble(); err != nil {
@@ -76,7 +76,7 @@ func (s *Store) open(options Options) error {
 }
 
 // openPebble sets options, scheduler and db.
-func (s *Store) openPebble() (err error) {
+func (s *pebbleStore) openPebble() (err error) {
 	s.scheduler = newScheduler(s, s.described)
 	s.options = s.pebbleOptions(s.described)
 	if s.db, err = pebble.Open(s.folder.path(s.name), s.options); err != nil {
@@ -88,8 +88,7 @@ func (s *Store) openPebble() (err error) {
 	return err
 }
 
-// Err returns nil until the store has failed or has been closed.
-func (s *Store) Err() error {
+func (s *pebbleStore) Err() error {
 	if err := s.err.Load(); err != nil {
 		return err
 	}
@@ -97,7 +96,7 @@ func (s *Store) Err() error {
 }
 
 // end makes all further calls fail. It reports whether it was the first to do so.
-func (s *Store) end(cause error) (first bool) {
+func (s *pebbleStore) end(cause error) (first bool) {
 	err := fault.New(fault.Unavailable, "not_ready", "the local store %s cannot be used: %v", s.name, cause)
 	if first = s.err.CompareAndSwap(nil, err); first {
 		close(s.ended)
@@ -105,8 +104,7 @@ func (s *Store) end(cause error) (first bool) {
 	return first
 }
 
-// Fail makes the store fail, and deletes its files. The owner calls it if the contents make no sense.
-func (s *Store) Fail(cause error) {
+func (s *pebbleStore) Fail(cause error) {
 	if s.end(cause) {
 		s.folder.config.Logger.Warn("a local store has failed and will be rebuilt from the log",
 			"store", s.name, "error", cause)
@@ -115,7 +113,7 @@ func (s *Store) Fail(cause error) {
 }
 
 // check returns the error for the caller after Pebble has returned err, which may be nil.
-func (s *Store) check(err error) error {
+func (s *pebbleStore) check(err error) error {
 	if err != nil && s.Err() == nil {
 		if fault.KindOf(err) == fault.DiskFull {
 			return fault.As(err)
@@ -126,7 +124,7 @@ func (s *Store) check(err error) error {
 }
 
 // survive has to be deferred around calls of Pebble. After a panic the store fails. err may be nil.
-func (s *Store) survive(err *error) {
+func (s *pebbleStore) survive(err *error) {
 	if p := recover(); p != nil {
 		fault.LogPanic(s.folder.config.Logger, "the local store "+s.name, p)
 		s.Fail(fmt.Errorf("panic: %v", p))
@@ -137,7 +135,7 @@ func (s *Store) survive(err *error) {
 }
 
 // use calls a function that uses db.
-func (s *Store) use(f func() error) (err error) {
+func (s *pebbleStore) use(f func() error) (err error) {
 	if err := s.hold(); err != nil {
 		return err
 	}
@@ -147,7 +145,7 @@ func (s *Store) use(f func() error) (err error) {
 }
 
 // hold keeps db open until drop is called.
-func (s *Store) hold() error {
+func (s *pebbleStore) hold() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.Err(); err != nil {
@@ -157,7 +155,7 @@ func (s *Store) hold() error {
 	return nil
 }
 
-func (s *Store) drop() {
+func (s *pebbleStore) drop() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.users--; s.users > 0 {
@@ -174,9 +172,7 @@ func (s *Store) drop() {
 	}()
 }
 
-// Close closes the store. It loses the batches since the last Flush. Cursors that are still open fail,
-// and have to be closed. The name can be opened again at once.
-func (s *Store) Close() {
+func (s *pebbleStore) Close() {
 	s.end(errClosed)
 	s.files.disconnect(false)
 	s.mu.Lock()
@@ -196,18 +192,16 @@ func (s *Store) Close() {
 	s.folder.forget(s)
 }
 
-// Position returns the position of the last batch, or nil if there has been none. It must not be changed.
-func (s *Store) Position() []byte {
+func (s *pebbleStore) Position() []byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.position
 }
 
-func (s *Store) setPosition(position []byte) {
+func (s *pebbleStore) setPosition(position []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.position = bytes.Clone(position)
 }
 
-// DiskBytes returns the size of the store's files.
-func (s *Store) DiskBytes() int64 { return s.folder.DiskBytes(s.name) }
+func (s *pebbleStore) DiskBytes() int64 { return s.folder.DiskBytes(s.name) }

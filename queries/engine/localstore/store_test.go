@@ -9,7 +9,7 @@ import (
 	"leat/dataflow/keyed"
 )
 
-var _ keyed.Cursor = (*Cursor)(nil)
+var _ keyed.Cursor = Cursor(nil)
 
 // byLetter has the first byte of a key as its prefix.
 var byLetter = Options{Format: "test", PrefixLen: func(key []byte) int { return min(1, len(key)) }}
@@ -21,16 +21,16 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func open(t testing.TB, f *Folder, options Options) *Store {
+func open(t testing.TB, f *pebbleFolder, options Options) *pebbleStore {
 	t.Helper()
-	s, err := f.Open("s", options)
+	s, err := f.openStore("s", options)
 	must(t, err)
 	t.Cleanup(s.Close)
 	return s
 }
 
 // commit writes pairs of a key and a value. An empty value deletes the key.
-func commit(t testing.TB, s *Store, position string, pairs ...string) {
+func commit(t testing.TB, s *pebbleStore, position string, pairs ...string) {
 	t.Helper()
 	b := s.NewBatch()
 	for i := 0; i < len(pairs); i += 2 {
@@ -43,7 +43,7 @@ func commit(t testing.TB, s *Store, position string, pairs ...string) {
 	must(t, b.Commit(t.Context(), []byte(position)))
 }
 
-func contents(s *Store) (string, error) {
+func contents(s *pebbleStore) (string, error) {
 	c, err := s.NewCursor(nil, nil)
 	if err != nil {
 		return "", err
@@ -53,7 +53,7 @@ func contents(s *Store) (string, error) {
 }
 
 // entries reads all entries of a cursor, and closes it.
-func entries(c *Cursor) (string, error) {
+func entries(c Cursor) (string, error) {
 	var text []byte
 	for more := c.First(); more; more = c.Next() {
 		text = fmt.Appendf(text, " %s=%s", c.Key(), c.Value())
@@ -61,7 +61,7 @@ func entries(c *Cursor) (string, error) {
 	return string(text), c.Close()
 }
 
-func expect(t *testing.T, s *Store, want string) {
+func expect(t *testing.T, s *pebbleStore, want string) {
 	t.Helper()
 	if got, err := contents(s); got != want || err != nil {
 		t.Fatalf("the store has %q, %v; want %q", got, err, want)
@@ -69,13 +69,13 @@ func expect(t *testing.T, s *Store, want string) {
 }
 
 func TestBatchesAreAtomicWithTheirPosition(t *testing.T) {
-	f := NewFolder(Config{Dir: t.TempDir()})
+	f := newFolder(Config{Dir: t.TempDir()})
 	s := open(t, f, byLetter)
 	expect(t, s, ":")
 	commit(t, s, "1", "a1", "x", "a2", "y", "b1", "z")
 	before, err := s.NewCursor(nil, nil)
 	must(t, err)
-	must(t, s.Ingest(t.Context(), []byte("2"), func(table *Table) {
+	must(t, s.Ingest(t.Context(), []byte("2"), func(table Writer) {
 		table.Delete([]byte("a1"))
 		table.Put([]byte("a3"), []byte("w"))
 	}))
@@ -103,9 +103,9 @@ func TestBatchesAreAtomicWithTheirPosition(t *testing.T) {
 }
 
 func TestValuesOfAPrefixStayWithTheirKeys(t *testing.T) {
-	s := open(t, NewFolder(Config{Dir: t.TempDir()}), byLetter)
+	s := open(t, newFolder(Config{Dir: t.TempDir()}), byLetter)
 	commit(t, s, "1", "a1", "x", "a2", "y")
-	must(t, s.Ingest(t.Context(), []byte("2"), func(table *Table) {
+	must(t, s.Ingest(t.Context(), []byte("2"), func(table Writer) {
 		table.Put([]byte("b1"), []byte("x"))
 		table.Put([]byte("b2"), []byte("y"))
 	}))

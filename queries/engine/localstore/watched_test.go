@@ -19,7 +19,7 @@ func (w *recordingWatchdog) End(int) { w.WriteByte(')') }
 
 func TestWritesAreWatched(t *testing.T) {
 	var dog recordingWatchdog
-	file, err := NewFolder(Config{Watchdog: &dog}).config.files.Create("f", vfs.WriteCategoryUnspecified)
+	file, err := newFolder(Config{Watchdog: &dog}).config.files.Create("f", vfs.WriteCategoryUnspecified)
 	if err != nil {
 		t.Fatal(err)
 	}

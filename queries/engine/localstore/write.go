@@ -12,54 +12,46 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Batch collects changes in memory. It is not safe for concurrent use. Its methods copy their arguments. Keys must not
-// be empty, and have to be less than KeyLimit. Of two changes of a key, the later one counts.
-type Batch struct {
-	store  *Store
+// pebbleBatch implements Batch.
+type pebbleBatch struct {
+	store  *pebbleStore
 	batch  pebble.Batch
 	sample sample
 }
 
-// NewBatch returns an empty batch. It need not be closed.
-func (s *Store) NewBatch() *Batch { return &Batch{store: s} }
+func (s *pebbleStore) NewBatch() Batch { return &pebbleBatch{store: s} }
 
-// Put sets the value of a key.
-func (b *Batch) Put(key, value []byte) {
+func (b *pebbleBatch) Put(key, value []byte) {
 	b.sample.add(key, value)
 	_ = b.batch.Set(key, value, nil) // only an indexed batch has errors
 }
 
-// Delete removes a key.
-func (b *Batch) Delete(key []byte) {
+func (b *pebbleBatch) Delete(key []byte) {
 	b.sample.add(key, nil)
 	_ = b.batch.Delete(key, nil)
 }
 
-// DeleteRange removes the keys that are not less than from, and less than to.
-func (b *Batch) DeleteRange(from, to []byte) {
+func (b *pebbleBatch) DeleteRange(from, to []byte) {
 	b.sample.addRange(from, to)
 	_ = b.batch.DeleteRange(from, to, nil)
 }
 
-// Bytes returns the size of the changes.
-func (b *Batch) Bytes() int { return b.batch.Len() }
+func (b *pebbleBatch) Bytes() int { return b.batch.Len() }
 
-// Commit applies all changes and sets the position, or does nothing. In both cases the batch is empty afterwards. New
-// cursors see the changes at once. It waits if flushes or compactions are behind.
-func (b *Batch) Commit(ctx context.Context, position []byte) error {
+func (b *pebbleBatch) Commit(ctx context.Context, position []byte) error {
 	b.store.writing.Lock()
 	defer b.store.writing.Unlock()
 	return b.commit(ctx, position)
 }
 
 // commit is Commit for a caller that holds writing.
-func (b *Batch) commit(ctx context.Context, position []byte) error {
+func (b *pebbleBatch) commit(ctx context.Context, position []byte) error {
 	b.Put([]byte(KeyLimit), position)
 	return b.apply(ctx, position)
 }
 
 // apply applies the changes, after which the store has the given position. The caller holds writing.
-func (b *Batch) apply(ctx context.Context, position []byte) error {
+func (b *pebbleBatch) apply(ctx context.Context, position []byte) error {
 	s := b.store
 	defer func() { b.batch, b.sample = pebble.Batch{}, nil }() // Pebble may keep the memory
 	s.batched = true
@@ -74,7 +66,7 @@ func (b *Batch) apply(ctx context.Context, position []byte) error {
 }
 
 // write calls a function that changes the entries and the position. The caller holds writing.
-func (s *Store) write(ctx context.Context, position []byte, apply func() error) error {
+func (s *pebbleStore) write(ctx context.Context, position []byte, apply func() error) error {
 	if err := s.throttle(ctx); err != nil {
 		return err
 	}
@@ -88,13 +80,13 @@ func (s *Store) write(ctx context.Context, position []byte, apply func() error) 
 
 // backgroundError is called when background work has failed. If the disk is full, Pebble tries again. Pebble
 // holds its mutex during the call, so it must not wait.
-func (s *Store) backgroundError(err error) {
+func (s *pebbleStore) backgroundError(err error) {
 	err = s.check(err)
 	s.refused.Store(&err)
 }
 
 // pause slows down Pebble, which repeats failed work at once and for ever.
-func (s *Store) pause() {
+func (s *pebbleStore) pause() {
 	select {
 	case <-s.closing:
 	case <-time.After(s.folder.config.pause):
@@ -102,7 +94,7 @@ func (s *Store) pause() {
 }
 
 // notify is called at the end of a flush or compaction.
-func (s *Store) notify(err error) {
+func (s *pebbleStore) notify(err error) {
 	if err != nil {
 		return
 	}
@@ -111,7 +103,7 @@ func (s *Store) notify(err error) {
 }
 
 // wakeWriter makes throttle look at the store again.
-func (s *Store) wakeWriter() {
+func (s *pebbleStore) wakeWriter() {
 	select {
 	case s.progress <- struct{}{}:
 	default:
@@ -119,7 +111,7 @@ func (s *Store) wakeWriter() {
 }
 
 // throttle waits until the store can take a write.
-func (s *Store) throttle(ctx context.Context) error {
+func (s *pebbleStore) throttle(ctx context.Context) error {
 	for {
 		behind := false
 		err := s.use(func() error {
@@ -137,7 +129,7 @@ func (s *Store) throttle(ctx context.Context) error {
 }
 
 // await waits a short time for an event of the background work. It fails if that work cannot go on.
-func (s *Store) await(ctx context.Context, event <-chan struct{}) (happened bool, err error) {
+func (s *pebbleStore) await(ctx context.Context, event <-chan struct{}) (happened bool, err error) {
 	select {
 	case <-event:
 		return true, s.Err()
@@ -153,8 +145,7 @@ func (s *Store) await(ctx context.Context, event <-chan struct{}) (happened bool
 	return false, nil
 }
 
-// Flush returns when the batches so far would survive a crash.
-func (s *Store) Flush(ctx context.Context) error {
+func (s *pebbleStore) Flush(ctx context.Context) error {
 	var flushed <-chan struct{}
 	err := s.use(func() (err error) {
 		flushed, err = s.db.AsyncFlush()
@@ -166,9 +157,7 @@ func (s *Store) Flush(ctx context.Context) error {
 	return err
 }
 
-// Shrink frees the disk space of the entries that have been deleted or replaced, by compacting all tables. Otherwise
-// that happens only as further entries are written.
-func (s *Store) Shrink(ctx context.Context) error {
+func (s *pebbleStore) Shrink(ctx context.Context) error {
 	if err := s.Flush(ctx); err != nil {
 		return err
 	}
@@ -183,31 +172,28 @@ func (s *Store) Shrink(ctx context.Context) error {
 	})
 }
 
-// Table takes the changes for Ingest. Keys have to come in ascending order, each once, and are otherwise like those of
-// a Batch. Its methods copy their arguments.
-type Table struct {
+// tableWriter is the Writer of Ingest.
+type tableWriter struct {
 	writer *sstable.Writer
 	index  indexEstimate
 	sample sample
 	err    error
 }
 
-// Put sets the value of a key.
-func (t *Table) Put(key, value []byte) {
+func (t *tableWriter) Put(key, value []byte) {
 	if t.admits(key, value) {
 		t.err = t.writer.Set(key, value)
 	}
 }
 
-// Delete removes a key.
-func (t *Table) Delete(key []byte) {
+func (t *tableWriter) Delete(key []byte) {
 	if t.admits(key, nil) {
 		t.err = t.writer.Delete(key)
 	}
 }
 
 // admits reports whether the table is still being written.
-func (t *Table) admits(key, value []byte) bool {
+func (t *tableWriter) admits(key, value []byte) bool {
 	if t.err == nil {
 		t.sample.add(key, value)
 		t.err = t.index.add(key, value)
@@ -215,15 +201,13 @@ func (t *Table) admits(key, value []byte) bool {
 	return t.err == nil
 }
 
-// Ingest is like Batch.Commit and Flush, for the changes that fill writes. They go straight to a file, which takes less
-// time and memory if they are many. fill may be called more than once, and has to write the same each time.
-func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) error {
+func (s *pebbleStore) Ingest(ctx context.Context, position []byte, fill func(Writer)) error {
 	s.writing.Lock()
 	defer s.writing.Unlock()
 	// Pebble would put the first table in the last level, because it overlaps nothing. The later ones would then reach
 	// that level in two compactions instead of one. So an empty batch comes first, whose position every table overlaps.
 	if !s.written {
-		if err := s.NewBatch().commit(ctx, nil); err != nil {
+		if err := (&pebbleBatch{store: s}).commit(ctx, nil); err != nil {
 			return err
 		}
 	}
@@ -253,7 +237,7 @@ func (s *Store) Ingest(ctx context.Context, position []byte, fill func(*Table)) 
 }
 
 // addTable makes the file of Ingest a part of the store.
-func (s *Store) addTable(ctx context.Context, path string, written sample) error {
+func (s *pebbleStore) addTable(ctx context.Context, path string, written sample) error {
 	entries, obsolete, err := written.measure(s.db)
 	if err != nil {
 		return err
@@ -266,7 +250,7 @@ func (s *Store) addTable(ctx context.Context, path string, written sample) error
 }
 
 // writeTable writes the file for Ingest. After errSmallBlocks, it has raised s.blockBytes.
-func (s *Store) writeTable(path string, position []byte, fill func(*Table)) (sample, error) {
+func (s *pebbleStore) writeTable(path string, position []byte, fill func(Writer)) (sample, error) {
 	file, err := s.files.Create(path, vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return nil, err
@@ -274,7 +258,7 @@ func (s *Store) writeTable(path string, position []byte, fill func(*Table)) (sam
 	options := s.options.MakeWriterOptions(0, s.db.TableFormat())
 	options.DisableValueBlocks = true // see pebbleOptions
 	options.BlockSize, options.IndexBlockSize = s.blockBytes, s.blockBytes
-	t := Table{
+	t := tableWriter{
 		writer: sstable.NewWriter(objstorageprovider.NewFileWritable(file), options),
 		index:  indexEstimate{blockBytes: s.blockBytes},
 	}

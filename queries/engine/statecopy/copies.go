@@ -39,7 +39,7 @@ type Config struct {
 	supervisor.Node
 	Topics Topics
 	Docs   Documents
-	Stores *localstore.Folder
+	Stores localstore.Folder
 	// Jobs returns the shard of each version of a query that has a job or may get one, by ID. With an error, some may be
 	// missing.
 	Jobs func() (map[string]uint64, error)

@@ -31,7 +31,7 @@ type stateCopy struct {
 	diskBytes, lag, rebuilds atomic.Int64 // see Figures
 
 	lock     *semaphore.Weighted // guards the rest
-	store    *localstore.Store   // nil if it is not open; otherwise it has been checked against the log
+	store    localstore.Store    // nil if it is not open; otherwise it has been checked against the log
 	position position
 }
 
@@ -92,7 +92,7 @@ func (c *stateCopy) check(ctx context.Context, atLeast log.Offset) (bus.Partitio
 	return p, err
 }
 
-func (c *stateCopy) open() (*localstore.Store, error) {
+func (c *stateCopy) open() (localstore.Store, error) {
 	return c.all.config.Stores.Open(c.name(), storeOptions())
 }
 

@@ -90,7 +90,7 @@ func (f *follower) shrink(ctx context.Context) (err error) {
 		return err
 	}
 	f.shrunkAt = now
-	var store *localstore.Store
+	var store localstore.Store
 	err = f.locked(ctx, func() error {
 		p, err := f.check(ctx, 0)
 		for applied := true; err == nil && applied && f.store != nil && f.position.next < p.Next; {

@@ -32,7 +32,7 @@ func (h *hold) Open(ctx context.Context) (next log.Offset, err error) {
 }
 
 func (h *hold) use() {
-	h.store.Store(h.copy.store)
+	h.store.Store(new(h.copy.store))
 	h.copy.used.Store(true)
 }
 
@@ -53,10 +53,10 @@ func (h *hold) Advance(ctx context.Context, next log.Offset) error {
 
 func (h *hold) NewCursor() (keyed.Cursor, error) {
 	store := h.store.Load()
-	if store == nil {
+	if store == nil || *store == nil {
 		return nil, fault.New(fault.Unavailable, "not_ready", "there is no copy of the state on this node")
 	}
-	cursor, err := store.NewCursor(nil, nil)
+	cursor, err := (*store).NewCursor(nil, nil)
 	if err != nil {
 		return nil, err
 	}

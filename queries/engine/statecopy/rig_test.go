@@ -39,7 +39,7 @@ func must(t testing.TB, err error) {
 type rig struct {
 	t      testing.TB
 	bus    *fakebus.Bus
-	stores *localstore.Folder
+	stores localstore.Folder
 	copies *Copies
 	saved  checkpoint.Checkpoint
 	model  map[string]string // the committed entries

@@ -111,16 +111,17 @@ func (r *run) writeTo(w keyed.Writer) {
 
 // write writes the changes and then a position to a store. If it is interrupted, the store may have some of the changes
 // with its old position. They are then applied again, which does no harm.
-func (r *run) write(ctx context.Context, store *localstore.Store, at position) error {
+func (r *run) write(ctx context.Context, store localstore.Store, at position) error {
+	fill := func(w localstore.Writer) { r.writeTo(w) }
 	switch {
 	case len(r.text) <= maxBatchBytes:
 		batch := store.NewBatch()
 		r.writeTo(batch)
 		return batch.Commit(ctx, at.encode())
 	case r.sizes.PreferLoad():
-		return store.Load(ctx, at.encode(), func(l *localstore.Loader) { r.writeTo(l) })
+		return store.Load(ctx, at.encode(), fill)
 	default:
-		return store.Ingest(ctx, at.encode(), func(t *localstore.Table) { r.writeTo(t) })
+		return store.Ingest(ctx, at.encode(), fill)
 	}
 }
 

@@ -42,7 +42,7 @@ type rig struct {
 	*Views
 	random *rand.Rand
 	query  *catalogue.Query
-	folder *localstore.Folder
+	folder localstore.Folder
 	full   atomic.Bool // the disk
 	now    time.Time
 	read   atomic.Int64 // number of records that views have read

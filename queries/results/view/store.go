@@ -80,11 +80,11 @@ func onDisk(err error) error {
 
 // diskStore is shared by all tables on disk.
 type diskStore struct {
-	*localstore.Store
+	localstore.Store
 	dirty atomic.Bool // it has been written since the last flush
 }
 
-type diskCursor struct{ *localstore.Cursor }
+type diskCursor struct{ localstore.Cursor }
 
 func (c diskCursor) Close() error { return onDisk(c.Cursor.Close()) }
 
@@ -110,7 +110,7 @@ func (s *diskStore) write(ctx context.Context, changes []change) error {
 }
 
 func (s *diskStore) load(ctx context.Context, entries iter.Seq[*change]) error {
-	return onDisk(s.Ingest(ctx, nil, func(t *localstore.Table) {
+	return onDisk(s.Ingest(ctx, nil, func(t localstore.Writer) {
 		for e := range entries {
 			t.Put(e.key, e.value)
 		}

@@ -29,7 +29,7 @@ var errNoRoom = errors.New("the view is too large for the memory of this node, w
 
 // tables are the tables of a node. It is safe for concurrent use.
 type tables struct {
-	folder *localstore.Folder
+	folder localstore.Folder
 	clock  supervisor.Clock
 	memory int64 // limit of the tables in memory together, in bytes
 

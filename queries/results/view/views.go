@@ -59,7 +59,7 @@ type Config struct {
 	Catalogue *catalogue.Catalogue
 	Topics    Topics
 	Docs      catalogue.Documents
-	Folder    *localstore.Folder // nil if all views have to fit in memory
+	Folder    localstore.Folder // nil if all views have to fit in memory
 	// HasReplica reports whether this node has a replica of a partition; nil if it has one of each.
 	HasReplica func(topic string, partition int32) bool
 	// Watch is called whenever a subscriber waits for changes of a query. It may be nil.

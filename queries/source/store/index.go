@@ -28,8 +28,8 @@ const (
 //
 // A key of the store is the number of the table, in four bytes, followed by the key of the record.
 type index struct {
-	store       *localstore.Store // nil until it is needed
-	recentBytes int               // of TableWriter.recent in all tables
+	store       localstore.Store // nil until it is needed
+	recentBytes int              // of TableWriter.recent in all tables
 	key, buf    []byte
 
 	multisetBytes int // of TableWriter.multiset in all tables

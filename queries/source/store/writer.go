@@ -39,7 +39,7 @@ type Config struct {
 	Topics Topics
 	Docs   Documents
 	// Folder gets a store whose name begins with IndexPrefix, if the Writer has to find records by their keys.
-	Folder  *localstore.Folder
+	Folder  localstore.Folder
 	Memory  *memory.Pool // counts the buffers; may be nil
 	Logger  *slog.Logger
 	Version feature.Source
