@@ -31,9 +31,8 @@ help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: demo
-demo: ## run a continuous query over real data on an embedded node
-	@echo "Compiling Leat. The first time this takes about a minute."
-	@$(GO) run ./cmd/leat demo
+demo: build ## start a node, and run continuous queries over real data
+	@./leat demo
 
 .PHONY: cluster
 cluster: build ## run a cluster of N=3 nodes on this machine, its data in ./leat-cluster/3; 5 and 7 work as well
@@ -41,7 +40,7 @@ cluster: build ## run a cluster of N=3 nodes on this machine, its data in ./leat
 
 .PHONY: build
 build: ## build ./leat, a static binary; what make does without a target
-	$(GO) build -o leat ./cmd/leat
+	@GO="$(GO)" internal/tools/build -o leat ./cmd/leat
 	@mkdir -p bin && ln -sf ../leat bin/leat # the path of scripts written for release 0.1
 
 .PHONY: dist
