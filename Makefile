@@ -1,4 +1,4 @@
-# Everything a developer runs. `make help` lists it.
+# Everything a developer runs. `make help` lists the main targets, which have a comment after ##.
 
 GO      ?= go
 TOOLS   := -modfile=internal/tools/go.mod
@@ -27,33 +27,35 @@ export CGO_ENABLED = 0
 .DEFAULT_GOAL := build
 
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "  make %-10s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+help:
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-13s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: build ## start a node, and run continuous queries over real data
 	@./leat demo
 
 .PHONY: cluster
-cluster: build ## run a cluster of N=3 nodes on this machine, its data in ./leat-cluster/3; 5 and 7 work as well
+cluster: build ## run N=3 nodes on this machine, with their data in ./leat-cluster
 	deploy/cluster.sh ./leat leat-cluster/$(N) $(N)
 
 .PHONY: build
-build: ## build ./leat, a static binary; what make does without a target
+build: ## build the static binary ./leat (the default)
 	@GO="$(GO)" internal/tools/build -o leat ./cmd/leat
 	@mkdir -p bin && ln -sf ../leat bin/leat # the path of scripts written for release 0.1
 
+# The packages are for Linux on amd64 and arm64. The same commit gives the same bytes.
 .PHONY: dist
-dist: ## write archives, Debian packages (linux, amd64 and arm64) and Kubernetes manifests to dist/; the same commit gives the same bytes
+dist: ## write archives, Debian packages and Kubernetes manifests to dist/
 	GO="$(GO)" deploy/dist.sh dist
 
+# Builds the container image, tagged with its version.
 .PHONY: image
-image: build ## build the container image, tagged with its version
+image: build
 	version=$$(./leat --version | cut -d' ' -f2); \
 	docker build --build-arg VERSION="$$version" -t leat -t "leat:$$(echo "$${version#v}" | tr + -)" .
 
 .PHONY: clean
-clean: ## remove what make build and make dist have made
+clean: ## remove the output of build and dist
 	rm -rf leat bin dist
 
 # /dev/shm, if it has 8 GiB free and may hold programs. Files and syncs cost the tests much less processor time there.
@@ -68,8 +70,8 @@ PACKAGES_AT_ONCE = $(if $(SMALL_MACHINE),-p 4)
 # These packages take longest, so they start first.
 SLOW_PACKAGES = ./tests/sim ./tests/protocols ./tests/commands ./tests/torture ./connectors/sources/postgres ./tests/...
 
-# make test runs only a selection in these packages, see internal/testenv/slow.go. make drills runs all their tests.
-DRILLED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Slow|Count|Stride)\b' .)))
+# make test runs only a selection in these packages, see internal/testenv/slow.go. make test-all runs all their tests.
+PACKAGES_WITH_SLOW_TESTS = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Slow|Count|Stride)\b' .)))
 
 # Most tests have a small heap, and would spend a third of their time on collecting garbage.
 FEWER_COLLECTIONS = -exec 'env GOGC=400'
@@ -78,39 +80,41 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # collects garbage only near 2 GiB. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
 QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-build demo test drills check clients kafka seeds race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+build demo test test-all check test-clients kafka seeds race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 .PHONY: test
-test drills race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
-test drills: export LEAT_BINARY ?= $(CURDIR)/leat
-test: build ## the tests, without the slow ones
+test test-all race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
+test test-all: export LEAT_BINARY ?= $(CURDIR)/leat
+test: build ## run the tests, except the slow ones
 	$(GO) test -short -tags quick -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(SLOW_PACKAGES) ./... # make check vets
 	console/e2e/run story sql
 
 # This test keeps two processors busy and has a deadline, so nothing runs beside it.
 ALONE = ^TestSmallNode$$
 
-.PHONY: drills
-drills: build ## all tests of the packages that have slow ones and all browser tests, with one round of each fault
+.PHONY: test-all
+test-all: build ## run the slow tests and all browser tests
 	$(GO) test -vet=off $(FEWER_COLLECTIONS) -timeout 60m -run '$(ALONE)' ./tests/torture
-	$(GO) test -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m -skip '$(ALONE)' ./tests/torture ./tests/sim $(DRILLED_PACKAGES)
+	$(GO) test -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m -skip '$(ALONE)' ./tests/torture ./tests/sim $(PACKAGES_WITH_SLOW_TESTS)
 	console/e2e/run
 
 ZONES ?= /usr/share/zoneinfo/tzdata.zi
 
+# Embeds the time zone rules of Debian's package tzdata. Run it before each release.
 .PHONY: zones
-zones: ## embed the time zone rules of Debian's package tzdata, before each release
+zones:
 	dir=$$(mktemp -d) && zic -b slim -d $$dir $(ZONES) && cd $$dir && \
 	$(GO) run "$$($(GO) env GOROOT)/lib/time/mkzip.go" $(CURDIR)/codecs/zoneinfo.zip; rm -r $$dir
 
 .PHONY: console
-console: ## build the web console from its sources, with npm
+console: ## build the web console (needs npm)
 	cd console && npm ci --ignore-scripts --no-audit --no-fund
 	$(GO) test ./api -count=1 -run '^TestOpenAPIDocument$$' -openapi "$$PWD/console/openapi.json"
 	cd console && npx openapi-typescript openapi.json -o src/api/schema.d.ts && rm openapi.json && npm run build
 
+# It also builds for arm64, and checks the console and the dbt adapter if Node.js and Python are installed.
 .PHONY: check
-check: ## format, modules, vet, static analysis, the rules in tests/arch, a build for arm64, and the types and lint of the console and the dbt adapter (need Node.js and Python, or skips them with the reason)
+check: ## check formatting, vet, lint and the rules of tests/arch
 	@out=$$(gofmt -l $$(git ls-files '*.go')); if [ -n "$$out" ]; then echo "gofmt would change:"; echo "$$out"; exit 1; fi
 	$(GO) mod tidy -diff
 	$(GO) vet ./...
@@ -125,14 +129,16 @@ faults simulate kills torture migrations oracle fuzz seeds: export LEAT_SEED ?= 
 
 SEEDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\.(Seed|Rand)' .)))
 
+# Runs all tests of the packages that have random ones, with fresh seeds.
 # The oracle fails unless some case withdraws a row. One in ninety does, so its usual 200 fresh cases would be too few.
 .PHONY: seeds
-seeds: ## all tests of the packages that have random ones, with fresh seeds
+seeds:
 	LEAT_ORACLE_CASES=1000 $(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m $(SEEDED_PACKAGES)
 
+# Runs the tests under the race detector, which needs a C compiler.
 # With the race detector, the tests of clusters compute rather than wait. So no more packages run at once than usual.
 .PHONY: race
-race: ## the tests under the race detector (needs a C compiler)
+race:
 	CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 3h $(SLOW_PACKAGES) ./...
 
 # The tests of real processes wait for much of their time, in which the simulation and the oracle compute. These are parts
@@ -141,7 +147,7 @@ race: ## the tests under the race detector (needs a C compiler)
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
-faults: ## make simulate, kills, torture, migrations, oracle and level, and a summary
+faults: ## run the long fault tests (about an hour)
 	@log=$$(mktemp); \
 	run() { "$$@" --no-print-directory || echo "make faults: failed"; }; \
 	{ run $(IN_PAUSES) $(MAKE) oracle; run $(IN_PAUSES) $(MAKE) simulate; } >$$log.virtual 2>&1 | \
@@ -151,27 +157,32 @@ faults: ## make simulate, kills, torture, migrations, oracle and level, and a su
 
 LONG_RUN = -vet=off -count=1 -timeout 5h -v
 
+# Runs the tests of tests/sim, with RUNS runs of random workloads under ten random faults each.
 .PHONY: simulate
-simulate: ## the tests of tests/sim, with RUNS=100 runs of random workloads under ten random faults each
+simulate:
 	LEAT_SIM_RUNS=$(RUNS) $(GO) test ./tests/sim $(LONG_RUN)
 
+# Kills a single node under load, ROUNDS times and for SECONDS seconds.
 .PHONY: kills
-kills: ## kill a lone node under load, ROUNDS=6 times and for SECONDS=60
+kills:
 	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./tests/commands -run Faults $(LONG_RUN)
 
 # Release 0.6, from which a test upgrades a cluster.
 LAST_RELEASE = b79a355e
 
+# Injects each fault ROUNDS times into real processes. Nodes that follow Postgres are killed KILLS times, and queries get
+# 20 times SPILL MiB of state. RUN='Freezes|Disk' selects tests. It needs root, strace, Java and Maven.
 .PHONY: torture
-torture: ## the faults of real processes, ROUNDS=6 of each; KILLS=20 of nodes that follow Postgres; 30 beside Apache Kafka; state of 20 times SPILL=8 MiB on disk; RUN='Freezes|Disk' selects tests (needs root, strace, Java and Maven)
+torture:
 	@old=$$(mktemp -d); trap 'rm -r $$old' EXIT; \
 	git archive $(LAST_RELEASE) | tar -x -C $$old && $(GO) build -C $$old -o leat ./cmd/leat && \
 	LEAT_RELEASE_PROGRAM=$$old/leat LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_SOURCE_KILLS=$(KILLS) \
 	LEAT_SPILL_MIB=$(SPILL) LEAT_KAFKA_FAULTS=30 LEAT_KAFKA_RECORDS=1000000 LEAT_KAFKA_BROKERS=3 \
 	$(GO) test ./tests/torture -parallel 3 -run '$(RUN)' $(LONG_RUN)
 
+# Runs the oracle with SEEDS seeds and GRAPHS graphs, the simulation of transactions, and TPC-H at the scale TPCH.
 .PHONY: oracle
-oracle: ## the oracle with SEEDS=1000 seeds and GRAPHS=4000 graphs, the simulation of transactions, and TPC-H at the scale TPCH=3
+oracle:
 	@failed=0; run() { env "$$@" $(LONG_RUN) || failed=1; }; \
 	run LEAT_ORACLE_CASES=$(SEEDS) $(GO) test ./tests/oracle -run '^Test(Oracle|Tables|Over|SQL)$$'; \
 	run LEAT_ORACLE_CASES=$$(($(SEEDS) / 4)) $(GO) test ./tests/oracle -run '^TestLogTime$$'; \
@@ -180,30 +191,37 @@ oracle: ## the oracle with SEEDS=1000 seeds and GRAPHS=4000 graphs, the simulati
 	run LEAT_ORACLE_CASES=$(GRAPHS) $(GO) test ./tests/oracle -run '^TestGraphs$$'; \
 	exit $$failed
 
+# Replaces the rows of a table under a query for the duration LEVEL, and checks that disk use levels off.
 .PHONY: level
-level: ## replace the rows of a table under a query for LEVEL=15m, and check that the use of the disk levels off
+level:
 	$(GO) run ./tests/bench -rows level -level $(LEVEL)
 
 # The oldest and the newest version of Postgres that sources support.
 POSTGRES_VERSIONS ?= 14 18
 
+# Runs MIGRATIONS random migrations under a source. It needs Debian's packages of these versions, or micromamba.
 .PHONY: migrations
-migrations: ## MIGRATIONS=100 random migrations under a source, on Postgres 14 and 18 (needs Debian's packages of them, or micromamba)
+migrations:
 	@for version in $(POSTGRES_VERSIONS); do \
 	  LEAT_MIGRATIONS=$(MIGRATIONS) tests/torture/with-postgres $$version \
 	    $(GO) test ./tests/torture -run '^TestMigrations$$' -count=1 -timeout 1h -v || exit 1; \
 	done
 
-.PHONY: clients
-clients: ## run dbt, each client of Postgres and each of Kafka's clients and tools once, Connect with Debezium, MirrorMaker and Flink included; downloads them (needs Java, Maven, Node.js and Python, or skips them with the reason)
+# Runs dbt and each client once, including Connect with Debezium, MirrorMaker and Flink. A client whose runtime is missing
+# (Java, Maven, Node.js or Python) is skipped with the reason.
+.PHONY: test-clients
+test-clients: ## test the clients and tools of Kafka and Postgres (downloads them)
 	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'KafkaClient|SQLClient' -count=1 -timeout 15m -v
 
+# Runs Kafka's clients, the other tests of Kafka's protocol, and those of franz-go.
 .PHONY: kafka
-kafka: ## make clients, the other tests of Kafka's protocol, and those of franz-go
+kafka:
 	LEAT_KAFKA_CLIENTS=1 $(GO) test ./tests/protocols -run 'Kafka|Kcat' -count=1 -timeout 20m -v
 
+# Runs make seeds, CASES random queries against the oracle, STATEMENTS SQL statements against Postgres, and then each
+# fuzz target for the duration FUZZ.
 .PHONY: fuzz
-fuzz: seeds ## make seeds, CASES=100000 random queries against the oracle, STATEMENTS=20000 of SQL against Postgres, then every fuzz target for FUZZ=30s
+fuzz: seeds
 	LEAT_ORACLE_CASES=$(CASES) $(GO) test ./tests/oracle -count=1 -timeout 4h -v
 	LEAT_SQL_STATEMENTS=$(STATEMENTS) $(GO) test ./tests/sql -run TestRandomStatements -count=1 -timeout 4h -v
 	LEAT_SQL_CALLS=300 $(GO) test ./queries/sql/scalar -count=1 -timeout 1h -run TestExpressionsAgainstPostgres
@@ -216,9 +234,15 @@ fuzz: seeds ## make seeds, CASES=100000 random queries against the oracle, STATE
 	done
 
 .PHONY: bench
-bench: ## measure the node against its ceilings, and write docs/benchmarks.md
+bench: ## run the benchmarks, and write docs/benchmarks.md
 	$(GO) run ./tests/bench -write
 
+# Runs the Go benchmarks of the packages.
 .PHONY: microbench
-microbench: ## the benchmarks of the packages
+microbench:
 	$(GO) test ./... -run '^$$' -bench . -benchtime 1s
+
+# Other names of targets, which scripts may use.
+.PHONY: drills clients
+drills: test-all
+clients: test-clients

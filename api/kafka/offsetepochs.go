@@ -18,7 +18,7 @@ type offsetOrigin struct {
 // of the same name. The epoch takes precedence, because a client may reach the new topic before its group does.
 //
 // A stale commit is acknowledged and not stored, as if it had arrived just before the deletion. Any error code would
-// make clients either fail or retry until they time out.
+// make test-clients either fail or retry until they time out.
 func (r groupCall) commitTarget(
 	ctx context.Context, g bus.GroupOffset, c bus.Commit, from offsetOrigin,
 ) (topic uint64, stale bool, err error) {

@@ -2,7 +2,7 @@ package testenv
 
 import "testing"
 
-// "make test" runs the tests with -short, to give a quick answer. "make drills" runs the packages that call Slow,
+// "make test" runs the tests with -short, to give a quick answer. "make test-all" runs the packages that call Slow,
 // Count or Stride once more without it. The Makefile finds these packages by the three names, so tests do not call
 // testing.Short.
 
@@ -10,7 +10,7 @@ import "testing"
 func Slow(t testing.TB) {
 	t.Helper()
 	if testing.Short() {
-		t.Skip("slow: make drills runs this test")
+		t.Skip("slow: make test-all runs this test")
 	}
 }
 

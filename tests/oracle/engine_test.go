@@ -27,7 +27,7 @@ const versionsEvery = 8
 // defaultCases is enough for the tests to reach every situation that they count. "make faults" and "make fuzz" run more.
 const defaultCases = 200
 
-// usualCases returns the number of cases for the two slowest tests. "make drills" runs defaultCases.
+// usualCases returns the number of cases for the two slowest tests. "make test-all" runs defaultCases.
 func usualCases() uint64 { return uint64(testenv.Count(30, defaultCases)) }
 
 // TestOracle holds the engine against the oracle, each case in JSON, again in mixed

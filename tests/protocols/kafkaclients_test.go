@@ -72,7 +72,7 @@ func newKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaC
 func downloadKafkaClients(t *testing.T, folder string, downloads ...download) *kafkaClients {
 	t.Helper()
 	if os.Getenv("LEAT_KAFKA_CLIENTS") == "" {
-		t.Skip(`"make clients" or "make kafka" runs this test: it downloads clients`)
+		t.Skip(`"make test-clients" or "make kafka" runs this test: it downloads clients`)
 	}
 	for _, d := range downloads {
 		d.needTools(t)

@@ -12,7 +12,7 @@ import (
 	"leat/tests/nodetest"
 )
 
-// TestKafkaTelegraf has Telegraf send metrics to a topic, and read them from there. "make clients" leaves it out, because
+// TestKafkaTelegraf has Telegraf send metrics to a topic, and read them from there. "make test-clients" leaves it out, because
 // building Telegraf takes minutes.
 func TestKafkaTelegraf(t *testing.T) {
 	const install = "GOBIN=$PWD exec go install -tags custom,inputs.file,inputs.kafka_consumer,outputs.file,outputs.kafka," +
