@@ -22,7 +22,7 @@ type Entry struct {
 // EntryAt asks a node to relay an Entry to the node named Node.
 type EntryAt struct {
 	Node  string
-	Place Entry
+	Place Entry // gob sends the name of the field, so it must not change
 }
 
 // awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
@@ -68,7 +68,7 @@ func (r *Router) AwaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
 	meta := r.shards.Meta()
-	place := Entry{Shard: meta.ID, Index: meta.Store.Applied()}
+	entry := Entry{Shard: meta.ID, Index: meta.Store.Applied()}
 	var waits sync.WaitGroup
 	for _, other := range r.peers.Members().Others {
 		status := other.Status()
@@ -79,8 +79,8 @@ func (r *Router) AwaitMetadata(ctx context.Context) {
 			continue
 		}
 		waits.Go(func() {
-			if !r.awaitOn(ctx, other.ID, place) {
-				other.MissedIndex.Store(place.Index)
+			if !r.awaitOn(ctx, other.ID, entry) {
+				other.MissedIndex.Store(entry.Index)
 			}
 		})
 	}
@@ -88,11 +88,11 @@ func (r *Router) AwaitMetadata(ctx context.Context) {
 }
 
 // awaitOnAll calls awaitOn for several members at once. It returns the names of those that lack the entry.
-func (r *Router) awaitOnAll(ctx context.Context, members []membership.Member, place Entry) (missing []string) {
+func (r *Router) awaitOnAll(ctx context.Context, members []membership.Member, entry Entry) (missing []string) {
 	lacks := make(chan string, len(members))
 	for _, m := range members {
 		go func() { // the loop below waits for its result
-			if r.awaitOn(ctx, m.ID, place) {
+			if r.awaitOn(ctx, m.ID, entry) {
 				lacks <- ""
 				return
 			}
@@ -109,10 +109,10 @@ func (r *Router) awaitOnAll(ctx context.Context, members []membership.Member, pl
 
 // awaitOn reports whether a node applies an entry before ctx ends. If the node does not answer, it may be starting, so
 // awaitOn calls it again.
-func (r *Router) awaitOn(ctx context.Context, node string, place Entry) bool {
+func (r *Router) awaitOn(ctx context.Context, node string, entry Entry) bool {
 	for {
-		place.TimeoutMs = shards.TimeoutMs(ctx)
-		if r.callAwait(ctx, node, place) {
+		entry.TimeoutMs = shards.TimeoutMs(ctx)
+		if r.callAwait(ctx, node, entry) {
 			return true
 		}
 		if tick.Sleep(ctx, awaitEvery) != nil {
@@ -123,10 +123,10 @@ func (r *Router) awaitOn(ctx context.Context, node string, place Entry) bool {
 
 // callAwait makes the remote call Await on a node. If the link to the node is down, it relays the call through another
 // node. Most other calls need no relay, because they go to a leader or try each replica.
-func (r *Router) callAwait(ctx context.Context, node string, place Entry) (applied bool) {
+func (r *Router) callAwait(ctx context.Context, node string, entry Entry) (applied bool) {
 	reply := new(bool) // on the heap, because a late answer may still write to it
 	if via := r.peers.Links.Detour(node); via != "" {
-		return r.peers.Network.Call(ctx, via, "AwaitAt", &EntryAt{node, place}, reply) == nil && *reply
+		return r.peers.Network.Call(ctx, via, "AwaitAt", &EntryAt{node, entry}, reply) == nil && *reply
 	}
-	return r.peers.Network.Call(ctx, node, "Await", &place, reply) == nil && *reply
+	return r.peers.Network.Call(ctx, node, "Await", &entry, reply) == nil && *reply
 }
