@@ -17,9 +17,8 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/divergence"
+	"leat/cluster/followerlimits"
 	"leat/cluster/host"
-	"leat/cluster/intake"
-	"leat/cluster/locks"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
@@ -27,6 +26,7 @@ import (
 	"leat/cluster/participants"
 	"leat/cluster/retention"
 	"leat/cluster/shards"
+	"leat/cluster/statementlock"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
 	"leat/internal/arrival"
@@ -43,7 +43,7 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
-	Locks      *locks.Manager
+	Locks      *statementlock.Manager
 	Moments    *moments.Service
 	// Freezes detects pauses of the process. It only runs in a cluster, because the clients of a single node cannot
 	// repeat a request elsewhere.
@@ -66,7 +66,7 @@ type Node struct {
 	obstacles    *control.Obstacles // of this node; the others report theirs in their status
 	version      *version.Tracker
 	admitter     *admission.Admitter
-	intake       *intake.Gate
+	intake       *followerlimits.Gate
 	participants *participants.Partitions
 	control      *control.Controller
 	comparison   *divergence.Detector

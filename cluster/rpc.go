@@ -9,7 +9,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/moments"
-	"leat/cluster/payloads"
+	"leat/cluster/payloadfiles"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/cluster/routing"
@@ -83,7 +83,7 @@ func (s *rpcService) Records(r *repair.Range, a *repair.Run) error {
 
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
 // is starting, because two starting nodes may be waiting for each other. Once the raft log is open, the shards are too.
-func (s *rpcService) Blocks(r *payloads.BlocksRequest, blocks *[]byte) error {
+func (s *rpcService) Blocks(r *payloadfiles.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
 	}

@@ -1,5 +1,5 @@
 // Package admission decides, on the leader of a shard, whether all replicas have the disk space and the memory for a
-// write. Package intake makes the same decision on a follower that is catching up.
+// write. Package followerlimits makes the same decision on a follower that is catching up.
 package admission
 
 import (

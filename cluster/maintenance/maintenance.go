@@ -17,8 +17,8 @@ import (
 	"github.com/lni/dragonboat/v4"
 
 	"leat/cluster/disk"
+	"leat/cluster/followerlimits"
 	"leat/cluster/host"
-	"leat/cluster/intake"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
 	"leat/cluster/routing"
@@ -44,7 +44,7 @@ type Tasks struct {
 	peers   *members.Peers
 	router  *routing.Router // forwards to the leader
 	disk    *disk.Space
-	backlog *intake.Backlog
+	backlog *followerlimits.Backlog
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // set once raft runs
 }
@@ -63,7 +63,7 @@ type Config struct {
 // New returns the Tasks of a node. forwarding has to forward commands to other leaders.
 func New(
 	config Config, set *shards.Set, peers *members.Peers, forwarding *routing.Router,
-	space *disk.Space, backlog *intake.Backlog, raftLog *host.RaftLog,
+	space *disk.Space, backlog *followerlimits.Backlog, raftLog *host.RaftLog,
 ) *Tasks {
 	return &Tasks{
 		config: config, shards: set, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,

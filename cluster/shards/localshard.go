@@ -7,7 +7,7 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/payloads"
+	"leat/cluster/payloadfiles"
 	"leat/cluster/repair"
 	"leat/internal/fault"
 )
@@ -20,7 +20,7 @@ type Local struct {
 	*Shard
 	Machine  *fsm.Machine
 	Repairs  *repair.Shard
-	Payloads *payloads.Files
+	Payloads *payloadfiles.Files
 	received atomic.Int64 // bytes of entries received since the last drain, see Buffers.Drain
 	stalled  atomic.Bool  // the last wait for room has timed out, see Buffers.AcceptsEntries
 }

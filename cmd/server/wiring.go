@@ -14,8 +14,8 @@ import (
 	"leat/api/schemas"
 	"leat/cluster"
 	"leat/cluster/kv"
-	"leat/cluster/locks"
 	topicretention "leat/cluster/retention"
+	"leat/cluster/statementlock"
 	"leat/codecs/inline"
 	"leat/codecs/registry"
 	"leat/internal/memory"
@@ -141,7 +141,7 @@ func (m mirrorSources) Await(ctx context.Context, name string, topics []bus.Topi
 type statementLog struct {
 	*cluster.Topics
 	*cluster.Documents
-	*locks.Manager
+	*statementlock.Manager
 }
 
 // topicsWithSettings combines the services through which definitions change topics.

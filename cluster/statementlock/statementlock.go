@@ -1,6 +1,6 @@
-// Package locks lets a SQL statement write to the partitions of several shards atomically. A lock is a transaction that
+// Package statementlock lets a SQL statement write to the partitions of several shards atomically. A lock is a transaction that
 // excludes other statements from its partitions, but not producers.
-package locks
+package statementlock
 
 import (
 	"cmp"
