@@ -15,7 +15,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/internal/howto"
@@ -186,7 +186,7 @@ current rows, use "leat query view".`,
 			case follow:
 				return cli.Usagef("--to writes what there is and does not go with --follow")
 			case rows.FileKind(to) == "":
-				return rowfile.ErrExtension()
+				return outputfile.ErrExtension()
 			default:
 				return r.writeTo(cmd.Context(), s, c.Queries(), args[0], s.ExpandPath(to))
 			}

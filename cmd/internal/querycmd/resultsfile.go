@@ -10,7 +10,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/codecs"
 	queryoutput "leat/queries/results/output"
 )
@@ -39,7 +39,7 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 		}
 	}
 	first := r
-	written, err := rowfile.Write(ctx, s, name, query, row, func(put func([]byte) error) error {
+	written, err := outputfile.Write(ctx, s, name, query, row, func(put func([]byte) error) error {
 		return r.each(s, read, put)
 	})
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/input"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
 	"leat/cmd/server"
 	"leat/codecs"
@@ -140,7 +140,7 @@ func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err
 		if formatGiven && s.Format == output.FormatTable {
 			return errTableToFile()
 		}
-		file := rowfile.New(s, s.ExpandPath(r.to))
+		file := outputfile.New(s, s.ExpandPath(r.to))
 		file.KeepTypes = r.keepTypes
 		defer file.Discard()
 		config.Planned, put, out.file = file.CreateForPlan, file.PutDetailed, file
@@ -388,7 +388,7 @@ func (w *rowWriter) flush() error {
 // runOutput has the destinations for the rows of a run.
 type runOutput struct {
 	rows       *rowWriter
-	file       *rowfile.File // used instead of rows if not nil
+	file       *outputfile.File // used instead of rows if not nil
 	late, dead rejectLog
 	warnings   spec.Warnings
 	onNode     bool // only the first dead letters are available

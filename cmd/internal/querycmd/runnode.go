@@ -14,7 +14,7 @@ import (
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/input"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
 	"leat/queries/engine/checkpoint"
 )
@@ -41,7 +41,7 @@ func (r nodeRun) check(cmd *cobra.Command, s *cli.Session) (err error) {
 	case r.to != "" && r.formatGiven && s.Format == output.FormatTable:
 		return errTableToFile()
 	case r.to != "" && rows.FileKind(r.to) == "":
-		return rowfile.ErrExtension()
+		return outputfile.ErrExtension()
 	}
 	return err
 }
@@ -92,7 +92,7 @@ func (r nodeRun) write(ctx context.Context, s *cli.Session, results []json.RawMe
 		return nil
 	}
 	if r.to != "" {
-		_, err := rowfile.Write(ctx, s, s.ExpandPath(r.to), "run", nil, each)
+		_, err := outputfile.Write(ctx, s, s.ExpandPath(r.to), "run", nil, each)
 		return err
 	}
 	w := newRowWriter(s, r.formatGiven)

@@ -13,7 +13,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/operators"
@@ -73,7 +73,7 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 	case f.to != "" && (f.keys != nil || f.format != "" || f.follow):
 		return cli.Usagef("--to does not go with --key, --format or --follow")
 	case f.to != "" && rows.FileKind(f.to) == "":
-		return rowfile.ErrExtension()
+		return outputfile.ErrExtension()
 	case selects && f.keys != nil:
 		return cli.Usagef("--key does not go with --filter, --format or --follow; select the row with --filter")
 	case f.format != "" && !slices.Contains([]string{"csv", "ndjson", "prometheus"}, f.format):
@@ -140,8 +140,8 @@ func (f *viewFlags) writeTo(ctx context.Context, s *cli.Session, queries client.
 		})
 	}
 	name := s.ExpandPath(f.to)
-	written, err := rowfile.Write(ctx, s, name, query, row, func(put func([]byte) error) error {
-		done, err := queries.DownloadView(ctx, query, f.order, "ndjson", rowfile.SplitLines(put))
+	written, err := outputfile.Write(ctx, s, name, query, row, func(put func([]byte) error) error {
+		done, err := queries.DownloadView(ctx, query, f.order, "ndjson", outputfile.SplitLines(put))
 		s.Warn(done.Warnings...)
 		warnIfStale(s, done.Stale)
 		return err

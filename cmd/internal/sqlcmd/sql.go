@@ -18,7 +18,7 @@ import (
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/input"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/internal/howto"
@@ -76,7 +76,7 @@ func StreamsRows(format string) bool { return format == "csv" || format == "ndjs
 func (r *sqlRun) run(cmd *cobra.Command, c *client.Client, args []string) error {
 	switch {
 	case r.to != "" && rows.FileKind(r.to) == "":
-		return rowfile.ErrExtension()
+		return outputfile.ErrExtension()
 	case r.to != "" && StreamsRows(r.Format):
 		return cli.Usagef("--to does not go with -o %s; the name of the file gives its format", r.Format)
 	case r.timeout < time.Millisecond || r.timeout > time.Hour:
@@ -221,8 +221,8 @@ func (r *sqlRun) writeFile(ctx context.Context, s client.Statement) error {
 		row.Fields = append(row.Fields, codecs.TypeField{Name: cmp.Or(column.Member, column.Name), Type: t.Codec()})
 	}
 	name := r.ExpandPath(r.to)
-	written, err := rowfile.Write(ctx, r.Session, name, "result", row, func(put func([]byte) error) error {
-		_, err := result.WriteTo(rowfile.SplitLines(put))
+	written, err := outputfile.Write(ctx, r.Session, name, "result", row, func(put func([]byte) error) error {
+		_, err := result.WriteTo(outputfile.SplitLines(put))
 		return err
 	})
 	r.Warn(result.Notices...)

@@ -18,7 +18,7 @@ import (
 	"leat/client"
 	"leat/cmd/internal/cli"
 	"leat/cmd/internal/output"
-	"leat/cmd/internal/rowfile"
+	"leat/cmd/internal/outputfile"
 	"leat/cmd/internal/rows"
 	"leat/codecs"
 	"leat/codecs/avrocodec/container"
@@ -203,12 +203,12 @@ type recordPrinter struct {
 	consumeOptions
 	finish        context.Context // for decoding and committing the records that have arrived, also after an interrupt
 	headerPrinted bool
-	rows          rows.Reader   // nil = print values without decoding them
-	file          *rowfile.File // nil = print to the standard output
-	leftOut       int           // number of records that could not be written to the file
-	deletes       bool          // a record that was left out is a tombstone
-	last          map[int]int64 // by partition, the offset to be committed when the file is complete
-	noted         map[int]int64 // by partition, the start time of the last transaction that was reported
+	rows          rows.Reader      // nil = print values without decoding them
+	file          *outputfile.File // nil = print to the standard output
+	leftOut       int              // number of records that could not be written to the file
+	deletes       bool             // a record that was left out is a tombstone
+	last          map[int]int64    // by partition, the offset to be committed when the file is complete
+	noted         map[int]int64    // by partition, the start time of the last transaction that was reported
 }
 
 // read prints the existing records, one partition after another.
@@ -509,7 +509,7 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 	if p.rows, schema, err = p.fileReader(p.finish, p.client); err != nil {
 		return err
 	}
-	p.file, p.last = rowfile.New(p.Session, p.to), make(map[int]int64)
+	p.file, p.last = outputfile.New(p.Session, p.to), make(map[int]int64)
 	defer p.file.Discard()
 	newWriter := func(f *os.File) (rows.Writer, error) { return p.newFileWriter(f, schema, p.rows) }
 	if err := p.file.Create(newWriter); err != nil {

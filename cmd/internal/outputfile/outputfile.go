@@ -1,5 +1,5 @@
-// Package rowfile writes the file of the flag --to, on disk or on S3. The file gets its name only when it is complete.
-package rowfile
+// Package outputfile writes the file of the flag --to, on disk or on S3. The file gets its name only when it is complete.
+package outputfile
 
 import (
 	"bytes"
