@@ -19,9 +19,9 @@ import (
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See Admitter.CheckDisk.
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but keeps
 //     serving. This protects a node that has to catch up with writes that were admitted while it was down. Such a node
-//     cannot apply deletions either, so the leader treats it as if it were down. See intake.Gate.
+//     cannot apply deletions either, so the leader treats it as if it were down. See followerlimits.Gate.
 //
-// Both checks count data that a node has accepted but not yet written as used space. See intake.Backlog.
+// Both checks count data that a node has accepted but not yet written as used space. See followerlimits.Backlog.
 
 // ShardMemory is what an Admitter needs from the shards of this node.
 type ShardMemory interface {

@@ -35,7 +35,7 @@ type Status struct {
 	Follows        map[uint64]Leader   // the leader of each shard in which the node is a follower
 	Led            map[uint64]LedShard // details of each shard that the node leads
 	Obstacles      []bus.Obstacle
-	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package intake
+	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package followerlimits
 	Backups        int  // the number of backups in progress that depend on the node
 	// ProposesID is true if the node has a membership.Identity.PublicID. Directories from 0.4 or earlier have none.
 	ProposesID bool
@@ -71,7 +71,7 @@ type MemoryReport struct {
 	Total          int64
 	Limits, Maxima state.Usage           // the current and the highest limit of each pool, see memory.Pool
 	Shards         map[uint64]fsm.Memory // of its replicas
-	Refusing       bool                  // it refuses entries for lack of memory, see package intake
+	Refusing       bool                  // it refuses entries for lack of memory, see package followerlimits
 
 	arrived  time.Time    // when the polling node received it
 	admitted atomic.Int64 // bytes that the polling node has admitted since then
