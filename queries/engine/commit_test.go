@@ -98,7 +98,7 @@ func (h heldLog) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 // newTestStore returns the store of a query "q1" whose logs are empty.
 func newTestStore(t *testing.T, b *fakebus.Bus) *epochstore.Store {
 	t.Helper()
-	s := epochstore.New(epochstore.Config{ID: "q1", Query: "q", Shard: fakebus.DataShard, Topics: b, Docs: b, Clock: bubbleClock{}})
+	s := epochstore.New(epochstore.Config{ID: "q1", Query: "q", Shard: fakebus.DataShard, Topics: b, Docs: b, Clock: querytest.BubbleClock{}})
 	if err := s.CreateLogs(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -122,7 +122,7 @@ func withCommitter(t *testing.T, test func(r *commitRig)) {
 		r := &commitRig{t: t, bus: fakebus.New()}
 		s, epoch := newTestStore(t, r.bus), new(epoch.NewOutput(checkpoint.RowCounts{}, make([]dataflow.Step, 1), false))
 		r.commitEnv = commitEnv{
-			store: s, clock: bubbleClock{}, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
+			store: s, clock: querytest.BubbleClock{}, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
 			deferral: &deferral{deferralEnv: deferralEnv{
 				flow: &flow{options: new(Options{}.withDefaults(1))}, epoch: epoch, saved: &s.Saved, latest: r.latest,
 				changedBytes: func() int64 { return 0 },

@@ -339,7 +339,7 @@ func TestPreviewEndsAtTheCut(t *testing.T) {
 		preview := func() (rows []string) {
 			topics, _, err := AtCuts(p, r, r)
 			r.check(err)
-			_, err = RunScratch(r.t.Context(), Config{Plan: p, Clock: bubbleClock{}}, topics,
+			_, err = RunScratch(r.t.Context(), Config{Plan: p, Clock: querytest.BubbleClock{}}, topics,
 				Output{Results: func(row []byte) error { rows = append(rows, string(row)); return nil }})
 			r.check(err)
 			return rows

@@ -213,7 +213,7 @@ func (q *bankQuery) start() {
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	c := Config{
-		ID: q.name, Shard: fakebus.DataShard, Plan: q.plan, Topics: q.bankRig, Docs: q.Bus, Clock: bubbleClock{},
+		ID: q.name, Shard: fakebus.DataShard, Plan: q.plan, Topics: q.bankRig, Docs: q.Bus, Clock: querytest.BubbleClock{},
 		Options: q.options, Feeds: q.feeds, Report: func(a activity.Activity) { q.activity.Store(&a) },
 	}
 	if q.aligns {

@@ -12,6 +12,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/statebudget"
+	"leat/queries/querytest"
 )
 
 // longCommits makes each transaction take longer than a turn.
@@ -29,7 +30,7 @@ func (s *spillTrial) runInTurns() (got Trial, waits int) {
 		const buffers = 64 << 20
 		node, inner := memory.NewBudget(1<<30), spillTrial{t: t, bus: s.bus, copy: s.copy, config: s.config}
 		c := &inner.config
-		c.Admission = admission.NewController(node.Pool(memory.QueryBuffers), 1, buffers, bubbleClock{})
+		c.Admission = admission.NewController(node.Pool(memory.QueryBuffers), 1, buffers, querytest.BubbleClock{})
 		c.Docs, c.Budget = longCommits{c.Docs}, statebudget.New(1<<30, node)
 		c.Report = func(a activity.Activity) {
 			if a.Phase == activity.Queued {

@@ -19,12 +19,6 @@ import (
 	"leat/queries/results/output"
 )
 
-// bubbleClock is the clock of a test in package synctest.
-type bubbleClock struct{}
-
-func (bubbleClock) Now() time.Time                         { return time.Now() }
-func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 // timedRig runs a query over the topics "orders" and "payments". Log time is in minutes since 1970.
 type timedRig struct {
 	*fakebus.Bus
@@ -73,7 +67,7 @@ func (r *timedRig) start() {
 	r.stop()
 	c := trialConfig(r.Bus, querytest.Plan(r.t, r, r.spec), r.options)
 	r.jobs++
-	c.Topics, c.Clock, c.Owner = r, bubbleClock{}, fmt.Sprint("job", r.jobs)
+	c.Topics, c.Clock, c.Owner = r, querytest.BubbleClock{}, fmt.Sprint("job", r.jobs)
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan struct{})
 	go func() {

@@ -3,11 +3,13 @@ package engine
 import (
 	"testing"
 	"time"
+
+	"leat/queries/querytest"
 )
 
 func newQuietEpochs(r *commitRig, longest time.Duration) *quietEpochs {
 	return &quietEpochs{quietEnv: quietEnv{
-		commits: &r.committer, epoch: r.epoch, saved: &r.store.Saved, clock: bubbleClock{}, describe: r.describe,
+		commits: &r.committer, epoch: r.epoch, saved: &r.store.Saved, clock: querytest.BubbleClock{}, describe: r.describe,
 		interval:   func() time.Duration { return time.Second },
 		longest:    func() time.Duration { return longest },
 		mustCommit: func() bool { return false },

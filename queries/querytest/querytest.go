@@ -30,6 +30,15 @@ func (Clock) After(time.Duration) <-chan time.Time {
 	return ch
 }
 
+// BubbleClock is the clock of package time, which is virtual inside a synctest bubble.
+type BubbleClock struct{}
+
+// Now calls time.Now.
+func (BubbleClock) Now() time.Time { return time.Now() }
+
+// After calls time.After.
+func (BubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
+
 // Bus returns a bus with a topic "in", whose partitions have the given records.
 func Bus(t testing.TB, partitions ...[]string) *fakebus.Bus {
 	t.Helper()

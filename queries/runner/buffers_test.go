@@ -19,11 +19,6 @@ import (
 	"leat/queries/sink/topic"
 )
 
-type bubbleClock struct{}
-
-func (bubbleClock) Now() time.Time                         { return time.Now() }
-func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 // TestOnlyBacklogsWaitForBuffers runs a chain of queries that ends in a sink, on a node of 128 MiB whose memory for
 // busy jobs is taken.
 func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
@@ -31,7 +26,7 @@ func TestOnlyBacklogsWaitForBuffers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, node := querytest.Bus(t, nil), memory.NewBudget(128<<20)
 		m := queries.NewManager(queries.ManagerConfig{
-			Topics: b, Docs: b, Moments: b, Sinks: b.Sinks(), SinkKinds: sink.Kinds{topic.Kind}, Clock: bubbleClock{},
+			Topics: b, Docs: b, Moments: b, Sinks: b.Sinks(), SinkKinds: sink.Kinds{topic.Kind}, Clock: querytest.BubbleClock{},
 			Owner: "one", Memory: node, StateBytes: 1 << 30,
 		})
 		background := supervisor.NewGroup(t.Context())

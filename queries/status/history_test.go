@@ -12,11 +12,6 @@ import (
 	"leat/queries/querytest"
 )
 
-type bubbleClock struct{}
-
-func (bubbleClock) Now() time.Time                         { return time.Now() }
-func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 func TestHistoryForgetsDeletedQueries(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -24,7 +19,7 @@ func TestHistoryForgetsDeletedQueries(t *testing.T) {
 		h := &history{
 			catalogue: catalogue.New(b, b, nil, nil, nil),
 			status:    func(*catalogue.Query, bool) (Status, error) { return Status{}, nil },
-			node:      supervisor.Node{Clock: bubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
+			node:      supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
 		}
 		background := supervisor.NewGroup(t.Context())
 		defer background.Close()

@@ -23,6 +23,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/querytest"
 	"leat/queries/results"
 	"leat/queries/results/output"
 )
@@ -132,7 +133,7 @@ func (c *testCluster) open(config cluster.Config) *clusterNode {
 	s.held = commitGate{Documents: own.Documents, arrived: make(chan bus.Txn, 1), release: make(chan struct{}), outcome: make(chan error, 1)}
 	s.manager = queries.NewManager(queries.ManagerConfig{
 		SinkKinds: connectors.SinkKinds(),
-		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: bubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: spaciousStorage{own.Storage},
+		Topics:    own.Topics, Docs: &s.held, Sinks: own.Topics, Clock: querytest.BubbleClock{}, Leaders: node.Leaders, Owner: s.id, Storage: spaciousStorage{own.Storage},
 		Options: engine.Options{EpochInterval: 10 * time.Millisecond}, HasReplica: own.Topics.HasReplica,
 	})
 	s.catalogue = catalogue.New(own.Topics, own.Documents, nil, nil, connectors.SinkKinds())

@@ -77,7 +77,7 @@ type crashingCluster struct {
 // newCrashingCluster creates the queries q0, q1 and so on, each with a lookup in the namespace at that index.
 func newCrashingCluster(t *testing.T, nodes int, namespaces ...string) *crashingCluster {
 	c := &crashingCluster{t: t, bus: querytest.Bus(t, []string{`{"k":"a"}`}), logs: make([][]string, nodes)}
-	m := queries.NewManager(queries.ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: "creator"})
+	m := queries.NewManager(queries.ManagerConfig{Topics: c.bus, Docs: c.bus, SinkKinds: connectors.SinkKinds(), Clock: querytest.BubbleClock{}, Owner: "creator"})
 	for i, name := range namespaces {
 		spec := fmt.Sprintf(`{"name":"q%d","source":{"topic":"in"},"lookup":{"kv":%q,"key":"k","as":"v","type":"left"}}`,
 			i, name)

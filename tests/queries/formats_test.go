@@ -135,7 +135,7 @@ func TestRegistryUnavailable(t *testing.T) {
 		}
 		registry.Break(nil)
 		for range 60 { // virtual time
-			<-bubbleClock{}.After(supervisor.FirstBackoff)
+			<-querytest.BubbleClock{}.After(supervisor.FirstBackoff)
 		}
 		m.wantResults(`{"k":"a"}`, `{"k":"b"}`)
 		m.stop()

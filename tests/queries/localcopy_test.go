@@ -43,7 +43,7 @@ func startOnDisk(t *testing.T) *onDisk {
 		return nil
 	}})
 	d.copies = statecopy.New(statecopy.Config{
-		Node:   supervisor.Node{Clock: bubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
+		Node:   supervisor.Node{Clock: querytest.BubbleClock{}, Logger: slog.New(slog.DiscardHandler)},
 		Topics: b, Docs: b, Stores: stores, Jobs: func() (map[string]uint64, error) { return d.Jobs() },
 	})
 	d.managed = startManager(t, b, "one", func(c *queries.ManagerConfig) { c.HoldCopy = d.copies.Hold })

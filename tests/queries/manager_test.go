@@ -37,11 +37,6 @@ const (
 	codeIncompatible = "state_incompatible"
 )
 
-type bubbleClock struct{}
-
-func (bubbleClock) Now() time.Time                         { return time.Now() }
-func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 // managed is a manager that runs in a bubble of synctest.
 type managed struct {
 	*queries.Manager
@@ -55,7 +50,7 @@ type managed struct {
 
 func startManager(t *testing.T, b *fakebus.Bus, owner string, options ...func(*queries.ManagerConfig)) *managed {
 	t.Helper()
-	c := queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: bubbleClock{}, Owner: owner}
+	c := queries.ManagerConfig{Topics: b, Docs: b, SinkKinds: connectors.SinkKinds(), Clock: querytest.BubbleClock{}, Owner: owner}
 	c.Moments = b
 	for _, option := range options {
 		option(&c)

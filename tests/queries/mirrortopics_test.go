@@ -14,6 +14,7 @@ import (
 	"leat/queries"
 	"leat/queries/engine/supervisor"
 	"leat/queries/mirrors/confirmation"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/output"
 	"leat/queries/source"
@@ -101,7 +102,7 @@ func (s *mirrorScene) OffsetAtTimestamp(_ context.Context, topic string, p int32
 }
 
 func (s *mirrorScene) failOver() {
-	s.publisher = confirmation.NewPublisher(s.bus, supervisor.Node{Clock: bubbleClock{}}, fakebus.DataShard+1, "prod")
+	s.publisher = confirmation.NewPublisher(s.bus, supervisor.Node{Clock: querytest.BubbleClock{}}, fakebus.DataShard+1, "prod")
 }
 
 // copy stores records whose timestamps are some seconds after kafkaEpochMs.

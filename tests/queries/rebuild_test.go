@@ -481,7 +481,7 @@ func TestRetiredRunIsFenced(t *testing.T) {
 		b := querytest.Bus(t, []string{`{"a":1}`})
 		job := func() error {
 			return engine.NewJob(engine.Config{
-				ID: "1", Owner: "late", Shard: fakebus.DataShard, Topics: b, Docs: b, Clock: bubbleClock{},
+				ID: "1", Owner: "late", Shard: fakebus.DataShard, Topics: b, Docs: b, Clock: querytest.BubbleClock{},
 				Plan: querytest.Plan(t, b, `{"name":"q","source":{"topic":"in"}}`),
 			}).Run(t.Context())
 		}

@@ -75,7 +75,7 @@ func TestKVSinkWaitsForRoom(t *testing.T) {
 			t.Errorf("while it is full: %+v", s)
 		}
 		spaces.SetFull(false)
-		<-bubbleClock{}.After(2 * supervisor.MaxBackoff)
+		<-querytest.BubbleClock{}.After(2 * supervisor.MaxBackoff)
 		if s = m.status("q"); s.Sinks[0].Written != 1 || s.Sinks[0].Error != "" || b.Namespace("ns")["a"] != firstOne {
 			t.Errorf("with room: %+v, %v", s, b.Namespace("ns"))
 		}

@@ -256,7 +256,7 @@ var sweepCases = map[string]func(s *swept) int{
 		s.put(7, 70)
 		s.wantView(7, foreignRow)
 		s.stop()
-		idle := queries.NewManager(queries.ManagerConfig{Topics: restored, Docs: restored, SinkKinds: connectors.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: bubbleClock{}})
+		idle := queries.NewManager(queries.ManagerConfig{Topics: restored, Docs: restored, SinkKinds: connectors.SinkKinds(), Spaces: &fakebus.Spaces{}, Clock: querytest.BubbleClock{}})
 		s.must(idle.Restart(s.t.Context(), "q"))
 		s.start(restored)
 		return 6

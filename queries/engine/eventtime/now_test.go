@@ -9,6 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/querytest"
 )
 
 // timedJob is the environment of a NowKeeper: a source, and operators in which one row waits.
@@ -34,7 +35,7 @@ func (j *timedJob) Due() (dataflow.Time, error) { return j.due, nil }
 func (j *timedJob) keeper(sources ...timeSource) *NowKeeper {
 	j.now = dataflow.Now{Time: 10, Settled: 10}
 	return &NowKeeper{Now: j.now, env: timeEnv{
-		operators: j, sources: sources, clock: bubbleClock{}, noteDue: func() { j.changes = true },
+		operators: j, sources: sources, clock: querytest.BubbleClock{}, noteDue: func() { j.changes = true },
 		positions: func() [][]checkpoint.Position { return make([][]checkpoint.Position, len(sources)) },
 	}}
 }
@@ -100,9 +101,3 @@ func TestWaitingForTheNextRow(t *testing.T) {
 		}
 	}
 }
-
-// bubbleClock is the virtual clock of synctest.
-type bubbleClock struct{}
-
-func (bubbleClock) Now() time.Time                         { return time.Now() }
-func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }

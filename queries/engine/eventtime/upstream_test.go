@@ -61,7 +61,7 @@ func withUpstream(t *testing.T, w Writer, guided bool, test func(r *upstreamRig)
 		s.Times[0].SetGuided(guided)
 		s.Readers[0].Guided, s.Readers[1].Guided, r.sparse = guided, guided, s.Readers[1]
 		timed := &timedSources{Sources: s, timed: []*timedPartition{{Reader: s.Readers[0]}, {Reader: s.Readers[1]}}}
-		r.u = upstream{timedSources: timed, writers: r, topics: r.bus, clock: bubbleClock{}, links: []link{{to: 2}}}
+		r.u = upstream{timedSources: timed, writers: r, topics: r.bus, clock: querytest.BubbleClock{}, links: []link{{to: 2}}}
 		test(r)
 	})
 }
