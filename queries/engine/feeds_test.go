@@ -56,8 +56,8 @@ func (b *togetherTopics) Read(topic string, p int32, from log.Offset, maxBytes i
 	return b.Bus.Read(topic, p, from, maxBytes, buf)
 }
 
-// TestConcurrentQueriesShareFeeds: queries that share what they read have the results that each has alone, also if one fails, and one
-// is stopped and continues.
+// TestConcurrentQueriesShareFeeds: queries that share what they read have the results that each has alone, also if one
+// fails, and one is stopped and continues.
 func TestConcurrentQueriesShareFeeds(t *testing.T) {
 	testenv.Slow(t)
 	t.Parallel()
@@ -165,7 +165,8 @@ type panickingValues struct{ *fakebus.Values }
 
 func (panickingValues) Value(string, string) ([]byte, uint64, error) { panic("no value") }
 
-// TestPanicReleasesFeedSlot: a query that panics while it processes a shared chunk does not keep the others from going on.
+// TestPanicReleasesFeedSlot: a query that panics while it processes a shared chunk does not keep the others from going
+// on.
 func TestPanicReleasesFeedSlot(t *testing.T) {
 	t.Parallel()
 	b := querytest.Bus(t, []string{`{"v":1}`, `{"v":2}`})

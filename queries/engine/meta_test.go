@@ -19,8 +19,8 @@ import (
 	"leat/queries/querytest/fakebus"
 )
 
-// The records of TestMetaLikeFields. Fields trace, at, o and p repeat the header Trace, the append time, the offset and the
-// partition.
+// The records of TestMetaLikeFields. Fields trace, at, o and p repeat the header Trace, the append time, the offset and
+// the partition.
 const (
 	metaAvro = `{"type":"record","name":"R","fields":[{"name":"k","type":"string"},{"name":"v","type":"long"},
 		{"name":"trace","type":["null","string"],"default":null},{"name":"at","type":"long"},{"name":"o","type":"long"},{"name":"p","type":"int"},

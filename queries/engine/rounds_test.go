@@ -10,8 +10,8 @@ import (
 	"leat/queries/engine/activity"
 )
 
-// TestRoundIsIncompleteWhileDraining: epochs that end in the middle of the operators' output are not whole, even if the job
-// knows of no changes that they hold back.
+// TestRoundIsIncompleteWhileDraining: epochs that end in the middle of the operators' output are not whole, even if the
+// job knows of no changes that they hold back.
 func TestRoundIsIncompleteWhileDraining(t *testing.T) {
 	t.Parallel()
 	withBank(t, func(r *bankRig) {

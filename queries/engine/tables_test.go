@@ -45,8 +45,8 @@ func envelopes(t *testing.T) map[string]func(e event) []byte {
 	}}
 }
 
-// TestDebezium: a snapshot that is taken twice, updates, a changed key, deletions with their tombstones, and records that
-// are no changes give the rows that the database has, in every form of the envelope.
+// TestDebezium: a snapshot that is taken twice, updates, a changed key, deletions with their tombstones, and records
+// that are no changes give the rows that the database has, in every form of the envelope.
 func TestDebezium(t *testing.T) {
 	t.Parallel()
 	row := func(id int, city string, total float64) string {

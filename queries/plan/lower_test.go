@@ -91,8 +91,8 @@ func TestJoinWithComputedKey(t *testing.T) {
 	}
 }
 
-// TestKeysOfOtherQueries: a new reader gets a unique key from a query of release 0.4. A stored reader keeps its key, and
-// gets a warning.
+// TestKeysOfOtherQueries: a new reader gets a unique key from a query of release 0.4. A stored reader keeps its key,
+// and gets a warning.
 func TestKeysOfOtherQueries(t *testing.T) {
 	t.Parallel()
 	const (
