@@ -21,12 +21,12 @@ func TestPairsOfARowTakeSeveralSteps(t *testing.T) {
 					in.addRows(at, 60_000, func() int { return 0 })
 				}
 			}
-			plain := newSpillTrial(t, in.spillInput, kind.members, Options{})
+			plain := newSpillTrial(t, in.spillInput, kind.fields, Options{})
 			want := plain.rows(plain.run())
 			for _, emit := range []string{``, `,"emit":"changes"`} {
 				for _, memory := range []int64{0, 1} {
 					o := Options{KeyedMemory: memory, BatchRows: 100, EpochRows: 100, EpochBytes: 200 << 10, Workers: 2}
-					killed := newSpillTrial(t, in.spillInput, kind.members+emit, o)
+					killed := newSpillTrial(t, in.spillInput, kind.fields+emit, o)
 					killed.killSome(in.random, 60)
 					if killed.config.Plan.PairsOnArrival {
 						slices.Sort(want)
