@@ -33,18 +33,18 @@ func (s *testServer) scrape(headers ...string) map[string]*dto.MetricFamily {
 
 // joined gives a query the figures of the join of a topic with itself, which reads it twice.
 func joined(q *fakeQuery) {
-	q.alter = func(status *status.Status) {
-		status.StateSize = status.StateSize{
+	q.alter = func(s *status.Status) {
+		s.StateSize = status.StateSize{
 			StateBytes: 7, StateMemoryBytes: 3, StateDiskBytes: 5, StateMisses: 9, StateWarning: "nearly full",
 			StateSpilled: true,
 		}
-		status.LateBytes, status.Now = 11, &status.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
-		status.Stale = &monitor.Stale{AgeMs: 1500, Wait: monitor.Wait{Reason: "source_paused"}}
-		status.Waiting = []monitor.Wait{{Reason: "sink"}}
-		status.Sinks = []status.SinkStatus{
+		s.LateBytes, s.Now = 11, &status.NowStatus{TimeMs: 1000, DueMs: new(int64(2500))}
+		s.Stale = &monitor.Stale{AgeMs: 1500, Wait: monitor.Wait{Reason: "source_paused"}}
+		s.Waiting = []monitor.Wait{{Reason: "sink"}}
+		s.Sinks = []status.SinkStatus{
 			{Log: "results", Kind: "kv", Name: "n", SinkProgress: status.SinkProgress{Written: 4, Lag: 5, Skipped: 6}},
 		}
-		status.Partitions = []status.PartitionStatus{
+		s.Partitions = []status.PartitionStatus{
 			{Topic: "t", Lag: 1, LagMs: 100, Watermark: new(int64(5))},
 			{Topic: "t", Lag: 3, LagMs: 1500, Watermark: new(int64), Holds: true},
 		}
