@@ -107,7 +107,7 @@ func TestSemantics05And09Determinism(t *testing.T) {
 			t.Parallel()
 			compareWithPlainRun(t, uint64(i), randomSpec)
 			if t.Failed() {
-				t.Logf("rerun: go test ./queries -run TestSemantics05And09Determinism/%d$", i)
+				t.Logf("rerun: go test ./queries/engine -run TestSemantics05And09Determinism/%d$", i)
 			}
 		})
 	}
@@ -122,7 +122,7 @@ func TestStatelessDeterminism(t *testing.T) {
 			t.Parallel()
 			compareWithPlainRun(t, uint64(i), statelessSpec)
 			if t.Failed() {
-				t.Logf("rerun: go test ./queries -run TestStatelessDeterminism/%d$", i)
+				t.Logf("rerun: go test ./queries/engine -run TestStatelessDeterminism/%d$", i)
 			}
 		})
 	}

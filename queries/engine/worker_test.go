@@ -87,7 +87,8 @@ func TestSemantics05And07Cores(t *testing.T) {
 			}
 			compareTrials(t, got, want)
 			if t.Failed() {
-				t.Fatalf("seed %d, %d cores, %d workers; rerun: go test ./queries -run TestSemantics05And07Cores", seed, c.procs, c.workers)
+				t.Fatalf("seed %d, %d cores, %d workers; rerun: go test ./queries/engine -run TestSemantics05And07Cores",
+					seed, c.procs, c.workers)
 			}
 		}
 		if len(want.Results) < 1000 || len(want.Late) == 0 && spec != statelessSpec {
