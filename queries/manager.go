@@ -15,7 +15,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/change"
 	"leat/queries/cleanup"
-	"leat/queries/directory"
+	"leat/queries/dependencies"
 	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/statebudget"
@@ -139,14 +139,14 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 // It only connects its parts, in wiring.go, and promotes their methods. The parts share the catalogue, which orders all
 // changes of queries.
 type Manager struct {
-	*change.Service      // creates, changes and deletes queries
-	*directory.Directory // finds queries by what they read and write
-	*status.Reader       // reports their status, history and staleness
-	*fetch.Fetcher       // reads results, late rows and dead letters
-	*view.Views          // serves the latest row of each key
-	*preview.Previewer   // runs previews, and looks into open windows
-	*runner.ReplayGuard  // says which records must not be deleted yet
-	*sqlTables           // finds and declares the tables of SQL
+	*change.Service     // creates, changes and deletes queries
+	*dependencies.Graph // finds queries by what they read and write
+	*status.Reader      // reports their status, history and staleness
+	*fetch.Fetcher      // reads results, late rows and dead letters
+	*view.Views         // serves the latest row of each key
+	*preview.Previewer  // runs previews, and looks into open windows
+	*runner.ReplayGuard // says which records must not be deleted yet
+	*sqlTables          // finds and declares the tables of SQL
 
 	// These parts work in the background.
 	runner  *runner.Runner

@@ -10,7 +10,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/monitor"
 	"leat/queries/runner"
-	"leat/queries/runner/failure"
+	"leat/queries/runner/failurerecord"
 )
 
 // Snapshots returns the reader of the current rows of tables, for statements that run once.
@@ -51,4 +51,4 @@ func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local b
 	return a, false
 }
 
-func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return failure.Exists(j.docs, q) }
+func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return failurerecord.Exists(j.docs, q) }

@@ -13,7 +13,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/change"
 	"leat/queries/cleanup"
-	"leat/queries/directory"
+	"leat/queries/dependencies"
 	"leat/queries/engine/statebudget"
 	"leat/queries/moments"
 	"leat/queries/preview"
@@ -66,7 +66,7 @@ func (m *Manager) wireRunning() {
 // wireCalls creates the parts that answer the calls of clients. It has to run after wireRunning.
 func (m *Manager) wireCalls() {
 	c := &m.config
-	m.Directory = directory.New(m.catalogue)
+	m.Graph = dependencies.New(m.catalogue)
 	m.Reader = status.NewReader(status.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue,
 		Checkpoints: &m.moments.Checkpoints, Tables: m.tables, Writers: m.writers, Runs: m.runner, Mirrors: m.mirrors,
@@ -79,7 +79,7 @@ func (m *Manager) wireCalls() {
 	m.Service = change.New(change.Config{
 		Topics: c.Topics, Docs: c.Docs, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats, Version: c.Version,
 		StateBytes: c.StateBytes, SourceOrigin: c.SourceOrigin, Node: c.node(), Catalogue: m.catalogue, Tables: m.tables,
-		Directory: m.Directory, Writers: m.writers, Statuses: m.Reader, Runs: m.runner,
+		Dependencies: m.Graph, Writers: m.writers, Statuses: m.Reader, Runs: m.runner,
 		TablesChanged: m.runner.TablesChanged(), Driver: c.driver, NodeOf: c.nodeOf,
 	})
 	m.Previewer = preview.New(preview.Config{

@@ -89,12 +89,12 @@ func (c *cascade) run() error {
 
 // affected returns the queries that depend on the changed object, in dependency order.
 func (c *cascade) affected() ([]*catalogue.Query, error) {
-	names := append(c.directory.QueriesNaming(c.change.Name), c.queriesWithCaseMismatch(c.change.Name)...)
+	names := append(c.dependencies.QueriesNaming(c.change.Name), c.queriesWithCaseMismatch(c.change.Name)...)
 	switch {
 	case c.root != nil:
 		names = []string{c.root.Name}
 	case c.change.Topic != "":
-		readers, err := c.directory.TopicReaders([]string{c.change.Topic})
+		readers, err := c.dependencies.TopicReaders([]string{c.change.Topic})
 		if err != nil {
 			return nil, err
 		}

@@ -7,7 +7,7 @@ import (
 
 	"leat/internal/feature"
 	"leat/queries/catalogue"
-	"leat/queries/directory"
+	"leat/queries/dependencies"
 	"leat/queries/engine"
 	"leat/queries/engine/supervisor"
 	"leat/queries/plan"
@@ -43,13 +43,13 @@ type Config struct {
 	StateBytes   int64
 	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
 
-	Node      supervisor.Node
-	Catalogue *catalogue.Catalogue
-	Tables    *sqlcatalog.Catalog
-	Directory *directory.Directory
-	Writers   plan.WriterCheck
-	Statuses  Statuses
-	Runs      runner.Runs
+	Node         supervisor.Node
+	Catalogue    *catalogue.Catalogue
+	Tables       *sqlcatalog.Catalog
+	Dependencies *dependencies.Graph
+	Writers      plan.WriterCheck
+	Statuses     Statuses
+	Runs         runner.Runs
 	// TablesChanged is runner.Runner.TablesChanged.
 	TablesChanged <-chan struct{}
 	// Driver returns the driver that writes to a target.
@@ -77,7 +77,7 @@ func New(c Config) *Service {
 		kinds: c.SinkKinds, driver: c.Driver, tables: c.Tables, writers: c.Writers,
 		brokers: brokers{catalogue: c.Catalogue, version: c.Version, kinds: c.SinkKinds, origin: c.SourceOrigin},
 	}
-	readers := &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, readers: c.Directory.Readers}
+	readers := &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, readers: c.Dependencies.Readers}
 	losses := sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs}
 	placer := &placer{
 		docs: c.Docs, catalogue: c.Catalogue, version: c.Version, clock: c.Node.Clock, nodeOf: c.NodeOf,
@@ -88,7 +88,7 @@ func New(c Config) *Service {
 		compiler: s.compiler, readerGuard: readers, losses: losses, statuses: c.Statuses, placer: placer,
 	}
 	s.redefiner = &redefiner{
-		editor: s.editor, compiler: s.compiler, catalogue: c.Catalogue, directory: c.Directory, statuses: c.Statuses,
+		editor: s.editor, compiler: s.compiler, catalogue: c.Catalogue, dependencies: c.Dependencies, statuses: c.Statuses,
 	}
 	s.lifecycle = &lifecycle{
 		topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue, compiler: s.compiler, runs: c.Runs, statuses: c.Statuses,

@@ -85,7 +85,7 @@ func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[stri
 			note("view", view, errorMessage(compileErr), t.service.compiler.checkView(ctx, view))
 		}
 	}
-	readers, err := t.service.directory.TopicReaders(topics)
+	readers, err := t.service.dependencies.TopicReaders(topics)
 	for _, name := range readers {
 		q, err := t.service.catalogue.Find(name)
 		if err != nil {

@@ -64,7 +64,7 @@ func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catal
 // so it must not change the columns of q if there are any such dependents.
 func (c *cascade) editSuitsDependents(q, edited *catalogue.Query) (bool, error) {
 	views, err := c.compiler.tables.ViewsMentioning(q.Name)
-	if err != nil || views == nil && c.directory.QueriesNaming(q.Name) == nil {
+	if err != nil || views == nil && c.dependencies.QueriesNaming(q.Name) == nil {
 		return err == nil, err
 	}
 	before, _, err := describe(c.ctx, c.catalogue, q)

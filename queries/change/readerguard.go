@@ -20,7 +20,7 @@ import (
 type readerGuard struct {
 	catalogue *catalogue.Catalogue
 	compiler  *compiler
-	readers   func(name string) ([]string, error) // directory.Directory.Readers
+	readers   func(name string) ([]string, error) // dependencies.Graph.Readers
 }
 
 const codeHasReaders = "query_has_readers"

@@ -11,7 +11,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/authz"
 	"leat/queries/catalogue"
-	"leat/queries/directory"
+	"leat/queries/dependencies"
 	"leat/queries/spec"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -64,11 +64,11 @@ type Redefined struct {
 
 // redefiner changes definitions together with their dependents. It has no state of its own.
 type redefiner struct {
-	editor    *editor
-	compiler  *compiler
-	catalogue *catalogue.Catalogue
-	directory *directory.Directory
-	statuses  Statuses
+	editor       *editor
+	compiler     *compiler
+	catalogue    *catalogue.Catalogue
+	dependencies *dependencies.Graph
+	statuses     Statuses
 }
 
 // Redefine changes a definition and starts the rebuilds that follow from it. It does not wait for them, see Rebuilding.

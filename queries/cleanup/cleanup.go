@@ -17,7 +17,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
-	"leat/queries/runner/failure"
+	"leat/queries/runner/failurerecord"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 )
@@ -156,5 +156,5 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 
 // DocumentKeys returns the keys of the documents that the version with the given ID has in its shard.
 func DocumentKeys(id string) []string {
-	return append(sink.Keys(id), checkpoint.Key(id), failure.Key(id), monitor.ReportKey(id), view.CopyKey(id))
+	return append(sink.Keys(id), checkpoint.Key(id), failurerecord.Key(id), monitor.ReportKey(id), view.CopyKey(id))
 }

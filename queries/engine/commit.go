@@ -7,7 +7,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/epochstore"
 	"leat/queries/results/output"
 )
@@ -30,7 +30,7 @@ const lastCommitTime = time.Second
 type commitEnv struct {
 	store    *epochstore.Store
 	clock    Clock
-	epoch    *epoch.Output
+	epoch    *epochoutput.Output
 	deferral *deferral
 	pace     *pacer
 

@@ -14,7 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/input"
 	"leat/queries/querytest"
@@ -120,7 +120,7 @@ func withCommitter(t *testing.T, test func(r *commitRig)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
 		r := &commitRig{t: t, bus: fakebus.New()}
-		s, epoch := newTestStore(t, r.bus), new(epoch.NewOutput(checkpoint.RowCounts{}, make([]dataflow.Step, 1), false))
+		s, epoch := newTestStore(t, r.bus), new(epochoutput.NewOutput(checkpoint.RowCounts{}, make([]dataflow.Step, 1), false))
 		r.commitEnv = commitEnv{
 			store: s, clock: querytest.BubbleClock{}, epoch: epoch, pace: &pacer{pacerEnv: pacerEnv{epoch: epoch}},
 			deferral: &deferral{deferralEnv: deferralEnv{

@@ -10,7 +10,7 @@ import (
 
 	"leat/log"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/input"
 )
 
@@ -41,7 +41,7 @@ func addValues(checksum uint32, of log.Block, records int) uint32 {
 // deferralEnv is what a deferral needs from its job.
 type deferralEnv struct {
 	flow         *flow
-	epoch        *epoch.Output
+	epoch        *epochoutput.Output
 	saved        *checkpoint.Checkpoint        // always the last one that is durable
 	latest       func() *checkpoint.Checkpoint // the one that the current epoch continues
 	changedBytes func() int64                  // of the state, since it was last saved

@@ -5,7 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/internal/fault"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/state"
 )
 
@@ -20,7 +20,7 @@ import (
 // drainEnv is what a drainer needs from its job.
 type drainEnv struct {
 	flow          *flow
-	epoch         *epoch.Output
+	epoch         *epochoutput.Output
 	keyed         *state.Keyed
 	limits        *state.Limits
 	deferral      *deferral
@@ -34,7 +34,7 @@ type drainEnv struct {
 // drainer moves output that the operators hold to the epochs.
 type drainer struct {
 	drainEnv
-	output epoch.Buffer
+	output epochoutput.Buffer
 	active bool // drain is running, so more epochs will follow immediately
 }
 

@@ -13,7 +13,7 @@ import (
 	"leat/operators/aggregates"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
 	"leat/queries/engine/statebudget"
@@ -136,8 +136,8 @@ func (f *flow) passEarly(sink dataflow.Sink) (done, moved bool, err error) {
 	return f.graph.Relieve(sink)
 }
 
-func (f *flow) newOutputBuffer(of *dataflow.Graph) epoch.Buffer {
-	return epoch.NewBuffer(epoch.BufferConfig{
+func (f *flow) newOutputBuffer(of *dataflow.Graph) epochoutput.Buffer {
+	return epochoutput.NewBuffer(epochoutput.BufferConfig{
 		Plan: f.plan, Origins: f.origins, Readers: f.sources.Readers, Clock: f.clock, FullBytes: f.options.EpochBytes,
 		Branches: f.branches,
 	}, of)
@@ -145,7 +145,7 @@ func (f *flow) newOutputBuffer(of *dataflow.Graph) epoch.Buffer {
 
 // stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
 // is not committed, so the output is a prefix of what it would have been.
-func (f *flow) stopOnError(o *epoch.Buffer) error {
+func (f *flow) stopOnError(o *epochoutput.Buffer) error {
 	if !f.plan.StopOnError {
 		return nil
 	}

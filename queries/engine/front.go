@@ -7,7 +7,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/operators"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/input"
 )
 
@@ -32,7 +32,7 @@ type front struct {
 	eventTimes []*operators.EventTime // of the copy of the graph, by source partition
 	decoders   []frontDecoder         // by source of the plan
 	misfits    []string               // of the decoder
-	output     epoch.Buffer
+	output     epochoutput.Buffer
 }
 
 type frontDecoder struct {

@@ -14,7 +14,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
 	"leat/queries/engine/cuts"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/epochstore"
 	"leat/queries/engine/eventtime"
 	"leat/queries/engine/feeds"
@@ -123,7 +123,7 @@ type Job struct {
 	drainer    drainer
 
 	// Ending epochs.
-	epoch    epoch.Output
+	epoch    epochoutput.Output
 	pace     pacer
 	quiet    quietEpochs
 	turn     turn

@@ -6,7 +6,7 @@ import (
 	"leat/dataflow"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/admission"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/input"
 	"leat/queries/engine/state"
 )
@@ -33,7 +33,7 @@ const (
 // leaseEnv is what a leaseHolder needs from its job.
 type leaseEnv struct {
 	flow          *flow
-	epoch         *epoch.Output
+	epoch         *epochoutput.Output
 	keyed         *state.Keyed
 	commits       *committer
 	deferral      *deferral

@@ -8,7 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/cuts"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/input"
 	"leat/queries/results/output"
 )
@@ -83,7 +83,7 @@ func (j *Job) build(ctx context.Context) error {
 	j.catchUp.SetReaders(j.flow.sources.Readers)
 	j.schedule = input.NewScheduler(j.flow.sources, j.topics, j.random, j.options.BatchRows, j.options.SharedRows)
 	j.eventTime.Open(j.flow.sources, j.flow.graph)
-	j.epoch = epoch.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
+	j.epoch = epochoutput.NewOutput(saved.Rows, j.flow.graph.Steps(), j.plan.IsOnce())
 	j.drainer.output = j.flow.newOutputBuffer(j.flow.graph)
 	j.watermarks.reset()
 	j.changes.pending = true

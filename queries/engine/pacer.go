@@ -3,7 +3,7 @@ package engine
 import (
 	"time"
 
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/state"
 )
 
@@ -26,7 +26,7 @@ const (
 // pacerEnv is what a pacer needs from its job.
 type pacerEnv struct {
 	flow     *flow
-	epoch    *epoch.Output
+	epoch    *epochoutput.Output
 	keyed    *state.Keyed
 	deferral *deferral
 }

@@ -9,7 +9,7 @@ import (
 	"leat/dataflow"
 	"leat/internal/fault"
 	"leat/queries/engine/admission"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 )
 
 // pick chooses the sources of the next step. Above a soft limit on the state that watermarks
@@ -161,8 +161,8 @@ func (j *Job) takeAll(ctx context.Context, sources []int) error {
 
 // take adds the output of a source to the epoch. Without state, sources may end up in different
 // epochs; with state, all sources of a step are in the same epoch, which has room for them.
-func (j *Job) take(ctx context.Context, source int, o *epoch.Buffer) error {
-	if !j.flow.stateful && !j.epoch.Empty() && j.epoch.Bytes()+o.Bytes() > epoch.MaxResultBytes {
+func (j *Job) take(ctx context.Context, source int, o *epochoutput.Buffer) error {
+	if !j.flow.stateful && !j.epoch.Empty() && j.epoch.Bytes()+o.Bytes() > epochoutput.MaxResultBytes {
 		if err := j.commits.commit(ctx, false); err != nil {
 			return err
 		}

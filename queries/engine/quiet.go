@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 )
 
 // The only benefit of committing an epoch without output is that its records are not read again after a crash. A job
@@ -27,7 +27,7 @@ const (
 // quietEnv is what quietEpochs need from their job.
 type quietEnv struct {
 	commits    *committer
-	epoch      *epoch.Output
+	epoch      *epochoutput.Output
 	saved      *checkpoint.Checkpoint // always the last one that is durable
 	clock      Clock
 	interval   func() time.Duration // the average time between the commits of quiet epochs

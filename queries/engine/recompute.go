@@ -9,7 +9,7 @@ import (
 	"leat/internal/fault"
 	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/input"
 )
 
@@ -29,7 +29,7 @@ import (
 // recomputeEnv is what a recomputation needs from its job.
 type recomputeEnv struct {
 	flow     *flow
-	epoch    *epoch.Output
+	epoch    *epochoutput.Output
 	deferral *deferral
 	commits  *committer
 	warnings *warnings
@@ -145,7 +145,7 @@ func (r *recomputation) watermarkCeiling() dataflow.Time {
 }
 
 // takeOutput moves the contents of a buffer to the epoch, without the output that has already been committed.
-func (r *recomputation) takeOutput(o *epoch.Buffer) {
+func (r *recomputation) takeOutput(o *epochoutput.Buffer) {
 	if !r.active {
 		r.epoch.Take(o)
 		return

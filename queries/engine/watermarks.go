@@ -5,7 +5,7 @@ import (
 
 	"leat/dataflow"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/state"
 )
 
@@ -20,7 +20,7 @@ import (
 // watermarksEnv is what watermarks need from their job.
 type watermarksEnv struct {
 	flow     *flow
-	epoch    *epoch.Output
+	epoch    *epochoutput.Output
 	changes  *changes
 	limits   *state.Limits
 	deferral *deferral

@@ -12,7 +12,7 @@ import (
 	"leat/internal/headroom"
 	"leat/log"
 	"leat/operators"
-	"leat/queries/engine/epoch"
+	"leat/queries/engine/epochoutput"
 	"leat/queries/engine/input"
 )
 
@@ -25,7 +25,7 @@ type worker struct {
 	quota   stepQuota
 	retries bool // the source has asked for a step of its own, because its next record needs all the room
 	records input.Batch
-	output  epoch.Buffer
+	output  epochoutput.Buffer
 
 	err   error
 	panic any
@@ -178,7 +178,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 
 // largeOutputReason returns the reason for a record whose unnested rows exceed MaxResultBytes.
 func (w *worker) largeOutputReason() string {
-	reason := fmt.Sprintf("its rows take more than %d MiB", epoch.MaxResultBytes>>20)
+	reason := fmt.Sprintf("its rows take more than %d MiB", epochoutput.MaxResultBytes>>20)
 	const remedy = "filter the elements, or select fewer fields"
 	for i := range w.flow.plan.Sinks {
 		if w.flow.plan.Sinks[i].KeepsHeaders {
@@ -259,7 +259,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 		return 0, 0
 	case w.flow.stateful:
 		// State cannot be undone, so there must be room for all rows to be rejected.
-		all := epoch.MaxRejectBytes(rows, bytes)
+		all := epochoutput.MaxRejectBytes(rows, bytes)
 		left := all - used
 		if 2*left < all {
 			return 0, 0
@@ -284,7 +284,7 @@ func (w *worker) processBatch() error {
 
 // operate calls process, which passes a batch to the operators, and ends the operation of its output. After ErrFull the
 // operation has been undone.
-func (w *worker) operate(o *epoch.Buffer, process func() error) error {
+func (w *worker) operate(o *epochoutput.Buffer, process func() error) error {
 	times := w.flow.sources.Times[w.source]
 	before := times.Progress(w.source)
 	err := process()

@@ -12,7 +12,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/runner/failure"
+	"leat/queries/runner/failurerecord"
 	"leat/queries/spec"
 )
 
@@ -115,7 +115,7 @@ func (g *ReplayGuard) addPossibleReplays(
 // node knows.
 func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)
-	failed, err := failure.Load(g.docs, v, saved.Generation)
+	failed, err := failurerecord.Load(g.docs, v, saved.Generation)
 	return err == nil && failed.Error == "" && !v.Paused && at.After(g.startedAt) &&
 		g.clock.Now().Sub(at) <= maxCommitGap
 }

@@ -9,7 +9,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/runner"
-	"leat/queries/runner/failure"
+	"leat/queries/runner/failurerecord"
 )
 
 // addDependencies adds the readers of q to its status, and warnings about the upstream queries that it reads.
@@ -39,7 +39,7 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 		case w.Paused:
 			text = `query %q, which it reads, is paused, so no new rows come: ` + howto.ResumeQuery.For(w.Name) +
 				" continues it"
-		case failure.Exists(sr.docs, w):
+		case failurerecord.Exists(sr.docs, w):
 			text = `query %q, which it reads, has failed, so no new rows come: ` + howto.ShowQuery.For(w.Name) + " says why"
 		case s.State == runner.StateRunning && s.Waiting == nil:
 			sr.addSourceWait(s, w)

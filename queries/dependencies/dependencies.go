@@ -1,5 +1,5 @@
-// Package directory finds queries by the topics, tables and other queries that they read.
-package directory
+// Package dependencies finds queries by the topics, tables and other queries that they read.
+package dependencies
 
 import (
 	"maps"
@@ -11,18 +11,18 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Directory looks up queries, and what they read and write. It reads only the catalogue.
-type Directory struct {
+// Graph looks up queries, and what they read and write. It reads only the catalogue.
+type Graph struct {
 	catalogue *catalogue.Catalogue
 }
 
-// New returns the Directory of a catalogue.
-func New(queries *catalogue.Catalogue) *Directory { return &Directory{catalogue: queries} }
+// New returns the Graph of a catalogue.
+func New(queries *catalogue.Catalogue) *Graph { return &Graph{catalogue: queries} }
 
 // TopicReaders returns the sorted names of the queries that read one of the topics, in their current version or in a
 // rebuild.
-func (d *Directory) TopicReaders(topics []string) (names []string, err error) {
-	all, err := d.catalogue.All()
+func (g *Graph) TopicReaders(topics []string) (names []string, err error) {
+	all, err := g.catalogue.All()
 	if all == nil { // an entry that cannot be decoded does not run, so it reads nothing
 		return nil, err
 	}
@@ -40,8 +40,8 @@ func (d *Directory) TopicReaders(topics []string) (names []string, err error) {
 }
 
 // Readers returns the names of the queries that read the named query.
-func (d *Directory) Readers(name string) (names []string, err error) {
-	readers, err := d.catalogue.Readers(name)
+func (g *Graph) Readers(name string) (names []string, err error) {
+	readers, err := g.catalogue.Readers(name)
 	for _, q := range readers {
 		names = append(names, q.Name)
 	}
@@ -50,14 +50,14 @@ func (d *Directory) Readers(name string) (names []string, err error) {
 
 // QueriesNaming returns the queries whose SQL refers to the named table, view or query, directly or through a plain
 // view.
-func (d *Directory) QueriesNaming(name string) (names []string) {
+func (g *Graph) QueriesNaming(name string) (names []string) {
 	is := func(t *sqltable.Definition) bool {
 		return t.Name == name && t.Kind != sqltable.Stage && t.Kind != sqltable.Namespace
 	}
 	has := func(v *catalogue.Query) bool {
 		return v.SQL != nil && slices.ContainsFunc(slices.Collect(maps.Values(v.SQL.Tables)), is)
 	}
-	all, _ := d.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	all, _ := g.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
 	for _, q := range all {
 		if slices.ContainsFunc(q.Jobs(), has) {
 			names = append(names, q.Name)
@@ -68,8 +68,8 @@ func (d *Directory) QueriesNaming(name string) (names []string) {
 
 // Touched returns what a query reads and writes. The result is empty if its spec can no longer be parsed. If there is
 // no such query, the error is NotFound "unknown_query".
-func (d *Directory) Touched(name string) (authz.Touched, error) {
-	q, err := d.catalogue.Find(name)
+func (g *Graph) Touched(name string) (authz.Touched, error) {
+	q, err := g.catalogue.Find(name)
 	if err != nil {
 		return authz.Touched{}, err
 	}
@@ -78,8 +78,8 @@ func (d *Directory) Touched(name string) (authz.Touched, error) {
 
 // Jobs returns the shard of each current or rebuilding version, by ID. That includes paused and completed ones. If a
 // query cannot be read, Jobs returns the others and an error.
-func (d *Directory) Jobs() (map[string]uint64, error) {
-	list, err := d.catalogue.All()
+func (g *Graph) Jobs() (map[string]uint64, error) {
+	list, err := g.catalogue.All()
 	shards := make(map[string]uint64, len(list))
 	for _, q := range list {
 		for _, v := range q.Jobs() {

@@ -1,5 +1,5 @@
-// Package failure reads the document that tells all nodes why a query has failed. Package runner writes it.
-package failure
+// Package failurerecord reads the document that tells all nodes why a query has failed. Package runner writes it.
+package failurerecord
 
 import (
 	"leat/log/bus"

@@ -1,9 +1,9 @@
-// Package epoch collects what the operators of a job produce between two commits: results, late rows, dead letters,
+// Package epochoutput collects what the operators of a job produce between two commits: results, late rows, dead letters,
 // row counts, and the time spent in each step of the query.
 //
 // Each worker writes to its own Buffer, in which the output of a batch can still be undone. The job then moves the
 // buffers to the Output of the current epoch.
-package epoch
+package epochoutput
 
 import "time"
 
