@@ -5,6 +5,7 @@
 package feature
 
 import (
+	"errors"
 	"fmt"
 
 	"leat/internal/fault"
@@ -48,12 +49,16 @@ func (v Version) String() string {
 // Has reports whether a cluster of version v may use f.
 func (v Version) Has(f Feature) bool { return v >= definitions[f].since }
 
-// Require returns Unavailable "not_ready" if v lacks one of the features.
+// ErrUpgradePending is the cause of the errors of Require. Many other errors have their code too, so a caller that
+// falls back to the behavior of an earlier release has to test for this one.
+var ErrUpgradePending = errors.New("finish the upgrade of the cluster first")
+
+// Require returns Unavailable "not_ready" with the cause ErrUpgradePending if v lacks one of the features.
 func (v Version) Require(features ...Feature) error {
 	for _, f := range features {
 		if !v.Has(f) {
-			return fault.New(fault.Unavailable, "not_ready", "release %s has no %s, and the cluster still has that version: "+
-				"finish the upgrade of the cluster first", v, f)
+			return fault.New(fault.Unavailable, "not_ready",
+				"release %s has no %s, and the cluster still has that version: %w", v, f, ErrUpgradePending)
 		}
 	}
 	return nil

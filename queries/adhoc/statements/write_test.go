@@ -10,7 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest"
@@ -190,7 +190,7 @@ func TestWaitForALockLeavesThePatienceForAProducer(t *testing.T) {
 // TestOnConflictBesideRelease05: two clients could both insert a key, so the clause is refused. Other writes work.
 func TestOnConflictBesideRelease05(t *testing.T) {
 	t.Parallel()
-	n := start(t, Limits{}).withLog(&interrupted{lacksLocks: fault.New(fault.Unavailable, "not_ready", "an older node")})
+	n := start(t, Limits{}).withLog(&interrupted{lacksLocks: feature.V05.Require(feature.StatementLocks)})
 	n.want(`CREATE TABLE t (id int PRIMARY KEY); INSERT INTO t VALUES (1); UPDATE t SET id = 2`, "UPDATE 1")
 	n.want(`INSERT INTO t VALUES (3) ON CONFLICT DO NOTHING`, "57P03")
 }

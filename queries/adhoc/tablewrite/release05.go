@@ -2,16 +2,18 @@ package tablewrite
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log/bus"
 )
 
 // lacksLocks reports whether an error of Log.CheckLocks means that a node may have release 0.5 or earlier. Statements
 // then write with appendEach, and are neither atomic nor isolated.
-func lacksLocks(err error) bool { return codeOf(err) == "not_ready" }
+func lacksLocks(err error) bool { return errors.Is(err, feature.ErrUpgradePending) }
 
 // appendEach appends the blocks of an attempt one after the other, without any condition. That is atomic if there is
 // only one.

@@ -38,7 +38,7 @@ type Log interface {
 	Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error)
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
-	// CheckLocks returns Unavailable "not_ready" while some node may not support Lock and bus.Txn.Expects.
+	// CheckLocks returns feature.ErrUpgradePending while some node may not support Lock and bus.Txn.Expects.
 	CheckLocks(ctx context.Context) error
 	Lock(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error)
 	// BeginPassing is like Lock, but its transaction neither waits for locks nor blocks them.

@@ -3,6 +3,7 @@ package tablewrite
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -12,6 +13,7 @@ import (
 
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/internal/feature"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
@@ -27,7 +29,7 @@ type scene struct {
 	topic  bus.Topic
 
 	twoShards bool
-	release05 bool
+	locksErr  error // result of CheckLocks
 	// before is called before each step that writes. An error replaces the step.
 	before func(step string) error
 
@@ -61,12 +63,7 @@ func (s *scene) Locate(_ string, partition int32) (bus.Location, bool) {
 	return bus.Location{Shard: 2}, true
 }
 
-func (s *scene) CheckLocks(context.Context) error {
-	if s.release05 {
-		return fault.New(fault.Unavailable, "not_ready", "an older node")
-	}
-	return nil
-}
+func (s *scene) CheckLocks(context.Context) error { return s.locksErr }
 
 func (s *scene) Append(ctx context.Context, a bus.Append) (bus.Appended, error) {
 	if err := s.step("plain"); err != nil {
@@ -376,9 +373,20 @@ func TestStatementsOfANodeTakeTurns(t *testing.T) {
 
 func TestNoNewCommandBesideRelease05(t *testing.T) {
 	inBubble(t, func(s *scene) {
-		s.release05 = true
+		s.locksErr = feature.V05.Require(feature.StatementLocks)
 		s.mustWrite(s.update("a", "x"))
 		s.want("plain plain", "a=+ x=+")
+	})
+}
+
+// TestUnknownVersionIsNotRelease05: a statement must not give up atomicity because the node is not ready for another
+// reason than an upgrade.
+func TestUnknownVersionIsNotRelease05(t *testing.T) {
+	inBubble(t, func(s *scene) {
+		s.locksErr = fault.New(fault.Unavailable, "not_ready", "this node is restoring shard 1 from a snapshot")
+		if err := s.write(s.update("a", "x")); !errors.Is(err, s.locksErr) || len(s.steps) > 0 {
+			s.t.Errorf("got the error %v after the steps %q, want %v and no steps", err, s.steps, s.locksErr)
+		}
 	})
 }
 
