@@ -54,6 +54,11 @@ func (st *sqlTables) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	return st.tables.TableKinds(ctx)
 }
 
+// KindsAndDeclarations returns the results of TableKinds and Declarations, without those that cannot be decoded.
+func (st *sqlTables) KindsAndDeclarations(ctx context.Context) (map[string]sqltable.Kind, []*sqltable.Definition) {
+	return st.tables.KindsAndDeclarations(ctx)
+}
+
 // StoredStatement is the "sql" field of a query.
 type StoredStatement struct {
 	Text string

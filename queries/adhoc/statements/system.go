@@ -46,8 +46,8 @@ type relations struct {
 // List implements pgcatalog.Source.
 func (r *relations) List() (list []pgcatalog.Entry) {
 	kinds := map[sqltable.Kind]pgcatalog.Kind{sqltable.View: pgcatalog.View, sqltable.Query: pgcatalog.MaterializedView}
-	tables, keyNames := r.queries.TableKinds(r.ctx), map[string]string{}
-	declared, _ := r.queries.Declarations(r.ctx) // what cannot be read is left out
+	tables, declared := r.queries.KindsAndDeclarations(r.ctx) // what cannot be read is left out
+	keyNames := map[string]string{}
 	for _, d := range declared {
 		keyNames[d.Name] = d.KeyName
 	}

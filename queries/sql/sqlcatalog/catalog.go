@@ -175,6 +175,13 @@ func (c *Catalog) TableNames(ctx context.Context) []string {
 
 // TableKinds returns what each of TableNames stands for.
 func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
+	kinds, _ := c.KindsAndDeclarations(ctx)
+	return kinds
+}
+
+// KindsAndDeclarations returns the results of TableKinds and Declarations, and decodes each declaration only once. It
+// leaves out those that cannot be decoded.
+func (c *Catalog) KindsAndDeclarations(ctx context.Context) (map[string]sqltable.Kind, []*sqltable.Definition) {
 	kinds := map[string]sqltable.Kind{}
 	for _, t := range c.config.Topics.ListTopics() {
 		if t.Internal || c.config.Allow(ctx, t.Name) != nil {
@@ -200,5 +207,5 @@ func (c *Catalog) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	for _, d := range declared {
 		kinds[d.Name] = d.Kind
 	}
-	return kinds
+	return kinds, declared
 }
