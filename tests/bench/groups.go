@@ -332,8 +332,7 @@ func (b *bench) keyWriters() (contestant, error) {
 	for i := range 1000 {
 		puts = append(puts, post(fmt.Sprintf("/kv/bench/key-%d", i), record()))
 	}
-	_, err := b.leat.client.KV("bench").Put(b.ctx, "key", record(), client.WriteOptions{})
-	return b.against("leat", b.leat, keyClients, httpAnswers{}, puts...), err
+	return b.against("leat", b.leat, keyClients, httpAnswers{}, puts...), nil
 }
 
 // keyReaders writes a key, and returns clients that read it.
