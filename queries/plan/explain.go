@@ -86,8 +86,8 @@ const stepResults = "results"
 // SinkStep returns the ID of the step that copies one of the query's logs to its sink. The graph has no such step.
 func SinkStep(of output.Log) string { return "sink_" + string(of) }
 
-// nodes returns the steps of the plan, each after its inputs.
-func (p *Plan) nodes() []explain.Node {
+// Nodes returns the steps of the plan, each after its inputs.
+func (p *Plan) Nodes() []explain.Node {
 	nodes := p.stepNodes()
 	for _, s := range p.Sinks {
 		nodes = append(nodes, explain.Node{
@@ -101,10 +101,10 @@ func (p *Plan) nodes() []explain.Node {
 }
 
 // JSON returns the plan in the form of explain.JSON, each node after its inputs.
-func (p *Plan) JSON() []byte { return explain.JSON(p.Name, p.nodes()) }
+func (p *Plan) JSON() []byte { return explain.JSON(p.Name, p.Nodes()) }
 
 // Mermaid returns the plan as a flow chart in the Mermaid language.
-func (p *Plan) Mermaid() string { return explain.Mermaid(p.nodes()) }
+func (p *Plan) Mermaid() string { return explain.Mermaid(p.Nodes()) }
 
 // Live returns a copy of the plan with runtime figures, keyed by node ID. String, JSON and Mermaid include them.
 func (p *Plan) Live(figures map[string]explain.Figures) *Plan {
@@ -130,7 +130,7 @@ func (p *Plan) figureLines(ids ...string) (lines []string) {
 	if p.figures == nil {
 		return nil
 	}
-	for _, n := range p.nodes() {
+	for _, n := range p.Nodes() {
 		if slices.Contains(ids, n.ID) {
 			lines = append(lines, n.ID+": "+n.Summary())
 		}

@@ -84,7 +84,7 @@ func TestLongChainsCompile(t *testing.T) {
 		if len(problems) > 0 {
 			t.Fatal(problems)
 		}
-		if nodes := len(p.nodes()); nodes > 64*5+1 {
+		if nodes := len(p.Nodes()); nodes > 64*5+1 {
 			t.Errorf("%s: %d nodes", body, nodes)
 		}
 	}
@@ -101,7 +101,7 @@ func TestPlanOfStages(t *testing.T) {
 		t.Fatal(problems, warnings)
 	}
 	var got []string
-	for _, n := range p.nodes() {
+	for _, n := range p.Nodes() {
 		got = append(got, strings.Join(append([]string{n.ID}, n.Inputs...), "<"))
 	}
 	const want = "in.source in.rows<in.source left<in.rows spent.source<in.rows spent.window<spent.source " +

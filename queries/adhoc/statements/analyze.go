@@ -2,7 +2,6 @@ package statements
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -13,6 +12,7 @@ import (
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/plan/explain"
 	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/sql/sqltable"
@@ -51,11 +51,7 @@ func (e *execution) analyze(ctx context.Context, s *sql.Select) error {
 		} else if err != nil {
 			return err
 		}
-		text, err := a.describe(q)
-		if err != nil {
-			return err
-		}
-		return e.sendPlan(text)
+		return e.sendPlan(a.describe(q))
 	}
 }
 
@@ -102,14 +98,8 @@ func (a *analysis) finish(ctx context.Context, out *output) error {
 	return out.finish(ctx)
 }
 
-// planStep is an element of "nodes" in plan.Plan.JSON.
-type planStep struct {
-	ID, Kind, Text string
-	Inputs         []string
-}
-
 // describe returns the lines of the answer. As in plain EXPLAIN, each step has its inputs below it.
-func (a *analysis) describe(q bound) (string, error) {
+func (a *analysis) describe(q bound) string {
 	var b strings.Builder
 	depth := 0
 	if q.Limit > 0 { // it ends the run, so it gets no more rows than it passes on
@@ -123,18 +113,14 @@ func (a *analysis) describe(q bound) (string, error) {
 	if a.plan == nil {
 		fmt.Fprintf(&b, "%s%s\n", strings.Repeat("  ", depth), withoutSteps(q))
 	} else {
-		var described struct{ Nodes []planStep }
-		if err := json.Unmarshal(a.plan.Once().JSON(), &described); err != nil {
-			return "", fmt.Errorf("decode the steps of the plan: %w", err)
-		}
-		a.writeSteps(&b, described.Nodes, depth)
+		a.writeSteps(&b, a.plan.Once().Nodes(), depth)
 	}
 	if a.runs > 1 {
 		fmt.Fprintf(&b, "Runs: %d, whose figures are added up\n", a.runs)
 	}
 	fmt.Fprintf(&b, "Rows: %s\nPlanning Time: %s\nWaiting Time: %s\nExecution Time: %s\n", usertext.Thousands(a.rows),
 		milliseconds(a.planning), milliseconds(a.waiting), milliseconds(a.execution))
-	return b.String(), nil
+	return b.String()
 }
 
 // withoutSteps says how a SELECT got its rows without a plan.
@@ -150,13 +136,13 @@ func withoutSteps(q bound) string {
 
 // writeSteps writes the tree of some steps, each of which comes after its inputs. A step that several others read has
 // its figures and its inputs only once.
-func (a *analysis) writeSteps(b *strings.Builder, steps []planStep, depth int) {
+func (a *analysis) writeSteps(b *strings.Builder, steps []explain.Node, depth int) {
 	written := map[string]bool{}
 	internal := strings.NewReplacer("topic "+sqltable.ViewPrefix, "view ", "topic "+sqltable.NamespacePrefix,
 		"namespace ", "\n", " ")
-	var write func(s planStep, depth int)
-	write = func(s planStep, depth int) {
-		text := internal.Replace(s.label())
+	var write func(s explain.Node, depth int)
+	write = func(s explain.Node, depth int) {
+		text := internal.Replace(stepLabel(s))
 		if written[s.ID] {
 			fmt.Fprintf(b, "%s%s  (as above)\n", strings.Repeat("  ", depth), text)
 			return
@@ -164,7 +150,7 @@ func (a *analysis) writeSteps(b *strings.Builder, steps []planStep, depth int) {
 		written[s.ID] = true
 		writeStep(b, depth, text, a.steps[s.ID])
 		for _, id := range s.Inputs {
-			write(steps[slices.IndexFunc(steps, func(other planStep) bool { return other.ID == id })], depth+1)
+			write(steps[slices.IndexFunc(steps, func(other explain.Node) bool { return other.ID == id })], depth+1)
 		}
 	}
 	last := steps[len(steps)-1]
@@ -172,8 +158,8 @@ func (a *analysis) writeSteps(b *strings.Builder, steps []planStep, depth int) {
 	write(last, depth)
 }
 
-// label returns the text of a step, after a verb if that text has none.
-func (s planStep) label() string {
+// stepLabel returns the text of a step, after a verb if that text has none.
+func stepLabel(s explain.Node) string {
 	switch s.Kind {
 	case "source", "input":
 		return "read " + s.Text
