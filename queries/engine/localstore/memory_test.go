@@ -72,7 +72,7 @@ func TestIdleStoresKeepNoBatches(t *testing.T) {
 		var last weak.Pointer[byte]
 		must(t, s.Load(t.Context(), []byte{1}, func(l Writer) {
 			putValues(l, mib)
-			last = weak.Make(&l.batch.batch.Repr()[0])
+			last = weak.Make(&l.(*loader).batch.batch.Repr()[0])
 		}))
 		testenv.Eventually(t, "the last batch is freed", func() bool {
 			runtime.GC()
