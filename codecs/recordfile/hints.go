@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"leat/codecs"
 )
@@ -170,6 +171,9 @@ func (t *table) notes() []string {
 		case c.isNumber():
 			list = append(list, fmt.Sprintf("line %d: %q in the column %q may have a decimal comma or a thousands separator, so that the column is text; say which with %s or %s",
 				c.comma.line, c.comma.cell, c.name, t.hints.option("decimal", ","), t.hints.option("decimal", ".")))
+		case c.words > 0 && c.numbers > c.words && strings.ContainsFunc(c.word.cell, unicode.IsLetter):
+			list = append(list, fmt.Sprintf("line %d: %q is not a number, so that the column %q is text; if it has codes, add %s",
+				c.word.line, c.word.cell, c.name, t.hints.option("text", c.name)))
 		}
 	}
 	if note := t.doubtUnits(); note != "" && !units {

@@ -87,7 +87,7 @@ func TestNotes(t *testing.T) {
 	}
 }
 
-// TestAccountingNegatives: such a number makes its column text, which is named. Codes with digits need no note.
+// TestAccountingNegatives: such a number makes its column text, which is named.
 func TestAccountingNegatives(t *testing.T) {
 	t.Parallel()
 	for cell, noted := range map[string]bool{"(4)": true, "4.50-": true, "(4": false, "4-1": false, "(4a)": false} {
@@ -97,6 +97,30 @@ func TestAccountingNegatives(t *testing.T) {
 		}
 		if got := strings.Join(r.Notes(), "; "); strings.Contains(got, "negative amount") != noted {
 			t.Errorf("%s has the notes %q", cell, got)
+		}
+	}
+}
+
+// TestCodeAmongNumbers checks the note on a code that turns a column of numbers into text, and that its advice works.
+func TestCodeAmongNumbers(t *testing.T) {
+	t.Parallel()
+	const note = `line 4: "12a" is not a number, so that the column "v" is text; if it has codes, add --text v`
+	for _, c := range []struct {
+		name, cells string
+		hints       Hints
+		want        string
+	}{
+		{"mostly numbers", "x,84\ny,123\nz,12a\n", Hints{}, note},
+		{"declared as text", "x,84\ny,123\nz,12a\n", Hints{Text: []string{"v"}}, ""},
+		{"mostly codes", "x,84\ny,7b\nz,12a\n", Hints{}, ""},
+		{"leading zero", "x,10115\ny,80331\nz,01067\n", Hints{}, ""},
+	} {
+		r, err := Open(strings.NewReader("a,v\n"+c.cells), Options{Name: "x.csv", Hints: c.hints})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := strings.Join(r.Notes(), "; "); got != c.want {
+			t.Errorf("%s: the notes are %q, want %q", c.name, got, c.want)
 		}
 	}
 }
