@@ -18,16 +18,16 @@ import (
 //
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See Admitter.CheckDisk.
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but keeps
-//     serving. This protects a node that has to catch up with writes that were admitted while it was down. Such a node
-//     cannot apply deletions either, so the leader treats it as if it were down. See followerlimits.Gate.
+//     serving. This protects a node that has to catch up with writes that were admitted while it was down. A node that
+//     refuses entries cannot apply deletions either, so the leader treats it as unreachable. See followerlimits.Gate.
 //
 // Both checks count data that a node has accepted but not yet written as used space. See followerlimits.Backlog.
 
-// ShardMemory is what an Admitter needs from the shards of this node.
+// ShardMemory tells an Admitter how much memory this node's replicas use.
 type ShardMemory interface {
 	// LastID returns the ID of the last shard. The IDs are consecutive, and begin with bus.MetaShard.
 	LastID() uint64
-	// Memory returns the memory of this node's replica of a shard. isLocal is false if the node has none.
+	// Memory returns the memory usage of this node's replica of a shard. isLocal is false if the node has none.
 	Memory(shard uint64) (m fsm.Memory, isLocal bool)
 }
 
@@ -71,7 +71,7 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 // use only an equal share of that space. A leader that has used up its share polls the node for a new status.
 func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
 	status := other.Status()
-	if status == nil || status.Disk.Total == 0 { // it is not reachable, or cannot measure its disk
+	if status == nil || status.Disk.Total == 0 { // the node is unreachable, or cannot measure its disk
 		return nil
 	}
 	if room := diskRoom(status, shard); room > 0 {
@@ -82,7 +82,8 @@ func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, sha
 		if status = other.Status(); status == nil {
 			return nil
 		}
-		// The last write may reach a little into the reserve. Otherwise the node would never notice that it is full.
+		// Let the last write use a little of the node's reserved disk space. Otherwise its free space would never fall
+		// below the reserve, and the node would never report that it is full.
 		if room = diskRoom(status, shard); room > 0 && status.AddAdmitted(cost) <= room+status.Disk.Reserve/4 {
 			return nil
 		}
@@ -95,9 +96,9 @@ func errNodeFull(node string, shard uint64, freeBytes int64) error {
 		"reads go on, and writes will once records are deleted or a node is added", node, shard, freeBytes>>20)
 }
 
-// diskRoom returns how many more bytes of a shard fit on the node that sent s. The metadata shard may also use half of
-// the reserve: it is small and every node stores it, so one full node would otherwise stop the whole cluster from
-// creating topics.
+// diskRoom returns how many more bytes of a shard fit on the node that sent the status s. The metadata shard may also
+// use half of the reserved disk space. Every node stores this small shard, so one full node would otherwise prevent the
+// whole cluster from creating topics.
 func diskRoom(s *members.Status, shard uint64) int64 {
 	switch {
 	case shard == bus.MetaShard:

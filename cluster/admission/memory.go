@@ -37,11 +37,12 @@ const (
 	memoryRetryEvery = 10 * time.Millisecond
 	// minReportAge is the minimum age of a memory report before a new one is requested, however full the node is.
 	minReportAge = 20 * time.Millisecond
-	// A node may keep 1/retainedShare of its budget in overwritten values, in addition to its limit.
+	// Overwritten values that are still in memory may use 1/retainedShare of a node's memory budget, on top of the
+	// limit for live values.
 	retainedShare = 16
 )
 
-// GrowthInFlight is the memory that a shard's admitted commands will take once they are applied.
+// GrowthInFlight tracks the memory reserved for the commands of a shard that have been admitted but not yet applied.
 type GrowthInFlight struct {
 	shard uint64
 	mu    sync.Mutex // held from checking a command until its growth is added to bytes
@@ -60,7 +61,7 @@ func NewGrowthInFlight(shard uint64) *GrowthInFlight {
 	return f
 }
 
-// Release removes the growth of a command that has been applied or has failed.
+// Release cancels the reservation g, after its command has been applied or has failed.
 func (f *GrowthInFlight) Release(g fsm.Growth) {
 	if g.Added == 0 {
 		return
@@ -70,8 +71,9 @@ func (f *GrowthInFlight) Release(g fsm.Growth) {
 	f.bytes[g.Cause.Part()] -= g.Added
 }
 
-// Reserve adds g to f if all replicas have memory for it, and waits up to memoryWait for that. The error is Exhausted
-// "quota_exceeded" if a replica is full, and Unavailable "overloaded" if memory was not freed in time.
+// Reserve reserves memory for a command, by adding its estimated growth g to f. It waits up to memoryWait until all
+// replicas have that much memory free. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
+// "overloaded" if memory was not freed in time.
 func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	if g.Added == 0 {
 		return nil
@@ -81,12 +83,13 @@ func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth)
 		err = a.reserveInTurn(ctx, f, g)
 	}
 	if err != nil && !errors.As(err, new(peerShortage)) {
-		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write") // counts the refusal
+		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write") // called only to count the refusal in the pool
 	}
 	return err
 }
 
-// peerShortage wraps a refusal that is caused by another node's memory, so that it is not counted against this node.
+// peerShortage wraps the error for a write that was refused because another node lacks memory. Such a refusal is not
+// counted in this node's statistics.
 type peerShortage struct{ error }
 
 func (e peerShortage) Unwrap() error { return e.error }
@@ -123,7 +126,7 @@ func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.G
 	}
 }
 
-// tryReserve makes one attempt to reserve memory. It first polls the nodes whose reports are stale.
+// tryReserve makes one attempt to reserve memory. It first polls the nodes whose memory reports are stale.
 func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	err := a.reserveByReports(f, g, true)
 	if !errors.Is(err, errStaleReport) {
@@ -137,8 +140,8 @@ func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Grow
 	return a.reserveByReports(f, g, false)
 }
 
-// reserveByReports checks all replicas, and adds g to f if they have memory for it. If wantsFresh is true, it returns
-// errStaleReport instead of relying on a stale report.
+// reserveByReports adds g to f if all replicas have memory for it, judging other nodes by their last memory reports. If
+// wantsFresh is true, it returns errStaleReport instead of relying on a stale report.
 func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -164,19 +167,19 @@ func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh 
 	return nil
 }
 
-// memoryRoom describes the memory that one node has for one fsm.Cause. Sizes are in bytes.
+// memoryRoom describes how much memory one node has available for one kind of write (an fsm.Cause). Sizes are in bytes.
 type memoryRoom struct {
 	node               string // "" for a node without a cluster
 	total, limit, used int64
-	retained           int64 // see state.State.Retained
-	shards             int64 // the number of its replicas
+	retained           int64 // overwritten values that a snapshot or backup still refers to
+	shards             int64 // the number of replicas on the node
 	down               bool
 	report             *members.MemoryReport // nil for this node
 }
 
-// headroomFor returns how many bytes a write with the given cause may exceed the limit of its pool, on a node whose
-// budget is total bytes. New values get no headroom. So when values and the state of queries have reached their limits,
-// there is still memory for producers, consumers and administration.
+// headroomFor returns by how many bytes a write with the given cause may exceed the limit of its memory pool, on a node
+// whose budget is total bytes. Writes of new key-value data get no headroom. So when such data and the state of queries
+// have reached their limits, there is still memory for producers, consumers and administration.
 func headroomFor(cause fsm.Cause, total int64) int64 {
 	switch cause {
 	case fsm.NewValues:
@@ -189,7 +192,8 @@ func headroomFor(cause fsm.Cause, total int64) int64 {
 	return total / 32
 }
 
-// margin returns how many bytes writes of the same kind as g may add now, even if they also free old values.
+// margin returns how many more bytes the node can accept from writes like g. The result does not count on any memory
+// that these writes free.
 func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	free := r.limit - r.used
 	switch {
@@ -201,16 +205,16 @@ func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	return r.retainable()
 }
 
-// retainable returns the memory that is left for new values while overwritten ones are still retained.
+// retainable returns how many bytes of new values fit, given that overwritten values still occupy r.retained bytes.
 func (r *memoryRoom) retainable() int64 {
 	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
 }
 
-// share returns the part of the margin that one shard may use without coordinating with the other shards.
+// share returns the part of r.margin that one shard may use without coordinating with the node's other shards.
 func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.shards) }
 
-// needsNewReport reports whether g would exceed this leader's share of another node's memory, counting what it has
-// admitted since that node's last report.
+// needsNewReport reports whether the other node should be polled for a new memory report before g is admitted. That is
+// the case if g, plus the bytes admitted since the last report, would exceed one shard's share of its free memory.
 func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
 	return !r.down && r.report.AdmittedBytes()+g.Added > r.share(g) && r.report.Age() > minReportAge
 }

@@ -22,7 +22,7 @@ func (a *Admitter) ReportMemory() *members.MemoryReport {
 	return r
 }
 
-// localRoom returns the memory of this node.
+// localRoom returns this node's memory limit and usage for writes with the given cause.
 func (a *Admitter) localRoom(cause fsm.Cause) memoryRoom {
 	room := memoryRoom{total: a.memory.Total()}
 	if !a.peers.IsLone() {
@@ -39,8 +39,8 @@ func (a *Admitter) localRoom(cause fsm.Cause) memoryRoom {
 	return room
 }
 
-// peerRoom returns the memory of another node, as it will be once that node has caught up with this one. known is false
-// if it has not reported its memory since this node started.
+// peerRoom estimates the memory limit and usage that another node will have once it has caught up with this node. known
+// is false if the other node has sent no memory report since this node started.
 func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
 	r, part, m := other.Memory(), cause.Part(), a.peers.Members()
 	if r == nil {
@@ -55,12 +55,12 @@ func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memory
 				theirs.Usage = own.Usage
 			}
 		} else if room.down {
-			continue // it will drop this replica when it returns
+			continue // the node will drop this replica when it comes back
 		}
 		room.used += theirs.Usage[part]
 		room.retained += theirs.Retained
 	}
-	if room.down { // after a restart, only its replicas use memory
+	if room.down { // after its restart, the node will use memory only for its replicas
 		room.limit, room.retained = r.Maxima[part], 0
 	}
 	room.limit += headroomFor(cause, r.Total)

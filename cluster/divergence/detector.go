@@ -49,8 +49,8 @@ func NewDetector(
 	return &Detector{settings: settings, shards: set, peers: peers, life: life, logger: logger}
 }
 
-// Run periodically proposes a comparison in each shard whose leader is this node and whose state has changed, until ctx
-// ends.
+// Run periodically proposes a comparison of the replicas' digests, until ctx ends. It covers the shards that this node
+// leads and that have changed since their last comparison.
 func (c *Detector) Run(ctx context.Context, every time.Duration) {
 	compared := make(map[uint64]uint64)
 	for range tick.Every(ctx, every) {
@@ -69,8 +69,8 @@ func (c *Detector) Run(ctx context.Context, every time.Duration) {
 	}
 }
 
-// Check looks for nodes whose state differs from that of the majority. For each shard it uses the latest raft index at
-// which a majority has the same digest.
+// Check looks for nodes whose state differs from that of the majority. For each shard, it compares the replicas at the
+// latest raft index for which a majority has reported the same digest.
 func (c *Detector) Check(ctx context.Context) {
 	for _, s := range c.shards.Locals() {
 		for _, d := range slices.Backward(s.Machine.Digests()) {
@@ -123,7 +123,8 @@ func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest)
 	return false
 }
 
-// stop shuts this node down permanently, because it is unknown which parts of its state are wrong, and since when.
+// stop shuts this node down permanently after it has diverged. The node cannot recover, because it is unknown which
+// parts of its state are wrong, and since when.
 func (c *Detector) stop(ctx context.Context, shard, index uint64) {
 	reason := fault.New(fault.Corrupt, "diverged",
 		"the state of shard %d is not that of the majority at raft index %d: this directory must not be used any more",

@@ -11,8 +11,8 @@ import (
 	"leat/cluster/shards"
 )
 
-// reservationTimeout is how long space stays reserved for a snapshot that raft has not accepted. For example, raft
-// ignores the snapshot of a former leader.
+// reservationTimeout is how long disk space stays reserved for a received snapshot that raft has not accepted. Raft may
+// never accept it, for example if it came from a former leader.
 const reservationTimeout = 10 * time.Second
 
 // Backlog tracks the data that this node has accepted but not yet written: raft entries that are not applied, and
@@ -24,7 +24,7 @@ type Backlog struct {
 	disk    *disk.Space
 	now     func() time.Time
 
-	mu           sync.Mutex // guards reservations; also held during a measurement, which could undo a new one
+	mu           sync.Mutex // guards reservations; held throughout Measure, so that it cannot miss a new one
 	reservations []reservation
 }
 
@@ -36,9 +36,9 @@ func NewBacklog(set *shards.Set, raftLog *host.RaftLog, space *disk.Space, now f
 // reservation is the disk space for unpacking a snapshot that has been received completely.
 type reservation struct {
 	shard  *shards.Local
-	index  uint64 // see peer.Chunk
+	index  uint64 // raft index of the last entry that the snapshot includes
 	bytes  int64  // size of the snapshot
-	growth int64  // bytes minus the size of the old contents, which are deleted first
+	growth int64  // bytes minus the size of the replica's old data, which is deleted first
 	made   time.Time
 }
 
@@ -73,8 +73,8 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 // Measure measures the disk, and calls record with the bytes that will be free once the backlog has been written. It
 // reads the backlog before the disk, so that bytes written in between are counted twice instead of being missed.
 //
-// While a replica deletes its contents to make way for a snapshot, it is unknown how much of the free space that
-// snapshot needs. Measure then does nothing, and the last measurement remains valid.
+// Measure does nothing while a replica is deleting its old data to make room for a snapshot, because the space that the
+// snapshot still needs is then unknown. The previous measurement remains in effect.
 func (b *Backlog) Measure(files disk.StatFS, dir string, record func(free, total int64)) error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -107,14 +107,15 @@ func (b *Backlog) isFinished(c reservation) bool {
 	switch {
 	case s.Store.Closed():
 		return true
-	case s.Machine.Unpacking().Index == c.index: // even if applied has advanced, the image is still being written
+	case s.Machine.Unpacking().Index == c.index: // still being unpacked, even if applied has already advanced
 		return false
 	case applied >= c.index:
 		return true
 	case b.now().Sub(c.made) < reservationTimeout:
 		return false
 	}
-	// A snapshot that raft has accepted may wait a long time while others are unpacked.
+	// Keep the reservation if raft has accepted the snapshot: it may wait a long time while other snapshots are
+	// unpacked.
 	accepted, err := b.raftLog.DB().GetSnapshot(s.ID, s.ReplicaID)
 	return err != nil || accepted.OnDiskIndex < c.index
 }

@@ -1,5 +1,5 @@
-// Package followerlimits decides whether a follower has the disk space and the memory for the raft entries and snapshots that
-// other nodes send it. A follower that refuses them falls behind, but keeps serving.
+// Package followerlimits decides whether a follower has the disk space and the memory for the raft entries and
+// snapshots that other nodes send it. A follower that refuses them falls behind, but keeps serving.
 package followerlimits
 
 import (
@@ -31,12 +31,12 @@ type Gate struct {
 	obstacles     *control.Obstacles
 	backlog       *Backlog
 	buffers       *shards.Buffers
-	dropping      atomic.Bool               // the last entries were refused
+	dropping      atomic.Bool               // the most recently received raft entries were refused
 	diskRefused   atomic.Pointer[time.Time] // time of the last refusal for lack of disk space
 	memoryRefused atomic.Pointer[time.Time] // time of the last refusal for lack of memory
 }
 
-// New returns the Gate of a node. It reports its refusals to obstacles.
+// New returns the Gate of a node. The Gate records its refusals in obstacles, so that they appear in the node's status.
 func New(
 	peers *members.Peers, backlog *Backlog, buffers *shards.Buffers, budget *memory.Budget, obstacles *control.Obstacles,
 ) *Gate {
@@ -47,14 +47,15 @@ func New(
 }
 
 const (
-	// refusalPause delays the refusal of a snapshot, because the leader sends the next one immediately.
+	// refusalPause is how long the Gate waits before it refuses a snapshot. Without the pause, the leader would resend
+	// snapshots in a tight loop.
 	refusalPause = time.Second
-	// refusingPeriod is how long after a refusal the node reports that it is refusing. A leader retries after about a
-	// second.
+	// refusingPeriod is how long LacksDisk or LacksMemory stays true after a refusal. It spans several retries of the
+	// leader, which are about a second apart.
 	refusingPeriod = 5 * time.Second
 )
 
-// The names of the tasks under which a Gate reports obstacles.
+// The names of the activities that a refusal blocks, as the node's status shows them (see control.Obstacles).
 const (
 	taskCatchUp = "catch up with the other nodes"
 	taskCopy    = "receive a copy"
@@ -78,8 +79,8 @@ func (i *Gate) refuse(task string, shard uint64) error {
 	return err
 }
 
-// checkMemory returns an error, and reports it as an obstacle, if the state of a shard does not fit in memory. The
-// metadata shard is always accepted, because the node needs it to learn that it should drop replicas.
+// checkMemory returns an error if the state of a shard does not fit in this node's memory, and shows that error in the
+// node's status. The metadata shard always passes, because the node learns from it which replicas to drop.
 func (i *Gate) checkMemory(s *shards.Shard) error {
 	if s.ID == bus.MetaShard {
 		return nil
@@ -146,8 +147,9 @@ func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	return err
 }
 
-// maxStatePercent is the percentage of a node's memory budget above which it lets its replicas fall behind. Leaders
-// stop writes much earlier, but the node may be new to a shard, or have less memory than before.
+// maxStatePercent is the percentage of its memory budget that a node's replicas may use before the node refuses raft
+// entries. Leaders normally stop admitting writes much earlier. This limit protects a node that is new to a shard, or
+// that has restarted with less memory.
 const maxStatePercent = 80
 
 // checkReplicaFits returns an error if this node has too little memory for a shard, at the size that the shard's leader

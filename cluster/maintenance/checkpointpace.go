@@ -1,8 +1,9 @@
 package maintenance
 
-// A checkpoint syncs every partition that has changed, however little. With a thousand queries, that would be hundreds
-// of syncs in every Config.CheckpointEvery. So one interval is skipped for every syncsPerInterval syncs of the last
-// checkpoint, up to maxSkippedIntervals in a row. Config.RaftLogBytes still limits how much a start has to replay.
+// A checkpoint calls fsync for every partition that has changed, however little. With a thousand queries, that would be
+// hundreds of calls per Config.CheckpointEvery. So after an expensive checkpoint, the node skips one interval for every
+// syncsPerInterval calls, but at most maxSkippedIntervals in a row. Config.RaftLogBytes still limits how much of the
+// raft log a restart has to replay.
 const syncsPerInterval, maxSkippedIntervals = 64, 4
 
 // checkpointPace decides in which intervals a node writes checkpoints. The zero value is ready for use.

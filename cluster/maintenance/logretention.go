@@ -15,11 +15,12 @@ import (
 //   - The disk is getting low. This happens before the node would delete results of queries to make room.
 //   - The raft log has more than Config.RaftLogFiles segments, each of which takes a file descriptor.
 //
-// A replica also loses them when it restarts, because dragonboat then reads only the entries after the last compaction.
+// A replica also loses the retained entries when it restarts, because dragonboat then reads only the entries after the
+// last compaction.
 
-// catchUpFactor limits the entries retained for an absent member to this multiple of the shard's size. It is above 1
-// for two reasons: a snapshot is written twice, and the measured size of small entries includes the entries of other
-// shards between them.
+// catchUpFactor limits the size of the raft entries retained for an absent member, as a multiple of the shard's size.
+// Beyond that, sending a snapshot is cheaper. The factor is above 1 for two reasons: the receiver writes a snapshot
+// twice, and the size of small entries is overestimated, because they are interleaved with those of other shards.
 const catchUpFactor = 4
 
 // neededByAbsent returns the raft index after which entries are retained for absent members. A member is absent if it
@@ -34,7 +35,7 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 			continue
 		}
 		has := m.peers.Admission.Applied(other.ReplicaID, s.ID)
-		if has == 0 { // it has not answered since this node started, so it may need any entry that is left
+		if has == 0 { // the member has not answered since this node started, so it may need any remaining entry
 			has = max(first, 1) - 1
 		}
 		most := min(m.config.CatchUpBytes, catchUpFactor*s.Store.Moves().SizeBytes())
@@ -46,7 +47,8 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 }
 
 // removeSurplusEntries removes entries that were retained for another member and are no longer needed, if they exceed
-// Config.RaftLogBytes. A compaction would remove them too, but only after further writes.
+// Config.RaftLogBytes. The regular compaction of the raft log would remove them too, but only further writes trigger
+// it.
 func (m *Tasks) removeSurplusEntries(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.ID, s.ReplicaID, end, m.config.RaftLogBytes)

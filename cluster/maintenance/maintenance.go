@@ -1,5 +1,6 @@
 // Package maintenance has the background tasks that bound a node's disk usage and startup time. They write checkpoints
-// and images of the state, compact the raft log, expire documents, and measure the free disk space.
+// and images (full copies of a shard's in-memory state), compact the raft log, expire documents, and measure the free
+// disk space.
 package maintenance
 
 import (
@@ -29,15 +30,16 @@ import (
 
 const (
 	// measureEvery is the interval at which the free disk space is measured. measureLowEvery replaces it while space is
-	// low, because fast writers would otherwise use up their allowance before the next measurement.
+	// low, because fast writers could otherwise use up the remaining space before the next measurement.
 	measureEvery    = 100 * time.Millisecond
 	measureLowEvery = 20 * time.Millisecond
-	// compactMeasurements is the number of measurements between two compactions of the raft log while the disk is short
-	// of space.
+	// While the disk is short of space, the raft log is compacted once every compactMeasurements measurements of the
+	// free space.
 	compactMeasurements = 50
 )
 
-// Tasks has the background tasks of a node. The node runs each method that loops until ctx ends in its own goroutine.
+// Tasks holds the background tasks of a node. Each task is a method that loops until its context ends, and the node
+// runs each in a separate goroutine.
 type Tasks struct {
 	config  Config
 	shards  *shards.Set
@@ -60,7 +62,8 @@ type Config struct {
 	Logger          *slog.Logger
 }
 
-// New returns the Tasks of a node. forwarding has to forward commands to other leaders.
+// New returns the Tasks of a node. The router must be one that forwards commands to the leader, instead of failing with
+// NotLeader.
 func New(
 	config Config, set *shards.Set, peers *members.Peers, forwarding *routing.Router,
 	space *disk.Space, backlog *followerlimits.Backlog, raftLog *host.RaftLog,
@@ -70,7 +73,7 @@ func New(
 	}
 }
 
-// UseHost sets the node host. Call it before any task runs.
+// UseHost sets dragonboat's NodeHost. Call it before any task runs.
 func (m *Tasks) UseHost(h *dragonboat.NodeHost) { m.host = h }
 
 // Run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
@@ -119,7 +122,7 @@ func (m *Tasks) Checkpoint() error {
 	return nil
 }
 
-// partitionSyncs returns the sum of fsm.Machine.PartitionSyncs.
+// partitionSyncs returns how many times checkpoints have synced a partition so far, summed over all local replicas.
 func (m *Tasks) partitionSyncs() (total int64) {
 	for _, s := range m.shards.Locals() {
 		total += s.Machine.PartitionSyncs()
@@ -151,9 +154,11 @@ func (m *Tasks) snapshot(ctx context.Context, s *shards.Local, option dragonboat
 	return rejected
 }
 
-// MaintainPayloads repairs damaged payload files until ctx ends. If a payload cannot be repaired, it removes the
-// entries up to it, so that a node that lacks them gets a snapshot instead. It also removes entries that keep mostly
-// obsolete payload files alive, once no replica needs them.
+// MaintainPayloads runs until ctx ends, and repairs damaged payload files, in which the raft log stores the records of
+// large appends. If a file cannot be repaired, it truncates the raft log up to the damaged entry, so that a node that
+// lacks those entries gets a snapshot instead.
+//
+// It also removes raft entries that prevent the deletion of a mostly obsolete payload file, once no replica needs them.
 func (m *Tasks) MaintainPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Locals() {
@@ -175,7 +180,7 @@ func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) 
 	if end < s.Store.Applied() {
 		option.CompactionIndex = end
 	}
-	if m.snapshot(ctx, s, option) { // the shard is idle, so the next attempt needs a new entry
+	if m.snapshot(ctx, s, option) { // rejected because the shard is idle: propose an empty entry for the next attempt
 		ctx, cancel := context.WithTimeout(ctx, shards.ConfirmTimeout)
 		defer cancel()
 		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // retried later
@@ -188,12 +193,13 @@ func (m *Tasks) allReachable(s *shards.Local) bool {
 	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.ID), isSilent)
 }
 
-// removableIndex returns the raft index up to which a compaction removes the entries of a shard. In a cluster it
-// retains a quarter of the entries, so that a follower that was briefly unavailable needs no snapshot. It retains fewer
-// if they are large, because they would fill the disk. It also retains what other nodes need, even absent ones.
+// removableIndex returns the raft index up to which a compaction removes the entries of a shard. In a cluster, the
+// newest quarter of the entries is retained, so that a follower that was briefly unavailable needs no snapshot. Fewer
+// are retained if they are large, because they would fill the disk. Entries that other members still need are retained
+// too, even if those members are absent.
 //
-// If the disk is short of space, it retains nothing extra for a lagging node, and removes the entries that all replicas
-// have.
+// If the disk is short of space, no extra entries are retained for lagging members, and every entry that all replicas
+// have applied may be removed.
 func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
@@ -258,10 +264,12 @@ func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	}
 }
 
-// SaveImages writes an image of a shard's state whenever its state log has grown enough, until ctx ends. A checkpoint
-// needs no new image, because a start replays the state log on top of the last one. Images bound how much a start has
-// to read. They also bound the disk usage to about three times the size of the state: two images and the state log
-// between them.
+// SaveImages runs until ctx ends. It writes an image, a full copy of a shard's in-memory state, whenever the shard's
+// log of state changes has grown enough. A checkpoint needs no new image, because a restart replays that log on top of
+// the last image.
+//
+// Images bound how much a restart has to read. They also bound the disk usage to about three times the size of the
+// state: two images and the log between them.
 func (m *Tasks) SaveImages(ctx context.Context) error {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Locals() {
@@ -280,8 +288,8 @@ func (m *Tasks) SaveImages(ctx context.Context) error {
 	return nil
 }
 
-// WatchDisk measures the free disk space until ctx ends. While there is too little, it compacts the raft log regardless
-// of its size.
+// WatchDisk measures the free disk space periodically, until ctx ends. While space is short, it also compacts the raft
+// log, however small that log is.
 func (m *Tasks) WatchDisk(ctx context.Context) {
 	files, ok := m.config.FS.(disk.StatFS)
 	if !ok {
@@ -336,7 +344,8 @@ func (m *Tasks) recordMeasurement(free, total int64) {
 	}
 }
 
-// RemoveLateSnapshots removes outdated snapshots periodically, until ctx ends.
+// RemoveLateSnapshots periodically deletes received snapshots that raft has ignored, because the replica had already
+// applied later entries. It runs until ctx ends.
 func (m *Tasks) RemoveLateSnapshots(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Locals() {

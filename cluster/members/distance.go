@@ -11,9 +11,10 @@ import (
 const (
 	// roundTripSamples is the number of polls over which a round trip is estimated.
 	roundTripSamples = 120
-	// If this many consecutive polls differ by at most a quarter, they replace all earlier samples.
+	// If this many consecutive round-trip times are within 25% of each other, all earlier samples are discarded.
 	steadySamples = 4
-	// A node whose last poll took at least slowPoll is not near, whatever the estimate is.
+	// A node whose last poll took at least slowPoll never counts as being on the local network, whatever its estimated
+	// round-trip time is. See roundTrip.isNear.
 	slowPoll = 20 * time.Millisecond
 )
 

@@ -32,8 +32,8 @@ const (
 	// hungAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
 	// shorter than an election timeout.
 	hungAfter = PollEvery + 150*time.Millisecond
-	// unreachedWarningPolls is the number of failed polls after which a node that was never reached is logged. Before
-	// that, it may still be starting.
+	// unreachedWarningPolls is the number of failed polls after which a warning is logged about a node that has never
+	// answered. Until then, that node may still be starting.
 	unreachedWarningPolls = 5
 	// maxLag is how many entries a node may be behind and still become the leader or a voter. It is small because a
 	// shard accepts no writes until its new leader has caught up.
@@ -56,11 +56,13 @@ type Config struct {
 type LocalShards interface {
 	// MetaStore returns this node's replica of the metadata shard.
 	MetaStore() *fsm.Store
-	// MetaCaughtUp reports whether that replica has caught up with its leader since the node started.
+	// MetaCaughtUp reports whether the local replica of the metadata shard has caught up with its leader since the node
+	// started.
 	MetaCaughtUp() bool
 	// Applied returns the applied raft index of each local replica, by shard.
 	Applied() map[uint64]uint64
-	// HearOfLeaders receives the status of a member after each poll. status is nil if the poll failed.
+	// HearOfLeaders is called after each poll with the member's status, from which it learns the leaders of shards.
+	// status is nil if the poll failed.
 	HearOfLeaders(member uint64, status *Status)
 }
 
@@ -68,15 +70,15 @@ type LocalShards interface {
 type Versions interface {
 	// CheckStatus returns an error if the status shows that the member's release is too old.
 	CheckStatus(other *Remote, status *Status) error
-	// Refresh reads the version from the local replica of the metadata shard.
+	// Refresh reads the cluster version from the local replica of the metadata shard.
 	Refresh()
 }
 
-// Peers has the other nodes of the cluster, their last status, and the network to them. It is safe for concurrent use
-// after Connect.
+// Peers tracks the other nodes of the cluster and their last status, and holds the connections to them. It is safe for
+// concurrent use after Connect.
 type Peers struct {
 	Identity  *membership.Identity  // of this node
-	Admission *membership.Admission // nil if the node has no cluster, and so is Network
+	Admission *membership.Admission // Admission and Network are nil if the node has no cluster
 	Network   *peer.Network
 	Links     links.Monitor
 
@@ -99,8 +101,9 @@ func (p *Peers) IsLone() bool { return p.Network == nil }
 // NodeName returns the name of this node.
 func (p *Peers) NodeName() string { return p.config.Settings.NodeID }
 
-// Connect creates the network to the other nodes, unless this node has no cluster. handler receives their calls.
-// supported is the highest version that this node supports, and fail is called if the others refuse it permanently.
+// Connect creates the network to the other nodes, unless this node has no cluster. handler serves their remote
+// procedure calls. supported is the highest cluster version that this node supports. fail is called if the other nodes
+// refuse this node permanently.
 func (p *Peers) Connect(
 	shards LocalShards, versions Versions, supported feature.Version, handler any, fail func(error),
 ) (err error) {
@@ -138,9 +141,9 @@ func (p *Peers) Close() error {
 	return nil
 }
 
-// Probe asks the other nodes whether they would accept this one. ends has the last durable raft index by shard, or is
-// nil. If a node refuses permanently, Probe returns its reason. It also fails if ctx has ended, because it may then
-// have missed a refusal.
+// Probe asks the other nodes whether they would accept this node as a member. ends maps each shard to the last durable
+// index of this node's raft log, and may be nil. If a node refuses permanently, Probe returns that node's reason. It
+// also fails if ctx has ended, because it may then have missed a refusal.
 func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
 	call, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -158,8 +161,9 @@ func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint6
 	return ctx.Err()
 }
 
-// Follow applies changes of the member list and polls the other nodes, until ctx ends. It calls saved once the current
-// list is in the identity file, polled after each poll, and fail if this node has been removed from the cluster.
+// Follow applies changes of the member list and polls the other nodes, until ctx ends. It makes three callbacks: saved
+// once the current list has been written to the identity file, polled after each poll, and fail if this node has been
+// removed from the cluster.
 func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fail func(error)) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
@@ -315,8 +319,8 @@ func (p *Peers) IsHung(replica uint64) bool {
 	return !p.Network.HeardWithin(p.Name(replica), hungAfter)
 }
 
-// UnreachableSuffix returns a suffix for a message that names the unreachable members, such as "; not reached: b, c".
-// It is "" if all are reachable.
+// UnreachableSuffix returns text to append to an error message, such as "; not reached: b, c". The text names the
+// unreachable members, and is "" if there are none.
 func (p *Peers) UnreachableSuffix() string {
 	var names []string
 	for _, other := range p.Members().Others {
@@ -361,8 +365,9 @@ func (p *Peers) PollNow(ctx context.Context, other *Remote) {
 	_, _, _ = other.polling.Do("", func() (any, error) { return nil, p.Poll(context.WithoutCancel(ctx), other) })
 }
 
-// ErrDiskHangs is how a node whose disk hangs answers a poll. Because the poll fails, nodes of every release treat it
-// as absent: they give it no leadership and do not wait for it. The text is part of the protocol.
+// ErrDiskHangs is the error with which a node answers a poll while its disk hangs. Because the poll fails, nodes of
+// every release treat the sender as absent: they give it no leadership and do not wait for it. The text of the error is
+// part of the protocol.
 var ErrDiskHangs = errors.New("its disk does not respond")
 
 // reportsHangingDisk reports whether a poll was answered with ErrDiskHangs.
@@ -377,8 +382,8 @@ func (p *Peers) suspectsLink(node string, err error) bool {
 	return errors.Is(err, peer.ErrNotSent) || !p.Network.HeardWithin(node, hungAfter)
 }
 
-// CollectHellos connects to the other members, and returns the hello messages of those that answer within timeout, by
-// replica ID.
+// CollectHellos connects to the other members, and returns their handshake messages by replica ID. It omits members
+// that do not answer within timeout.
 func (p *Peers) CollectHellos(ctx context.Context, timeout time.Duration) map[uint64]peer.Hello {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

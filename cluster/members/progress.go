@@ -13,8 +13,8 @@ func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
 	return claim
 }
 
-// MostCurrent returns the reachable member whose replica of a shard has applied the most entries. It returns 0 if none
-// has applied the entry at index.
+// MostCurrent returns the reachable member whose replica of a shard has applied the most entries. It returns 0 if no
+// reachable member has applied the entry at index.
 func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	most := max(index, 1) - 1
 	for _, other := range p.Members().OthersIn(shard) {
@@ -25,8 +25,8 @@ func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	return member
 }
 
-// HasSettled reports whether the leader of a shard has confirmed that the shard's replicas match the given version of
-// the member list, or a later one.
+// HasSettled reports whether another node, as the leader of a shard, has reported that the shard's raft membership
+// matches the given version of the member list, or a later version.
 func (p *Peers) HasSettled(shard, version uint64) bool {
 	for _, other := range p.Members().Others {
 		if status := other.Status(); status != nil && status.Settled[shard] >= version {
@@ -36,19 +36,21 @@ func (p *Peers) HasSettled(shard, version uint64) bool {
 	return false
 }
 
-// HasCaughtUp reports whether a member was at most maxLag entries behind this node in a shard when it sent status.
+// HasCaughtUp reports whether a member's replica of a shard was at most maxLag entries behind this node's replica when
+// the member sent status.
 func (m *View) HasCaughtUp(member, shard uint64, status *Status) bool {
 	applied, keeps := status.Applied[shard]
 	wanted, _ := m.ReplicaIn(member, shard)
-	keeps = keeps && status.Numbers[shard] == wanted // it may still have a replica that was removed
+	keeps = keeps && status.Numbers[shard] == wanted // the status may be that of an earlier, removed replica
 	return keeps && applied+maxLag >= status.localApplied[shard]
 }
 
 // Lags returns, for each reachable replica of a shard, how many entries it is behind the most advanced one. isLocal
 // says whether this node has a replica.
 //
-// The members reported their raft indexes at different times, so each index is compared with this node's own index at
-// the same time. A node without a replica cannot do that, and uses the figures of the leader if it has them.
+// The members reported their applied indexes at different times. So each reported index is compared with the index that
+// this node had applied when the report arrived. A node without a replica has no such index, and uses the lags that the
+// leader has reported, if any.
 func (p *Peers) Lags(m *View, shard, leader uint64, isLocal bool) map[uint64]int64 {
 	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
 	if m.Keeps(p.Identity.ReplicaID, shard) {

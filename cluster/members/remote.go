@@ -15,32 +15,34 @@ import (
 type Remote struct {
 	membership.Replica
 	status    atomic.Pointer[Status]       // nil = not reachable
-	memory    atomic.Pointer[MemoryReport] // from its last status; kept while it is unreachable
-	Supported atomic.Uint32                // the feature.Version in its last status
-	replicas  atomic.Int32                 // its Config.Replicas, from its last status
+	memory    atomic.Pointer[MemoryReport] // from the last status; retained while the node is unreachable
+	Supported atomic.Uint32                // the highest feature.Version that the node supports
+	replicas  atomic.Int32                 // the node's Config.Replicas, from its last status
 	Diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
-	diskHangs atomic.Bool                  // it has answered the last poll with ErrDiskHangs
-	// exited is set when the node closes its connection and then refuses a new one. A refusal alone could come from a
-	// firewall. It is cleared when the node answers a poll, or when a poll times out.
+	diskHangs atomic.Bool                  // the node answered the last poll with ErrDiskHangs
+	// exited records that the node's process has exited. It is set when the node closes its connection and then refuses
+	// a new one; a refused connection alone could be caused by a firewall. It is cleared when the node answers a poll,
+	// or when a poll times out.
 	exited atomic.Bool
 	// silentSince is the time of the first poll in the current series of failed ones, nil if the node answers.
 	silentSince atomic.Pointer[time.Time]
-	// The metadata entry that it last failed to apply in time, see routing.Router.AwaitMetadata.
+	// MissedIndex is the raft index of the last entry of the metadata shard that the node failed to apply in time.
+	// routing.Router.AwaitMetadata does not wait for the node again until it has applied that entry.
 	MissedIndex atomic.Uint64
 	polling     singleflight.Group // merges the status requests of concurrent writes, see PollNow
 
 	roundTrip roundTrip
-	// services is from its last status, and is kept while it is unreachable.
+	// services has the service addresses from the node's last status. They are retained while the node is unreachable.
 	services atomic.Pointer[map[string]string]
 }
 
 // Status returns the node's last status, or nil if it is not reachable.
 func (r *Remote) Status() *Status { return r.status.Load() }
 
-// Memory returns the memory report of its last status, even if it is not reachable now. It is nil if there is none.
+// Memory returns the node's last memory report, even if the node is unreachable now. It returns nil if there is none.
 func (r *Remote) Memory() *MemoryReport { return r.memory.Load() }
 
-// Services returns the service addresses of its last status, even if it is not reachable now.
+// Services returns the service addresses that the node last reported, even if the node is unreachable now.
 func (r *Remote) Services() map[string]string {
 	if services := r.services.Load(); services != nil {
 		return *services

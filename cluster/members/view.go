@@ -11,10 +11,10 @@ import (
 // the Remotes.
 type View struct {
 	membership.List
-	Version uint64             // version of the document with the list
+	Version uint64             // version of the document that stores the list in the metadata shard
 	Others  map[uint64]*Remote // by replica ID
-	// OtherList has the values of Others. placed[i] has those among them that have a replica according to
-	// Placements[i].
+	// OtherList has the values of Others as a slice. placed[i] is the subset of OtherList that has a replica of the
+	// i-th data shard, according to Placements[i].
 	OtherList []*Remote
 	placed    [][]*Remote
 }
@@ -42,8 +42,9 @@ func (p *Peers) List() control.List {
 	return control.List{List: &m.List, Version: m.Version, Copies: p.Replicas()}
 }
 
-// Replicas returns how many replicas a data shard should have. It is the highest setting of any node, so that shards
-// lose no replicas when a node without the setting becomes the leader of the metadata shard.
+// Replicas returns how many replicas a data shard should have: the highest Config.Replicas of any node. Using the
+// highest value keeps shards from losing replicas when a node with a lower value becomes the leader of the metadata
+// shard.
 func (p *Peers) Replicas() int {
 	most := max(minReplicas, p.config.Replicas)
 	for _, other := range p.Members().Others {
@@ -115,9 +116,11 @@ func (p *Peers) Refresh() {
 	p.Use(list, version)
 }
 
-// save writes the member list of the metadata shard to the identity file for the next start, if its version is above
-// saved. It returns the version that the file has afterwards, so after an error the next call tries again. Only one
-// goroutine may call it, because there is only one temporary file.
+// save writes the member list from the metadata shard to the identity file, for the next start of the node. The
+// argument saved is the version already in the file; save does nothing unless the list is newer. It returns the version
+// that the file has afterwards, so after an error the next call tries again.
+//
+// Only one goroutine may call save, because all calls use the same temporary file.
 func (p *Peers) save(saved uint64) uint64 {
 	list, version, err := p.StoredList()
 	if err != nil || version <= saved {

@@ -1,5 +1,5 @@
-// Package payloadfiles connects a replica to the payload files of its raft log, which hold the records of large appends. It
-// repairs a damaged file from the replica's partitions or from other nodes.
+// Package payloadfiles connects a replica to the payload files of its raft log, which hold the records of large
+// appends. It repairs a damaged file from the replica's partitions or from other nodes.
 package payloadfiles
 
 import (
@@ -25,7 +25,8 @@ const (
 	// maxCopyWait is how long a node waits for an intact copy of a damaged payload that it has to apply. After that, it
 	// shuts down. The wait is long because the other nodes may be starting too.
 	maxCopyWait = 20 * time.Second
-	// copyTimeout limits one request for such a copy, and copyPause is the time between two rounds of requests.
+	// copyTimeout limits one request for such a copy, and copyPause is the time between two attempts to ask the other
+	// nodes.
 	copyTimeout = 5 * time.Second
 	copyPause   = 200 * time.Millisecond
 )
@@ -43,9 +44,9 @@ type Files struct {
 
 // Others are the other nodes of the cluster, which have copies of the records.
 type Others interface {
-	// Names returns their names, in the order in which they should be asked.
+	// Names returns the names of the other nodes, in the order in which they should be asked.
 	Names() []string
-	// Blocks asks one of them for the blocks of a raft entry.
+	// Blocks asks the named node for the record blocks of a raft entry.
 	Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error
 }
 
@@ -67,7 +68,7 @@ func (p *Files) UseStore(store *fsm.Store) { p.store = store }
 type BlocksRequest struct {
 	Shard, Index uint64
 	Partition    state.PartitionID
-	Payload      log.Payload // size and checksum of the blocks; an uncommitted entry may differ between nodes
+	Payload      log.Payload // size and checksum of the blocks, since nodes may disagree on an uncommitted entry
 }
 
 // Stored implements fsm.Payloads.
@@ -96,7 +97,7 @@ func (p *Files) Reread(index uint64) (cmd []byte, lost []state.PartitionID, err 
 		}
 		lost = append(lost, host.PartitionOf(d.Stream))
 	}
-	if lost == nil { // it has been repaired since it was read
+	if lost == nil { // the damage was repaired after the entry was read
 		return p.Reread(index)
 	}
 	return cmd, lost, nil
@@ -116,8 +117,9 @@ func (p *Files) RepairUnapplied(ctx context.Context) error {
 	return err
 }
 
-// repairForApply repairs the entries from first to last before they are applied. It returns the damage that cannot be
-// repaired, whose records are lost. In a cluster it waits for an intact copy instead, and fails if none arrives.
+// repairForApply repairs the payloads of the raft entries in [first, last] before they are applied. On a node without a
+// cluster, it returns the damage that cannot be repaired; those records are lost. In a cluster, it waits for an intact
+// copy from another node instead, and fails if none arrives.
 func (p *Files) repairForApply(ctx context.Context, first, last uint64) (lost []raftlog.Damage, err error) {
 	for _, d := range p.damaged(first, last) {
 		err := p.repair(ctx, &d, false)
@@ -149,9 +151,10 @@ func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 	return err
 }
 
-// mayLose reports whether an entry may be applied despite the damage d, losing only the damaged records. That is the
-// best that a node without a cluster can do. It is not possible in a compacted partition: whether that accepted the
-// records depends on their keys, and a wrong guess would shift the offsets of all later records.
+// mayLose reports whether a raft entry may be applied despite the damage d, at the cost of losing the damaged records.
+// This is allowed only on a node without a cluster, which has no other copy. It is never allowed in a compacted
+// partition. Whether such a partition accepted the records depends on their lost keys, and a wrong guess would shift
+// the offsets of all later records.
 func (p *Files) mayLose(d *raftlog.Damage) bool {
 	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
 	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
@@ -184,8 +187,9 @@ func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 
 var errNoCopy = errors.New("no other copy of the records was found")
 
-// repair makes one attempt to repair the damage d. If repairRecords is true, the partition first repairs or reports the
-// same damage in its own log. That waits for the state machine, so calls from Update must pass false.
+// repair makes one attempt to repair the damage d, with records from the local partition or from another node. If
+// repairRecords is true and the partition's own copy is damaged too, the partition first repairs or reports that
+// damage. Doing so waits for the state machine, so calls from within fsm.Machine.Update must pass false.
 func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
 	blocks := p.FindLocal(r, repairRecords)

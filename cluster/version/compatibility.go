@@ -11,14 +11,15 @@ import (
 	"leat/internal/feature"
 )
 
-// A node skips the commands that it does not know, so its replicas would diverge in a cluster with a newer version. The
-// other nodes therefore refuse all its connections, including the probe that it sends before it starts raft.
+// A node skips the commands that it does not know, so its replicas would diverge if the cluster version were newer than
+// its release. The other nodes therefore refuse all connections from such a node, including the probe that it sends
+// before it starts raft.
 
 // Note implements peer.Versions.
 func (v *Tracker) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
 
-// Vet implements peer.Versions. Releases up to 0.5 all send the same hello, so Vet needs their status to distinguish
-// them.
+// Vet implements peer.Versions. It returns an error if the node that sent hello runs a release that is too old.
+// Releases up to 0.5 all send the same handshake, so Vet fetches the node's status to tell them apart.
 func (v *Tracker) Vet(ctx context.Context, hello peer.Hello, mayCall bool) error {
 	supported, exact := hello.Supported()
 	release := supported.String()
@@ -50,7 +51,7 @@ func (v *Tracker) CheckStatus(other *members.Remote, status *members.Status) err
 		v.obstacles.Report(taskWorkWith(other.ID), 0, nil)
 		return nil
 	}
-	if before == feature.V05 { // Vet accepted its connections based on the earlier status
+	if before == feature.V05 { // Vet accepted the node's connections because of its earlier status, so close them
 		v.peers.Network.Drop(other.ID, other.ReplicaID)
 	}
 	return v.refuse(other.ID, status.Commands.String())
@@ -74,8 +75,9 @@ func (v *Tracker) refuse(node, release string) error {
 }
 
 // CheckOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
-// node calls it before it changes its data, so that it can still be rolled back to that release. If another member
-// reports a newer cluster version, the old node is already excluded, and does not prevent the start.
+// node calls it before changing its data directory, so that the node can still be rolled back to that older release. If
+// another member reports a newer cluster version, the old member is already excluded from the cluster, and does not
+// prevent the start.
 func (v *Tracker) CheckOthers(ctx context.Context, timeout time.Duration) error {
 	if v.peers.IsLone() {
 		return nil

@@ -24,8 +24,8 @@ const (
 	// versionKey is the key of the document in the metadata shard that stores the cluster version as one byte. Releases
 	// up to 0.6 read and raise the same document.
 	versionKey = "commands"
-	// raiseTimeout is how long a starting node waits for the leader to raise the version. It is limited because the
-	// leader may not reach all members.
+	// raiseTimeout is how long a starting node waits for the leader to raise the version. The wait is limited because
+	// the leader cannot raise the version unless it reaches all members.
 	raiseTimeout = 3 * time.Second
 	// raisePoll is the interval at which the starting node checks whether the version was raised.
 	raisePoll = 10 * time.Millisecond
@@ -49,7 +49,7 @@ type Tracker struct {
 	obstacles *control.Obstacles
 	Supported feature.Version // the highest version that this node supports
 	known     atomic.Uint32
-	started   chan struct{} // closed once known is at least the cluster's version at the node's start
+	started   chan struct{} // closed once the node has learned the version that the cluster had at startup
 }
 
 // NewTracker returns the tracker of a node whose program supports the versions up to supported.
@@ -79,14 +79,14 @@ type Metadata interface {
 // Refresh implements members.Versions.
 func (v *Tracker) Refresh() { v.learn(v.Stored()) }
 
-// FirstDoc returns the document with the first version of a new cluster: the highest that all reachable founders
-// support, but not less than that of a restored backup.
+// FirstDoc returns the document that stores the first version of a new cluster. That is the highest version that all
+// reachable initial members support, but not less than the version of a restored backup.
 func (v *Tracker) FirstDoc() bus.Doc {
 	first, _ := v.supportedByAll()
 	return Doc(max(first, v.Active()))
 }
 
-// Active returns the version as far as this node knows it.
+// Active returns the cluster version, as far as this node knows it.
 func (v *Tracker) Active() feature.Version {
 	if feature.Version(v.known.Load()) < v.Supported && !v.shards.Health.DiskHangs() {
 		v.learn(v.Stored())
@@ -131,8 +131,9 @@ func (v *Tracker) Await(ctx context.Context) error {
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
 
-// Confirmed returns the version of the cluster. If the known version lacks f, it first confirms the metadata shard. So
-// the result lacks f only if the cluster really did at the time of the call.
+// Confirmed returns the cluster version, for a caller that needs the feature f. If the locally known version lacks f,
+// Confirmed first catches up with the metadata shard. So the result lacks f only if the cluster really lacked it at the
+// time of the call.
 func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
 	if active := v.Active(); active.Has(f) {
 		return active, nil

@@ -12,8 +12,8 @@ import (
 	"leat/log/crashfs"
 )
 
-// Machine returns the state machine of a shard, on a simulated disk, after it has applied each command as one raft
-// entry. The last entry has the index lastIndex.
+// Machine returns the state machine of a shard on a simulated disk, with the given commands already applied. Each
+// command is one raft entry, and the last entry has the index lastIndex.
 func Machine(t testing.TB, shard, lastIndex uint64, commands ...[]byte) *fsm.Machine {
 	t.Helper()
 	dir := fmt.Sprint("/data/shards/", shard)
