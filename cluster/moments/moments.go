@@ -1,5 +1,5 @@
-// Package moments finds the offsets at which topics end at a moment of log time, across shards. It also distributes
-// pins, which ask queries to stop at a moment so that a reader gets a consistent view.
+// Package moments finds the end offsets that topics had at a given moment of log time, consistently across shards. It
+// also distributes pins, which ask jobs to end a round at a given moment, so that a reader gets a consistent view.
 package moments
 
 import (
@@ -32,7 +32,8 @@ const (
 	maxAdvancePause = 2 * bus.MomentMs * time.Millisecond
 )
 
-// Service finds where topics end at a moment, and keeps the pins of moments. It is safe for concurrent use.
+// Service finds the end offsets of topics at a moment, and tracks the pins that this node knows. It is safe for
+// concurrent use.
 type Service struct {
 	shards  *shards.Set
 	peers   *members.Peers
@@ -41,7 +42,8 @@ type Service struct {
 	pins    pinTable
 }
 
-// New returns the Service of a node. forwarding has to forward commands to other leaders.
+// New returns the Service of a node. The router must be one that forwards commands to the leader, instead of failing
+// with NotLeader.
 func New(set *shards.Set, peers *members.Peers, forwarding *routing.Router, version *version.Tracker) *Service {
 	return &Service{shards: set, peers: peers, router: forwarding, version: version}
 }
@@ -51,12 +53,12 @@ func (m *Service) HasMoments(context.Context) bool {
 	return m.version.Active().Has(feature.Moments)
 }
 
-// shardEnds is the request and the result of Ends for one shard.
+// shardEnds is one shard's part of a call of Service.Ends: the read to execute, and its result.
 type shardEnds struct {
 	in     *shards.Shard
 	read   reads.Ends
 	into   []*log.Offset // where to store the end offset of each of read.IDs
-	shared bool          // producers may write to one of the partitions, so a transaction may span other shards
+	shared bool          // a partition is writable by clients, whose transactions may span other shards
 	found  fsm.Ends
 	err    error
 }
@@ -88,7 +90,8 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
 		}
 	}
-	// For bus.Present, a transaction that is committed in one shard must also be decided in all others.
+	// A read at bus.Present must not see a transaction in one shard and miss it in another. So every shard that clients
+	// write to has to know the outcome of all transactions up to the latest commit time found.
 	ends.AwaitedMs = atMs
 	if atMs == bus.Present && sharing > 1 {
 		ends.AwaitedMs = commitMs
@@ -101,7 +104,8 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 	return ends, nil
 }
 
-// readEnds sets found and err of each part. It asks other nodes in parallel.
+// readEnds executes the read of each element of parts, and stores the result in the element's fields found and err.
+// Reads that go to other nodes run in parallel.
 func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 	var remote sync.WaitGroup
 	for i := range parts {
@@ -177,8 +181,8 @@ func (s *shardEnds) copyTo(ends *bus.Ends) {
 	ends.LogMs, ends.Lost = max(ends.LogMs, s.found.LogMs), ends.Lost || s.found.Lost
 }
 
-// AllShards checks a moment against all data shards that are not down. In the result, LogMs is their highest log time,
-// and Awaited has the shards that have not reached atMs. It has no offsets.
+// AllShards reports which data shards have yet to reach the moment atMs, ignoring shards that are down. In the result,
+// Awaited lists those shards, and LogMs is the highest log time of any shard that was read. The result has no offsets.
 func (m *Service) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{AwaitedMs: atMs}
 	for _, s := range m.shards.Data() {
@@ -211,10 +215,12 @@ func (m *Service) ClockMs() int64 {
 // advance is the key under which concurrent calls of Advance share one task.
 type advance struct{ toMs int64 }
 
-// Advance returns a channel that is closed when a shard may have made progress towards deciding the moment toMs. If no
-// write advances the shard's log time that far, Advance proposes an entry that does. seenMs is the log time of another
-// shard. The entry moves log time to at least min(toMs, seenMs), so a shard whose clock is behind does not delay
-// moments.
+// Advance helps a shard to reach the moment toMs. It returns a channel that is closed when the shard may have made
+// progress, so that the caller should read its end offsets again.
+//
+// If no write advances the shard's log time to toMs, Advance proposes an entry to advance it. seenMs is the log time
+// that the caller has seen in another shard. The entry moves log time to at least min(toMs, seenMs), so that a shard
+// with a slow clock does not delay readers.
 func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 	s := m.shards.Get(shard)
 	return s.Reader.Watch(advance{toMs}, func(ctx context.Context) error {

@@ -16,10 +16,10 @@ import (
 	"leat/log/bus"
 )
 
-// A pin asks the jobs of some queries to stop at a moment. Pins exist only in memory. The node that holds a pin sends
-// it to the nodes that run those queries, and keeps resending it. So a pin follows a query to another node, and expires
-// soon after its holder's node has failed. A job that gets a pin too late runs past the moment, which the holder can
-// see from the job's checkpoint.
+// A pin asks the jobs of some queries to end a round at a given moment. Pins exist only in memory. The node that holds
+// a pin sends it to the nodes that run those queries, and keeps resending it. So a pin follows a query to another node,
+// and expires soon after the holding node has failed. A job that gets a pin too late runs past the moment, which the
+// holder can see from the job's checkpoint.
 
 const (
 	// pinLease is how long another node keeps a pin after it last heard of it.
@@ -41,7 +41,7 @@ type leasedPin struct {
 	until time.Time
 }
 
-// set adds a pin or renews it. With a lease of 0, it removes it.
+// set adds or renews the pin with the given ID. If lease is 0, set removes the pin instead.
 func (t *pinTable) set(id uint64, pin bus.Pin, lease time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -95,8 +95,9 @@ func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 	return m.hold(ctx, pin, m.send)
 }
 
-// PinEverywhere is like Pin, but applies to all queries. reachedMs is the highest log time that any node had seen when
-// it got the pin. complete is false if a node was too slow to report that, or its release is too old.
+// PinEverywhere is like Pin, but pins the moment ms for all queries. reachedMs is the highest log time that any node
+// had seen when it received the pin. complete is false if some node did not report its log time, because it was too
+// slow or runs an older release.
 func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
 	var reached shards.HighWater
 	var unreported atomic.Bool
@@ -118,7 +119,8 @@ func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), 
 	return release, reached.Load(), !unreported.Load()
 }
 
-// hold sets a pin locally, sends it to the other members with announce, and renews it there until release is called.
+// hold registers a pin on this node, and calls announce to send it to the other members that need it. It then renews
+// the pin on those members until release is called.
 func (m *Service) hold(
 	ctx context.Context, pin bus.Pin, announce func(context.Context, PinCall, []uint64),
 ) (release func()) {
@@ -143,7 +145,7 @@ func (m *Service) hold(
 	}
 }
 
-// recipients returns the other members that have to know a pin.
+// recipients returns the other members that have to receive a pin: those that run one of its queries and do not hang.
 func (m *Service) recipients(pin bus.Pin) (members []uint64) {
 	for _, other := range m.peers.Members().Others {
 		runs := pin.Queries == nil

@@ -32,7 +32,7 @@ type Partitions struct {
 	host    Host
 }
 
-// Host is what Partitions needs from the topics and consumer groups of its node.
+// Host is the interface through which Partitions reaches the topics and consumer groups of its node.
 type Host interface {
 	// AdmitGroup returns an error if a committed offset for id would exceed the quota of the shard.
 	AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error
@@ -42,7 +42,8 @@ type Host interface {
 	FinishCreation(ctx context.Context, topic string) error
 }
 
-// New returns the Partitions of a node. forwarding has to forward commands to other leaders.
+// New returns the Partitions of a node. The router must be one that forwards commands to the leader, instead of failing
+// with NotLeader.
 func New(set *shards.Set, forwarding *routing.Router, version *version.Tracker, host Host) *Partitions {
 	return &Partitions{shards: set, router: forwarding, version: version, host: host}
 }
@@ -54,8 +55,9 @@ func (p *Partitions) Open(ctx context.Context, txn state.TxnRef, partitions []st
 	return cmp.Or(p.run(ctx, step)...)
 }
 
-// StoreOffsets opens a transaction in the partitions in, and stores offsets[i] in partition in[i] as a pending commit.
-// It returns a result for each offset: nil, an error of Open, or Conflict "fenced".
+// StoreOffsets adds consumer group offsets to a transaction; they take effect when it commits. offsets[i] belongs to
+// the partition in[i], in which the transaction is opened if necessary. StoreOffsets returns one result for each
+// offset: nil, one of the errors of Open, or Conflict "fenced".
 func (p *Partitions) StoreOffsets(
 	ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit,
 ) []error {
@@ -73,7 +75,8 @@ func (p *Partitions) StoreOffsets(
 	return errs
 }
 
-// admitOffset checks the quotas of committed offsets in advance, because committing the transaction must not fail.
+// admitOffset checks that a consumer group offset is within the quotas of its shard. The check is made when the offset
+// is added to the transaction, because the transaction's commit must not fail.
 func (p *Partitions) admitOffset(
 	ctx context.Context, id state.PartitionID, o *bus.PendingCommit,
 ) (t proposal.TxnTarget, err error) {
@@ -94,9 +97,10 @@ func (p *Partitions) admitOffset(
 	return t, p.host.AdmitGroup(ctx, s, t.ID)
 }
 
-// Prepare returns a commit time for a transaction with records in the given partitions. The time is later than the log
-// time of all their shards. Until these shards know the outcome, they decide no later moment for the partitions. The
-// result is 0 if one command can commit the whole transaction, or if the cluster version has no moments.
+// Prepare runs the prepare phase of a transaction with records in the given partitions, and returns its commit time.
+// That time is later than the log time of all shards involved. Until a shard learns the outcome, reads of its
+// partitions at later moments have to wait. The result is 0 if one command can commit the whole transaction, or if the
+// cluster version does not support moments.
 //
 // If skipsDown is true, shards that are down are left out, so that they do not keep the others from committing.
 func (p *Partitions) Prepare(
@@ -146,8 +150,8 @@ func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
 }
 
 // End commits or aborts a transaction in the partitions in which it may have records or offsets. These partitions
-// refuse epochs below txn.Epoch from then on. End also succeeds on a full disk, and for topics that have been deleted.
-// commitMs is the result of Prepare.
+// refuse producer epochs below txn.Epoch from then on. End also succeeds on a full disk, and for topics that have been
+// deleted. commitMs is the result of Prepare.
 func (p *Partitions) End(
 	ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID,
 ) error {
@@ -158,7 +162,7 @@ func (p *Partitions) End(
 	return cmp.Or(p.run(ctx, step)...)
 }
 
-// run executes a step in all its targets, and returns the result of each.
+// run executes a transaction step in all partitions of step.Targets, and returns one result for each target.
 func (p *Partitions) run(ctx context.Context, step proposal.TxnStep) []error {
 	errs, _ := p.runTimed(ctx, step)
 	return errs
@@ -195,8 +199,8 @@ func (p *Partitions) runTimed(ctx context.Context, step proposal.TxnStep) (errs 
 	return errs, times
 }
 
-// runIn executes a step in one shard, for the targets with the given indexes, and sets their elements of errs. For a
-// TxnPrepare, it returns the log time of the shard.
+// runIn executes a transaction step in one shard, for the targets with the given indexes, and sets their elements of
+// errs. For a TxnPrepare, it returns the log time of the shard.
 func (p *Partitions) runIn(
 	ctx context.Context, shard uint64, step proposal.TxnStep, indexes []int, errs []error,
 ) (logMs int64) {
@@ -226,7 +230,8 @@ func (p *Partitions) runIn(
 	return logMs
 }
 
-// send proposes a step in a shard, and returns its result, which begins with a proposal.Code for each target.
+// send proposes a transaction step in a shard, and returns its result, which begins with a proposal.Code for each
+// target.
 func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnStep) ([]byte, error) {
 	if shard == 0 {
 		return slices.Repeat([]byte{byte(proposal.NotOpen)}, len(step.Targets)), nil
@@ -241,8 +246,9 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 	return r.Body, nil
 }
 
-// ExplainNotOpen returns the result for a partition that was not found in the shard in: it has moved, has been deleted,
-// or has not been opened yet. The caller must have confirmed the metadata shard since then.
+// ExplainNotOpen returns the result of a transaction step whose partition was not found in the shard with the ID in.
+// The partition has moved, has been deleted, or has not been opened yet. To tell these apart, the topic table must be
+// current: the caller must have called Set.Confirm for the metadata shard after the step failed.
 func (p *Partitions) ExplainNotOpen(
 	ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64,
 ) error {

@@ -23,16 +23,17 @@ import (
 const (
 	// compactBytesPerSecond limits how fast compaction reads and writes segments.
 	compactBytesPerSecond = 64 << 20
-	// minCompactBytes is the minimum size of new records that triggers a compaction before a deadline requires one.
+	// minCompactBytes is how many bytes of new records a partition needs before it is compacted, unless a deadline such
+	// as the maximum compaction lag has passed.
 	minCompactBytes = 4 << 20
 )
 
 // compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
 type compactionRules struct {
 	on             bool
-	minLag, maxLag int64 // see bus.MinCompactionLag and bus.MaxCompactionLag
-	deletions      int64 // how long tombstones are kept
-	memoryBytes    int64 // not a setting, see compaction.Options
+	minLag, maxLag int64 // the lowest and highest age at which a record is compacted
+	deletions      int64 // how long tombstone records are kept
+	memoryBytes    int64 // memory limit of one compaction; not a topic setting
 }
 
 func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
@@ -48,7 +49,7 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 }
 
 // RunCompaction compacts this node's partitions of compacted topics at the given interval, until ctx ends. Each replica
-// compacts its own files. The leader of a shard only decides which tombstones are old enough to be removed.
+// compacts its own files. The leader of a shard only decides which tombstone records are old enough to be removed.
 func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 	compactor := s.NewCompactor()
 	for range tick.Every(ctx, every) {
@@ -59,7 +60,7 @@ func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 // Compactor compacts partitions. It is not safe for concurrent use.
 type Compactor struct {
 	storage   *Storage
-	deletions map[state.PartitionID]log.Offset // each partition's state.Compaction.Deletions in the last round
+	deletions map[state.PartitionID]log.Offset // each partition's state.Compaction.Deletions at the last pass
 }
 
 // NewCompactor returns a Compactor that has not seen any partition yet.
@@ -84,7 +85,7 @@ func (c *Compactor) CompactAll(ctx context.Context) (first error) {
 			if err != nil && ctx.Err() == nil {
 				level := slog.LevelWarn
 				if kind := fault.KindOf(err); kind == fault.Unavailable || kind == fault.Conflict {
-					level = slog.LevelDebug // the partition is busy or has changed, and the next round tries again
+					level = slog.LevelDebug // the partition is busy or has changed; the next pass tries again
 				}
 				s.config.Logger.Log(ctx, level, "a partition could not be compacted",
 					"topic", t.Name, "partition", partition, "error", err)
@@ -110,8 +111,8 @@ func (s *Storage) topicsToCompact() []*state.Topic {
 	})
 }
 
-// compactPartition does the work that is due in one partition. It reads the rules again, because they may have changed
-// during the compaction of the previous partition.
+// compactPartition does the compaction work that is due in one partition. It reads the topic's settings again, because
+// they may have changed during the compaction of the previous partition.
 func (s *Storage) compactPartition(
 	ctx context.Context, t *state.Topic, shard *shards.Local, id state.PartitionID,
 	deletions map[state.PartitionID]log.Offset, cuts *cutCache,
@@ -133,8 +134,9 @@ func (s *Storage) compactPartition(
 	case !rules.on || !c.Active():
 		return nil
 	}
-	// A query saves its state as soon as it sees that the partition is compacted. So only the first compaction has to
-	// wait for replays.
+	// The first compaction must not remove records that a query would read again after a crash (see replays.go). Later
+	// compactions need no such check, because a query saves its state as soon as it sees that the partition is
+	// compacted.
 	isReplayed := func() bool {
 		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
 	}
@@ -146,8 +148,9 @@ func (s *Storage) compactPartition(
 	if err := compactFiles(ctx, shard, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.Leads() {
 		return err
 	}
-	// The replicas may remove tombstones once all readers have had time to see them. That period begins when the
-	// records that they delete are removed, which is minLag after Through was set.
+	// The replicas may remove tombstone records once all readers have had time to see them, which takes
+	// rules.deletions. That grace period begins when compaction removes the deleted records, which is rules.minLag
+	// after c.Through was set.
 	c, _, settled, m := shard.Store.Compaction(id)
 	visible := shard.Store.Visibility(id, p)
 	age, end := shard.Clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
@@ -156,8 +159,9 @@ func (s *Storage) compactPartition(
 	}
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout) // so that one shard cannot block the others
 	defer cancel()
-	// A source's cut, an open transaction or a pin may have stopped compaction before Through. The deleted records then
-	// still exist, so their tombstones must stay. Restart the period, and keep both offsets.
+	// A source's cut, an open transaction or a pin may have stopped compaction before c.Through. The deleted records
+	// then still exist, so their tombstone records must stay. Restart the grace period, without advancing c.Through or
+	// c.Deletions.
 	if !cut.Whole || (visible.HeldBy != nil || until < c.Through) && p.Sealed(settled, m).Compact < c.Through {
 		return proposeCompaction(ctx, s.config.Router, shard.Shard, id, c.Through, c.Deletions)
 	}
@@ -165,7 +169,7 @@ func (s *Storage) compactPartition(
 }
 
 // cutCache caches the cut of the most recently requested source. The topics of a source are adjacent in the topic
-// table, so a round of compaction decodes each cut only once. An outdated cut is safe, because the offsets of a cut
+// table, so one pass over all topics decodes each cut only once. An outdated cut is safe, because the offsets of a cut
 // never decrease.
 type cutCache struct {
 	source string
@@ -173,8 +177,9 @@ type cutCache struct {
 	cut    bus.Cut
 }
 
-// of returns the cut of topic t in the replica in. Only records before the end of the cut may be removed, or replace
-// other records. For a topic that no source owns, the end is beyond all records.
+// of returns the part of a source's cut that concerns topic t, as stored in the given replica. Compaction may only
+// remove records before the end of the cut, and only in favour of records that are also before it. For a topic that no
+// source owns, the end is beyond all records.
 func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
@@ -201,8 +206,8 @@ func (s *Storage) reconcileCompaction(
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
-	// Settings change before partitions do. So read the partition first: settings that are confirmed afterwards cannot
-	// be older than its state.
+	// A change updates the topic's settings first, and its partitions afterwards. So read in the opposite order:
+	// settings that are read after Confirm cannot be older than the partition's state.
 	c, p, _, _ := shard.Store.Compaction(id)
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
@@ -218,7 +223,8 @@ func (s *Storage) reconcileCompaction(
 	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
 }
 
-// CompactNewPartitions switches on compaction in the partitions from number first on, if the topic is compacted.
+// CompactNewPartitions switches on compaction in the partitions whose number is at least first, if the topic's settings
+// ask for compaction.
 func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, first int) error {
 	if rules, err := s.compactionRules(t); err != nil || !rules.on {
 		return err
@@ -226,12 +232,13 @@ func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, firs
 	return s.beginCompaction(ctx, t, first)
 }
 
-// beginCompaction switches on compaction in the partitions from number first on. They then refuse records without a
-// key.
+// beginCompaction switches on compaction in the partitions whose number is at least first. These partitions then refuse
+// records without a key.
 func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
 	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
 		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Get(t.Shards[partition])
-		// Keep the offset Deletions of an earlier compaction, because it tells queries which tombstones may be missing.
+		// Preserve p.Deletions from any earlier compaction. That offset tells queries which tombstone records may be
+		// missing.
 		p, err := s.shards.AwaitPartition(ctx, t.Name, partition)
 		if err == nil {
 			err = proposeCompaction(ctx, s.config.Forwarding, shard, id, p.Deletions, p.Deletions)
@@ -268,8 +275,8 @@ func proposeEndOfCompaction(ctx context.Context, r *routing.Router, shard *shard
 	return err
 }
 
-// lagOffsets returns two offsets: young is the first record that is younger than the minimum lag, and overdue is the
-// first that is younger than the maximum lag.
+// lagOffsets converts the compaction lags of a topic to offsets. Records before young are older than the minimum lag,
+// and may be compacted. Records before overdue are older than the maximum lag, and have to be compacted.
 func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
 	now := s.Clock.NowMs()
 	young = math.MaxInt64
@@ -284,9 +291,9 @@ func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young
 	return young, overdue, err
 }
 
-// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. It
-// compacts no further than cut and the stable offset, and removes nothing while isReplayed returns true. deletions has
-// the value of state.Compaction.Deletions at the last call, by partition.
+// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. It stops
+// at the offset cut or at the first open transaction, whichever is earlier, and removes nothing while isReplayed
+// returns true. deletions has the value of state.Compaction.Deletions at the last call, by partition.
 func compactFiles(
 	ctx context.Context, s *shards.Local, id state.PartitionID, rules compactionRules, cut log.Offset,
 	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
@@ -303,9 +310,9 @@ func compactFiles(
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(minCompactBytes, sealed.CompactBytes/2)
-	// Decide whether to seal the active segment. New records in sealed segments count towards that, unless they reach
-	// the threshold alone. In that case they are compacted without the active segment, or are waiting for the minimum
-	// lag or the cut. Sealing in every round would then only create small files.
+	// Decide whether the active segment is worth sealing. Uncompacted bytes in sealed segments count towards the
+	// threshold, unless they reach it on their own. In that case they can be compacted without the active segment, or
+	// they are held back by the minimum lag or the cut. Sealing on every pass would then only create small files.
 	newBytes := end.SizeBytes
 	if fresh := sealed.Bytes - sealed.CompactBytes; fresh < worth {
 		newBytes += fresh
@@ -320,7 +327,7 @@ func compactFiles(
 		}
 		_, _, until, m = s.Store.Compaction(id)
 	}
-	until = min(until, young, cut) // skip segments with a young record or one after the cut
+	until = min(until, young, cut) // skip segments with records within the minimum lag or after the cut
 	sealed = p.Sealed(until, m)
 	last, known := deletions[id]
 	fresh := sealed.Bytes - sealed.CompactBytes

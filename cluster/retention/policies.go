@@ -29,10 +29,10 @@ func retentionKey(t *state.Topic, partition int32) string {
 // storedPolicy is the decoded document of a policy. The zero value stands for a missing document.
 type storedPolicy struct {
 	bus.Retention
-	err error // why it cannot be decoded
+	err error // set if the document cannot be decoded
 }
 
-// inherit returns p with its unset fields taken from the wider policy.
+// inherit returns p with its unset fields taken from wider, a less specific policy.
 func (p storedPolicy) inherit(wider storedPolicy) storedPolicy {
 	return storedPolicy{err: cmp.Or(wider.err, p.err), Retention: bus.Retention{
 		TTLMs: cmp.Or(p.TTLMs, wider.TTLMs), MaxBytes: cmp.Or(p.MaxBytes, wider.MaxBytes),
@@ -40,7 +40,7 @@ func (p storedPolicy) inherit(wider storedPolicy) storedPolicy {
 	}}
 }
 
-// policies has decoded retention policies, so that a round over all partitions decodes each of them once.
+// policies holds all retention policies in decoded form, so that a pass over all partitions decodes each only once.
 type policies struct {
 	all    storedPolicy
 	topics map[uint64]topicPolicies

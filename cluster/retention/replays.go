@@ -12,25 +12,27 @@ import (
 )
 
 // A query with a backlog saves its state only every few seconds. After a crash, it reads the records since the last
-// save again: that range is its replay. Retention, compaction and DeleteBefore keep these records until the next save,
-// however long that takes. They do not protect records that a running query has not read yet.
+// save again. That range of offsets is called its replay range. Retention, compaction and DeleteBefore keep these
+// records until the next save, however long that takes. They do not protect records that a running query has not read
+// yet.
 
 // Replays returns the ranges of the given topics that queries would have to read again if they crashed now.
 type Replays func(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange
 
-// UseReplays sets the function that reports replays. Without it, no records are kept for them. Call it before the node
-// runs.
+// UseReplays sets the function that reports which records queries would read again after a crash. Without it, retention
+// does not protect those records. Call it before the node runs.
 func (s *Storage) UseReplays(r Replays) { s.replays = r }
 
 const (
 	// maxReplayWait limits how long DeleteBefore waits for a query to save its state. A running query saves within half
 	// that time.
 	maxReplayWait = 10 * time.Second
-	// replayCheckEvery is the interval at which DeleteBefore checks the replays while it waits.
+	// replayCheckEvery is the interval at which a waiting DeleteBefore checks whether queries still need the records.
 	replayCheckEvery = 100 * time.Millisecond
 )
 
-// replayed returns the replays in the given topics, or nil if UseReplays was not called.
+// replayed returns the offset ranges of the given topics that queries would read again after a crash. It returns nil if
+// UseReplays was not called.
 func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicPartition][]bus.OffsetRange {
 	if s.replays == nil || len(topics) == 0 {
 		return nil
@@ -40,10 +42,11 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 	return s.replays(ctx, topics)
 }
 
-// beforeReplays returns the offset up to which records can be deleted without harming a replay, at most before.
+// beforeReplays limits a deletion of the records below the offset before, so that it spares the ranges in replays,
+// which queries would read again after a crash. It returns the offset below which records can be deleted.
 //
-// It ignores a replay that ends below before. That query loses unread records anyway, and saves its state when it
-// notices. So a query that is always behind cannot hold back retention. The replay of a query that is not running has
+// A range that ends below the offset before is ignored. Its query loses unread records anyway, and saves its state when
+// it notices. So a query that is always behind cannot hold back retention. The range of a query that is not running has
 // no end.
 func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	kept := before
@@ -55,8 +58,8 @@ func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	return kept
 }
 
-// awaitReplays waits until no replay needs any record of a partition in the range [first, before). The error is
-// Unavailable if that takes too long.
+// awaitReplays waits until no query would need a record in [first, before) of a partition to recover from a crash. The
+// error is Unavailable if that takes too long.
 func (s *Storage) awaitReplays(ctx context.Context, at bus.TopicPartition, first, before log.Offset) error {
 	limit := maxReplayWait
 	if deadline, ok := ctx.Deadline(); ok { // leave time for the deletion

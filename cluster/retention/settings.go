@@ -20,10 +20,9 @@ import (
 const namedSuffix = "/named"
 
 // ChangeSettings changes the settings of a topic. For a single partition, or for the topic "*" (all topics), it changes
-// only a retention policy, and only the limits of that policy have an effect.
-//
-// change receives the current settings, and may modify them, including their map. After a concurrent change it is
-// called again with the newer settings, so no change is lost. If it returns an error, nothing is changed.
+// only a retention policy, and only the limits of that policy have an effect.  The function change receives the current
+// settings, and may modify them, including the map Named. After a concurrent update it is called again with the newer
+// settings, so no update is lost. If it returns an error, nothing is changed.
 func (s *Storage) ChangeSettings(
 	ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error,
 ) error {
@@ -82,12 +81,13 @@ func (s *Storage) tryChange(
 	if _, err := s.config.Documents.Transact(ctx, txn); err != nil {
 		return fmt.Errorf("change %s: %w", key, err)
 	}
-	if !maps.Equal(changed.Named, old.Named) { // every node validates appends against these
+	if !maps.Equal(changed.Named, old.Named) { // every node validates appends against the named settings
 		s.config.Router.AwaitMetadata(ctx)
 	}
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
-		// Confirm the shards, because beginCompaction reads where an earlier compaction has ended.
+		// Make reads of the topic's shards current, because beginCompaction has to see the latest state of any earlier
+		// compaction.
 		reading := s.shards.WithScope(ctx, readscope.Of(t.Shards...))
 		for _, in := range s.shards.OfTopic(t) {
 			if err := s.shards.ConfirmUnlessDown(reading, in.ID); err != nil {
@@ -101,8 +101,9 @@ func (s *Storage) tryChange(
 	return nil
 }
 
-// settingsDocs returns the documents that store settings: none, the policy, or the policy and the named settings. Their
-// keys are relative to that of the policy.
+// settingsDocs encodes a topic's settings as documents. It returns no document for default settings. Otherwise it
+// returns the retention policy, followed by the named settings if there are any. The keys are suffixes, to be appended
+// to the key of the policy.
 func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 	policy, _ := json.Marshal(settings.Retention) // numbers and strings can always be encoded
 	named, _ := json.Marshal(settings.Named)
@@ -115,7 +116,8 @@ func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 	return nil
 }
 
-// Settings returns a topic's own settings, without inherited ones. For "*", it returns the policy for all topics.
+// Settings returns the settings that were set on a topic itself, without those inherited from the policy for all
+// topics. For "*", it returns that policy.
 func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
 	t := s.shards.Topic(topic)
 	if t == nil && topic != "*" {
@@ -125,7 +127,8 @@ func (s *Storage) Settings(topic string) (bus.TopicSettings, error) {
 	return settings, err
 }
 
-// NamedSettings returns only the field Named of Settings. It is fast enough to be called for every request.
+// NamedSettings returns a topic's settings other than its retention policy. Unlike Settings, it is fast enough to be
+// called for every request.
 func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
 	t := s.shards.Topic(topic)
 	if t == nil {

@@ -1,5 +1,5 @@
-// Package retention stores the settings of topics, and removes the records that they do not keep. It trims partitions
-// by age and size, compacts them by key, and deletes records on request.
+// Package retention stores the settings of topics, and removes the records that those settings no longer retain. It
+// trims partitions by age and size, compacts them by key, and deletes records on request.
 package retention
 
 import (
@@ -31,7 +31,7 @@ import (
 // retentionEvery is the interval at which retention policies are enforced.
 const retentionEvery = time.Second
 
-// Storage has the settings of topics, deletes and compacts their records, and reports the free disk space.
+// Storage manages the settings of topics, deletes and compacts their records, and reports the free disk space.
 type Storage struct {
 	config  Config
 	shards  *shards.Set // config.Shards
@@ -44,14 +44,14 @@ type Config struct {
 	Peers      *members.Peers
 	Router     *routing.Router // for the writes of callers; may redirect instead of forwarding
 	Forwarding *routing.Router // always forwards to the leader
-	Documents  Transactor      // writes through Router
+	Documents  Transactor      // sends its writes through Router
 	Pins       Pins
 	Disk       *disk.Space
 	Memory     *memory.Budget
 	Logger     *slog.Logger
 }
 
-// Transactor commits transactions of documents and trims.
+// Transactor atomically changes documents and trims partitions in one shard.
 type Transactor interface {
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
@@ -62,11 +62,11 @@ type Pins interface {
 	FirstNeeded(p *log.Partition) (log.Offset, error)
 }
 
-// New returns a Storage. It keeps no records for replays until UseReplays is called.
+// New returns a Storage. Until UseReplays is called, it may delete records that queries would read again after a crash.
 func New(c Config) *Storage { return &Storage{config: c, shards: c.Shards} }
 
-// Retention returns the policy that applies to a topic: its own limits, or else those for all topics. A limit of 0
-// means unlimited.
+// Retention returns the effective retention policy of a topic. Limits that the topic does not set come from the policy
+// for all topics. A limit of 0 means unlimited.
 func (s *Storage) Retention(topic string) (bus.Retention, error) {
 	return s.PartitionRetention(topic, bus.AnyPartition)
 }
@@ -138,7 +138,7 @@ type Trimmer struct {
 	idle    map[uint64]idlePeriod // by shard
 }
 
-// NewTrimmer returns a Trimmer whose first round searches all shards.
+// NewTrimmer returns a Trimmer. Its first call of TrimAll examines every shard that this node leads.
 func (s *Storage) NewTrimmer() *Trimmer {
 	return &Trimmer{storage: s, idle: make(map[uint64]idlePeriod)}
 }
@@ -161,9 +161,9 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 	return err
 }
 
-// idlePeriod is a period in which the policies require no trim in a shard, so the shard need not be searched. It ends
-// at untilMs, or as soon as the shard or the metadata shard applies an entry, which may add records or change a policy.
-// Compaction and repair do not end it, because they add no records.
+// idlePeriod is a period in which no record of a shard is due for deletion, so that the Trimmer can skip the shard. The
+// period ends at untilMs, or as soon as the shard or the metadata shard applies a raft entry, which may add records or
+// change a policy. Compaction and repair do not end it, because they add no records.
 type idlePeriod struct {
 	applied, metaApplied uint64 // the raft indexes at which the period began
 	untilMs              int64  // log time at which the first record expires
@@ -173,13 +173,14 @@ type idlePeriod struct {
 // read, for example because a file is damaged, it returns the first such error together with the trims of the other
 // partitions.
 //
-// It skips the shards that are in an idle period, and updates idle for the others.
+// The map idle has the last idlePeriod of each shard. dueTrims skips a shard whose period has not ended, and updates
+// the map for the other shards.
 func (s *Storage) dueTrims(ctx context.Context, idle map[uint64]idlePeriod) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // of the topics with trims, by ID
 	meta := s.shards.Meta().Store
 	metaApplied, topics := meta.Applied(), meta.Topics()
-	// The policies are read after the topics, because a topic may be created with one.
+	// Read the policies after the topics. A topic may be created together with its policy, which must not be missed.
 	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.MetaDocs(retentionPrefix)) })
 	for _, in := range s.shards.Data() {
 		next := idlePeriod{applied: in.Store.Applied(), metaApplied: metaApplied}
@@ -242,7 +243,7 @@ func dueTrim(s *shards.Shard, id state.PartitionID, own *topicPolicies) (trim st
 	}
 	p, _ := s.Store.Partition(id)
 	if p == nil {
-		return trim, 0, nil // it is being opened or restored, so check again in the next round
+		return trim, 0, nil // the partition is being opened or restored; check again on the next pass
 	}
 	first := p.First()
 	kept, expiryMs, err := firstKept(s, p, policy)
@@ -292,8 +293,9 @@ func (s *Storage) Reclaim(shard uint64) error {
 	return nil
 }
 
-// reclaimWhereRead frees the disk space of trimmed records in the replica that answers the reads of this node: its own
-// or the leader's. The other replicas follow at their next checkpoint.
+// reclaimWhereRead frees the disk space of trimmed records in the replica that serves this node's reads of the shard:
+// the local replica if it is current, otherwise the leader's. The other replicas free the space at their next
+// checkpoint.
 func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	in := s.shards.Get(id)
 	if in.Reader.IsCurrent() || s.config.Peers.IsLone() {
@@ -305,8 +307,8 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 }
 
 // DeleteBefore deletes the records before an offset. It returns their number and the bytes of disk space that were
-// freed. Only whole segments are removed, see log.Partition.DropTrimmed. The error is Unavailable if a query needs the
-// records for a replay, see Replays.
+// freed. Only whole segments are removed, see log.Partition.DropTrimmed. The error is Unavailable if a query would need
+// the records to recover from a crash, see Replays.
 func (s *Storage) DeleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
@@ -359,5 +361,5 @@ func (s *Storage) Shortage() int64 {
 // no space for that many bytes.
 func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(bytes) }
 
-// Spare returns how many bytes can be added to the disk of this node before it begins to free space.
+// Spare returns how many more bytes fit on this node's disk before the node starts deleting data to make room.
 func (s *Storage) Spare() int64 { return disk.Spare(s.config.Disk.State()) }

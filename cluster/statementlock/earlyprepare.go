@@ -13,8 +13,8 @@ import (
 )
 
 // earlyPrepare runs the prepare phase of a lock's transaction in parallel with its appends, which saves one sequential
-// raft commit. The commit time then also has to be later than all append times. Otherwise a moment could include only
-// some of the records.
+// raft commit. The transaction's commit time must then also be later than the times of all its appends. Otherwise a
+// read at some moment could see only part of its records.
 type earlyPrepare struct {
 	participants *participants.Partitions
 	shards       *shards.Set
@@ -39,8 +39,8 @@ func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
 
 func (e *earlyPrepare) isStarted() bool { return e.stop != nil }
 
-// commitMs returns the commit time, or 0 if the transaction still has to be prepared. Call it after all appends have
-// returned.
+// commitMs returns the commit time for the transaction. It returns 0 if the early prepare did not run or its result is
+// unusable; the commit then has to run the prepare phase itself. Call commitMs after all appends have returned.
 func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 	if e.running.Wait() != nil || e.leastMs == 0 {
 		return 0
@@ -64,6 +64,6 @@ func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 func (e *earlyPrepare) close() {
 	if e.isStarted() {
 		e.stop()
-		_ = e.running.Wait() // the transaction has ended or is being aborted
+		_ = e.running.Wait() // the error no longer matters: the transaction has ended or is being aborted
 	}
 }

@@ -22,11 +22,12 @@ import (
 )
 
 const (
-	// renewalsPerTimeout is how often a lock is renewed within its timeout.
+	// renewalsPerTimeout is how many times a lock is renewed within its timeout.
 	renewalsPerTimeout = 5
 	// abortTimeout is how long Abort keeps trying. After that, the transaction is left to time out.
 	abortTimeout = 3 * time.Second
-	// outcomeEvery is the interval at which Committed checks whether the transactions of producers have been decided.
+	// outcomeEvery is the interval at which heldLock.Committed checks whether the open transactions of other producers
+	// have committed or aborted.
 	outcomeEvery = 10 * time.Millisecond
 )
 
@@ -56,7 +57,7 @@ func newHeldLock(
 	var renewing sync.WaitGroup
 	renewing.Go(func() {
 		for tick.Sleep(ctx, timeout/renewalsPerTimeout) == nil {
-			_ = txn.Renew(ctx) // if the lock times out, its next step fails
+			_ = txn.Renew(ctx) // safe to ignore: if the lock expires, the next append or commit fails
 		}
 	})
 	return &heldLock{
@@ -70,9 +71,10 @@ func newHeldLock(
 
 func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
 
-// PrepareEarly starts the prepare phase of the commit. It has to be called before any Append. A prepared transaction
-// blocks all later moments in its partitions, so Committed then fails with bus.CodeLockLost instead of waiting for a
-// producer.
+// PrepareEarly starts the prepare phase of the two-phase commit in the background. Call it before any Append.
+//
+// While the transaction is prepared, reads of its partitions at later moments have to wait. So after PrepareEarly,
+// Committed no longer waits for a producer's open transaction, but fails with bus.CodeLockLost.
 func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
 func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
@@ -149,7 +151,7 @@ func (l *heldLock) find(
 	return found, nil
 }
 
-// awaitOutcomes waits until all other transactions with records at or before the offset last have been decided.
+// awaitOutcomes waits until all other transactions with records at or before the offset last have committed or aborted.
 func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.Offset) error {
 	undecided := func(p bus.ProducerState) bool {
 		return p.ID != l.txn.Ref.Producer && p.OpenFrom >= 0 && p.OpenFrom <= last
@@ -188,8 +190,8 @@ func (l *heldLock) Commit(ctx context.Context) error {
 		if err == nil || fault.CodeOf(err) == bus.CodeProducerFenced {
 			return asLockLost(err)
 		}
-		// If an earlier attempt has already decided to commit, the abort fails, and the next attempt completes the
-		// commit.
+		// The client has left, so try to abort. If an earlier attempt has already recorded the decision to commit, the
+		// abort fails, and the next iteration completes the commit.
 		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
 			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock, because a client has left")
 		}
@@ -204,11 +206,12 @@ func (l *heldLock) Abort() {
 	l.end(func() {
 		ctx, cancel := context.WithTimeout(l.shards.Context(), abortTimeout)
 		defer cancel()
-		_ = l.txn.End(ctx, false) // see abortTimeout
+		_ = l.txn.End(ctx, false) // if the abort fails, the transaction times out later
 	})
 }
 
-// end stops the renewals, calls last, and releases the transaction. Only its first call has an effect.
+// end stops renewing the lock, calls the function last, and releases the transaction. Only the first call of end has an
+// effect.
 func (l *heldLock) end(last func()) {
 	l.ending.Do(func() {
 		l.stopRenewing()

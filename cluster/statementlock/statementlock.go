@@ -1,5 +1,5 @@
-// Package statementlock lets a SQL statement write to the partitions of several shards atomically. A lock is a transaction that
-// excludes other statements from its partitions, but not producers.
+// Package statementlock lets a SQL statement write to the partitions of several shards atomically. A lock is a
+// transaction that excludes other statements from its partitions, but not producers.
 package statementlock
 
 import (
@@ -29,17 +29,19 @@ import (
 )
 
 const (
-	// lockTimeout is how long a lock survives after its last renewal. If its node fails, its records block readers for
-	// that long.
+	// lockTimeout is how long a lock survives after its last renewal. If the node that holds the lock fails, the
+	// statement's uncommitted records block readers for that long.
 	lockTimeout = 5 * time.Second
-	// lockWait is how long Lock waits for other locks. This limit also breaks deadlocks caused by a moving partition.
+	// lockWait is how long Lock waits for other statements to release their locks. This limit also breaks deadlocks
+	// that arise when a partition moves to another shard.
 	lockWait = 2 * time.Second
-	// unorderedAttempts limits how often a statement asks for a shard while it holds both a lower and a higher one. The
-	// attempts leave a competing statement enough time to abort.
+	// unorderedAttempts is how many times a statement tries to lock a shard out of order, that is, while it holds
+	// shards with both a lower and a higher ID. The retries give a competing statement enough time to abort.
 	unorderedAttempts = 5
 	// maxLockPause limits the random pause between two attempts to lock a shard.
 	maxLockPause = 16 * time.Millisecond
-	// stepTimeout limits each step of a lock that waits for a majority. It is enough for several elections.
+	// stepTimeout limits each operation on a lock (acquire, append, prepare, commit) that waits for a raft majority. It
+	// is long enough for several elections.
 	stepTimeout = 10 * time.Second
 )
 
@@ -54,14 +56,16 @@ type Manager struct {
 	coordinator  *transactions.Coordinator
 }
 
-// Topics appends and reads the records of locked partitions. Append has to forward records to other leaders.
+// Topics appends and reads the records of locked partitions. If another node leads a partition's shard, Append must
+// forward the records to that node.
 type Topics interface {
 	Append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	ReadUncommitted(topic string, p int32, from log.Offset, maxBytes int, buf []byte, packed bool) (log.Frames, error)
 	Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error)
 }
 
-// NewManager returns the Manager of a node. forwarding has to forward commands to other leaders.
+// NewManager returns the Manager of a node. The router must be one that forwards commands to the leader, instead of
+// failing with NotLeader.
 func NewManager(
 	topics Topics, set *shards.Set, forwarding *routing.Router, version *version.Tracker,
 	participants *participants.Partitions, coordinator *transactions.Coordinator,
@@ -83,7 +87,8 @@ func (l *Manager) Lock(ctx context.Context, topic bus.Topic, partitions []int32)
 	return l.begin(ctx, bus.LockPrefix, topic, partitions)
 }
 
-// BeginPassing is like Lock, but the transaction neither waits for locks nor excludes them.
+// BeginPassing begins a transaction in the given partitions without locking them. Unlike Lock, it does not wait for
+// other statements, and does not block them.
 func (l *Manager) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	return l.begin(ctx, bus.PassingPrefix, topic, partitions)
 }
@@ -134,12 +139,12 @@ func (l *Manager) shardOf(id state.PartitionID) uint64 {
 
 var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 
-// open opens a transaction in the partitions ids, and returns their end offsets. It locks the first serial shards one
-// by one in ascending order, and the rest in parallel.
+// open opens a transaction in the partitions ids, and returns their end offsets. The argument serial is the number of
+// shards to lock one at a time, in ascending order of ID. The remaining shards are locked in parallel.
 //
-// To avoid deadlocks, a statement may only wait for a shard while it holds no higher one. Otherwise open fails with
-// errLockOrder, and the caller has to abort. If two statements each hold some of the same shards, the one without the
-// lowest shard aborts.
+// To avoid deadlocks, a statement may wait for a shard only while it holds no shard with a higher ID. Otherwise open
+// fails with errLockOrder, and the caller has to abort. So if two statements each hold some of the shards that both
+// need, the statement that lacks the lowest shard aborts.
 func (l *Manager) open(
 	ctx context.Context, txn state.TxnRef, ids []state.PartitionID, serial int,
 ) (map[int32]log.Offset, error) {
@@ -156,7 +161,7 @@ func (l *Manager) open(
 			parts = parts[:1]
 		}
 		l.openAll(ctx, txn, parts)
-		var refused *lockPart // the refused part with the lowest shard
+		var refused *lockPart // among the refused attempts, the one with the lowest shard ID
 		for _, part := range parts {
 			switch {
 			case part.err == nil:
@@ -200,7 +205,8 @@ func (l *Manager) lacksLeader(part *lockPart) bool {
 	return s == nil || s.Leader().ID == 0
 }
 
-// remainingParts groups the partitions that are not in ends yet by shard, in ascending order of shards.
+// remainingParts returns one lockPart for each shard that still has partitions to lock, in ascending order of shard ID.
+// A partition is already locked if ends has an offset for it.
 func (l *Manager) remainingParts(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
 	byShard := make(map[uint64][]state.PartitionID)
 	for _, id := range ids {
@@ -255,8 +261,8 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 	return r.Err
 }
 
-// asLockLost converts a timeout or a fencing error before the commit to bus.CodeLockLost. That is safe even if the
-// outcome of a step is unknown, because the transaction will be aborted.
+// asLockLost converts a timeout or a fencing error that occurred before the commit to bus.CodeLockLost. That is safe
+// even if the failed operation may have taken effect, because the transaction will be aborted.
 func asLockLost(err error) error {
 	code := fault.CodeOf(err)
 	if fault.KindOf(err) == fault.Timeout || code == bus.CodeProducerFenced ||
