@@ -13,13 +13,13 @@ import (
 	"leat/internal/tick"
 )
 
-// Entry asks a node to wait until it has applied a raft entry.
+// Entry is the argument of a remote call that waits until the called node has applied the raft entry at Index in Shard.
 type Entry struct {
 	Shard, Index uint64
 	TimeoutMs    int64
 }
 
-// EntryAt asks a node to relay an Entry to the node named Node.
+// EntryAt is the argument of the remote call AwaitAt, which asks the called node to relay an Await call to Node.
 type EntryAt struct {
 	Node  string
 	Place Entry // gob sends the name of the field, so it must not change
@@ -59,11 +59,12 @@ func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing [
 // metadataTimeout is how long AwaitMetadata waits for a node.
 const metadataTimeout = time.Second
 
-// AwaitMetadata waits until the other nodes have applied the same metadata as this one. An append does not confirm the
-// metadata, because that would cost a round trip each time. So a change on which appends depend, such as the number of
-// partitions, calls AwaitMetadata before it is acknowledged.
+// AwaitMetadata waits until the other nodes have applied the same metadata as this node. Appends use the local topic
+// table without checking that it is current, because that would cost a round trip each time. So a change on which
+// appends depend, such as the number of partitions, calls AwaitMetadata before it is acknowledged.
 //
-// It skips unreachable nodes, and nodes that still lack a change for which an earlier call has timed out.
+// It skips unreachable nodes. It also skips a node for which an earlier call has timed out, until that node has applied
+// the earlier change.
 func (r *Router) AwaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()

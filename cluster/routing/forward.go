@@ -17,7 +17,7 @@ import (
 // Forwarded is a command that a node forwards to the leader.
 type Forwarded struct {
 	Shard     uint64
-	Body      []byte // encoded
+	Body      []byte // the encoded command
 	Adds      bool
 	TimeoutMs int64
 	Keyed     *Keyed // nil if the command has no idempotency key
@@ -38,7 +38,8 @@ func (r *Router) forward(
 ) (batch.Result, error) {
 	ticket, release := r.NewTicket(lead.ID, r.stillWanted(ctx, s, lead))
 	defer release()
-	// Check after creating the ticket: if the process freezes after the check, the leader sees that the ticket is late.
+	// Check for a stale request only after creating the ticket, which records the send time. If the process is
+	// suspended after the check, the leader can then tell from the ticket that the command is late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
@@ -56,7 +57,7 @@ func (r *Router) forward(
 	case err != nil:
 		return batch.Result{}, raftfault.UnknownOutcome(err)
 	}
-	if a.Refusal.Code == raftfault.CodeShuttingDown { // the leader has not executed it: retry with the next leader
+	if a.Refusal.Code == raftfault.CodeShuttingDown { // the leader did not execute the command, so a retry is safe
 		return batch.Result{}, raftfault.NoQuorum(raftfault.ErrNotLeading)
 	}
 	if err := a.Refusal.Err(); err != nil {
@@ -65,13 +66,14 @@ func (r *Router) forward(
 	if !s.IsBehind() {
 		s.Store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
 	}
-	s.Reader.Promise(a.Outcome.Index) // only after the wait, or all reads would go to the leader meanwhile
+	// Make later reads include the write. Done before the wait, this would divert reads to the leader.
+	s.Reader.Promise(a.Outcome.Index)
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
-// WhileLeader returns a context for a call to the given leader of a shard. The context ends after another leader has
-// been elected: immediately if the old one hangs, otherwise after twice shards.OutcomeTimeout. The delay lets the old
-// leader answer, because it may itself wait that timeout for the result.
+// WhileLeader returns a context for a call to the given leader of a shard. Once another leader has been elected, the
+// context ends: immediately if the old leader hangs, otherwise after 2*shards.OutcomeTimeout. The delay gives the old
+// leader time to answer, because it may itself wait up to OutcomeTimeout for the result.
 func (r *Router) WhileLeader(
 	ctx context.Context, s *shards.Shard, leader uint64,
 ) (context.Context, context.CancelFunc) {

@@ -31,12 +31,12 @@ type Router struct {
 	admitter *admission.Admitter
 	freezes  *arrival.Freezes
 	clock    func() time.Time
-	tickets  *sync.Map // the result of stillWanted for each command being forwarded, by Ticket.Number
+	tickets  *sync.Map // Ticket.Number → func() bool from stillWanted, for each command being forwarded
 	forwards bool      // forward commands to the leader; otherwise return NotLeader with its address
 }
 
-// NewRouters returns the two routers of a node. If another node leads a shard, direct fails with NotLeader, and
-// forwarding sends the command there. clock is the wall clock.
+// NewRouters returns the two routers of a node. They differ if another node leads a shard: the direct router then fails
+// with NotLeader, while the forwarding router sends the command to that node. clock is the wall clock.
 func NewRouters(
 	set *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
 ) (direct, forwarding *Router) {
@@ -46,7 +46,8 @@ func NewRouters(
 	return direct, &r
 }
 
-// Forwards reports whether the router forwards commands to other leaders.
+// Forwards reports whether the router forwards a command when another node leads its shard, instead of failing with
+// NotLeader.
 func (r *Router) Forwards() bool { return r.forwards }
 
 // Command is a command that the leader of a shard has to propose.
@@ -58,8 +59,8 @@ type Command struct {
 	Keyed  *Keyed // the idempotency key, which makes retries safe; nil if there is none
 	ticket Ticket // zero unless another node has forwarded the command
 
-	// At most one of the following fields is set. It is the command that Encode writes, so that its memory can be
-	// estimated without encoding a large command twice.
+	// At most one of the following fields is set. It holds the same command that Encode writes, so that the memory
+	// needed to apply a large command can be estimated without encoding it twice.
 	Append *proposal.Append
 	Txn    *proposal.Txn
 	body   []byte
@@ -90,20 +91,21 @@ func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result bat
 		}
 		return err
 	})
-	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader { // the client retries at the leader
+	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader { // on NotLeader, the client retries there
 		return result, unknown
 	}
 	return result, err
 }
 
-// attempt sends a command to the present leader of a shard, unless its request is stale.
+// attempt makes one attempt to send a command to the current leader of a shard. It fails if the client's request is
+// stale, see checkFresh.
 func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch.Result, error) {
 	lead := s.Leader()
 	if lead.ID != s.Self && lead.ID != 0 {
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		return batch.Result{}, r.NotLeader(lead.ID) // even if stale: a client that has left ignores it
+		return batch.Result{}, r.NotLeader(lead.ID) // even for a stale request: its client has left, and ignores this
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
@@ -151,7 +153,7 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 	if err != nil {
 		return err
 	}
-	defer s.Growth.Release(growth) // before it is applied, but the queue holds few idempotency keys
+	defer s.Growth.Release(growth) // early, but acceptable: queued commands add only a few idempotency keys
 	if err := checkClient(ctx); err != nil {
 		return err
 	}
@@ -160,7 +162,7 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 
 // reserveMemory reserves memory for a command. If it succeeds, the caller has to pass the result to s.Growth.Release.
 func (r *Router) reserveMemory(ctx context.Context, s *shards.Shard, c *Command) (fsm.Growth, error) {
-	if c.Txn != nil { // try an upper bound first, which avoids looking up the values that it replaces
+	if c.Txn != nil { // try a cheap upper bound first, which needs no lookup of the values being replaced
 		if g := fsm.MaxGrowth(c.Txn); g.Added > 0 && r.admitter.ReserveUnlessQueued(ctx, s.Growth, g) == nil {
 			return g, nil
 		}
@@ -184,7 +186,7 @@ func (c *Command) growth(store *fsm.Store) fsm.Growth {
 	}
 }
 
-// admitKey returns an error if storing the new idempotency key k would evict a recent one. k may be nil.
+// admitKey returns an error if storing the new idempotency key k would evict a recently used key. k may be nil.
 func admitKey(s *shards.Shard, k *Keyed) error {
 	if k == nil {
 		return nil

@@ -36,8 +36,8 @@ func checkClient(ctx context.Context) error {
 	return nil
 }
 
-// checkFresh returns an error if the request of ctx is stale, so that its command must not be sent to lead, the leader
-// of s.
+// checkFresh returns an error if the client request in ctx is stale: the client may have repeated it at another node
+// since. Its command must then not be sent to lead, the leader of s. The rules are at the top of this file.
 func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.Leadership) error {
 	stamp := arrival.FromContext(ctx)
 	if stamp == nil {
@@ -56,7 +56,7 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 		}
 	}
 	if lead.ID == s.Self && !changed {
-		return nil // the leader calls checkClient after admission, which may wait
+		return nil // doLocal calls checkClient later, after the admission checks, which may wait
 	}
 	if stamp.At.Before(r.freezes.Cutoff()) {
 		return fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "%w", raftfault.ErrFrozen)
@@ -64,30 +64,31 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 	return checkClient(ctx)
 }
 
-// stillWanted returns a function that reports whether a command that is being forwarded now is still wanted. The leader
-// calls it through IsWanted if the command arrives late.
+// stillWanted returns a function that reports whether a command that is about to be forwarded should still be executed.
+// If the command arrives late, the leader calls back to this node, and IsWanted runs the function.
 func (r *Router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
 	sent := time.Now()
 	return func() bool {
-		if time.Since(sent) >= lateAfter { // if not, the leader only asked because of clock skew
+		if time.Since(sent) >= lateAfter { // otherwise the command was on time, and the leader asked because of clock skew
 			arrival.NoteDelay(ctx)
 		}
 		return r.checkFresh(ctx, s, lead) == nil
 	}
 }
 
-// lateAfter is the transit time from which a forwarded command is late. The leader then asks the sender whether it is
-// still wanted.
+// lateAfter is the transit time at which a forwarded command counts as late. Before the leader executes a late command,
+// it asks the sender whether the command is still wanted.
 const lateAfter = 500 * time.Millisecond
 
-// Ticket identifies a forwarded command at its sender. Nodes of release 0.5 and earlier send the zero Ticket.
+// Ticket accompanies a forwarded command, so that the leader can detect a late command and ask the sender whether to
+// still execute it. Nodes of release 0.5 and earlier send the zero Ticket.
 type Ticket struct {
 	Sender, Number uint64
-	SentMs         int64 // when it was sent, by the leader's clock; a lower bound, or 0 if unknown
+	SentMs         int64 // a lower bound of the send time, by the leader's clock; 0 if unknown
 }
 
-// NewTicket returns the ticket for a command that is forwarded to leader. Until the caller calls release, IsWanted
-// returns the result of wanted for that ticket.
+// NewTicket returns the ticket for a command that is about to be forwarded to leader. Until release is called, IsWanted
+// answers questions about that ticket by calling the function wanted.
 func (r *Router) NewTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
 	t = Ticket{Sender: r.peers.Identity.ReplicaID, Number: rand.Uint64()}
 	t.SentMs = r.peers.WallMsAt(leader)

@@ -6,8 +6,9 @@ import (
 	"leat/cluster/membership"
 )
 
-// UsableShards returns the open data shards that accept new topics and queries. An added shard accepts them once it has
-// received its share of the existing ones. Shards that are down are left out, unless all of them are down.
+// UsableShards returns the open data shards that accept new topics and queries. A shard that was added to the running
+// cluster qualifies only after its share of the existing data has moved to it. Shards that are down are left out,
+// unless all of them are down.
 func (set *Set) UsableShards() []*Shard {
 	unusable := func(s *Shard) bool { return !set.IsOpen(s) || set.IsFilling(s) }
 	usable := slices.DeleteFunc(slices.Clone(set.Data()), unusable)
@@ -17,14 +18,14 @@ func (set *Set) UsableShards() []*Shard {
 	return usable
 }
 
-// IsFilling reports whether an added shard is still receiving its share of the existing data.
+// IsFilling reports whether s was added to the running cluster and is still receiving its share of the existing data.
 func (set *Set) IsFilling(s *Shard) bool {
 	i, added := set.AddedIndex(s), set.peers.Members().Shards
 	return i >= 0 && i < len(added) && added[i].Filling
 }
 
-// IsOpen reports whether clients can use a shard. An added shard is open once it has a leader, and every reachable
-// member with a replica has opened it.
+// IsOpen reports whether clients can use a shard. The initial shards are always open. A shard that was added later is
+// open once it has a leader, and every reachable member that should have a replica has opened that replica.
 func (set *Set) IsOpen(s *Shard) bool {
 	if set.AddedIndex(s) < 0 {
 		return true

@@ -23,7 +23,7 @@ const (
 	applyPoll = time.Millisecond
 )
 
-// Buffers divides the pool memory.Replication among the shards of a node.
+// Buffers divides the node's memory for replication (the pool memory.Replication) among its shards.
 type Buffers struct {
 	pool    *memory.Pool
 	shards  *Set
@@ -38,8 +38,9 @@ func NewBuffers(budget *memory.Budget, shards *Set, raftLog *host.RaftLog) *Buff
 	return b
 }
 
-// Limit returns the current limit in bytes for each buffer of a shard. A shard has three: its queue of proposals, its
-// unapplied entries, and the overwritten values that it keeps for watchers. They are rarely all full at once.
+// Limit returns the current limit in bytes for each buffer of a shard. A shard has three buffers: its queue of
+// proposals, its unapplied entries, and the overwritten values that it keeps for watchers. They are rarely all full at
+// once.
 func (b *Buffers) Limit() int64 {
 	dataShards := int64(-1)
 	for _, s := range b.shards.All() {
@@ -50,7 +51,7 @@ func (b *Buffers) Limit() int64 {
 	return max(minBufferBytes, b.pool.Limit()/2/max(1, dataShards))
 }
 
-// used returns the memory of the proposals and of the unapplied entries.
+// used returns the memory that the proposals and the unapplied raft entries of all local replicas occupy.
 func (b *Buffers) used() (bytes int64) {
 	db := b.raftLog.DB()
 	for _, s := range b.shards.Locals() {
@@ -63,8 +64,9 @@ func (b *Buffers) used() (bytes int64) {
 	return bytes
 }
 
-// hasRoom reports whether the unapplied entries of a replica up to index are within the limit. Raft keeps such entries
-// in memory. Only committed entries count, because committing the others may require receiving further entries.
+// hasRoom reports whether a replica's unapplied raft entries up to index fit in its buffer limit. Raft keeps such
+// entries in memory. Only committed entries count: the replica may have to receive further entries before the
+// uncommitted ones can be committed, so refusing on their account could block it forever.
 func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	db := b.raftLog.DB()
 	if db == nil {
@@ -92,9 +94,9 @@ func (b *Buffers) paceRead(shard, first uint64) {
 	}
 }
 
-// AcceptsEntries reports whether a replica has room for more entries from its leader, and waits briefly if not. A wait
-// delays all shards on the connection. So after one wait has timed out, it does not wait again until the replica has
-// had room.
+// AcceptsEntries reports whether a replica has buffer space for more raft entries from its leader, and waits briefly if
+// it has none. A wait delays all shards that share the connection. So once a wait has timed out, later calls do not
+// wait until the replica has had space again.
 func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	hasRoom := func() bool { return b.hasRoom(s, math.MaxUint64) }
 	accepts := hasRoom() || !s.stalled.Load() && s.awaitApply(ctx, hasRoom)
@@ -102,9 +104,9 @@ func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	return accepts
 }
 
-// Drain counts the bytes of entries that a follower receives. When enough have accumulated, it waits until the entries
-// up to the index committed are applied, because dragonboat frees applied entries only then. Package batch does the
-// same for a leader.
+// Drain bounds the memory of the raft entries that a follower has received. It adds bytes to a running total. When the
+// total is large, it waits until the replica has applied the entries up to the index committed, because dragonboat
+// frees applied entries only once the replica has caught up. Package batch does the same for a leader.
 func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes int) {
 	received := s.received.Add(int64(bytes))
 	if received <= batch.MinDrainBytes || received <= b.Limit()/2 {
@@ -112,9 +114,10 @@ func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes i
 	}
 	if s.awaitApply(ctx, func() bool { return s.Store.Memory().Applied >= committed }) {
 		s.received.Store(0)
-		_ = tick.Sleep(ctx, applyPoll) // let raft take its next step
+		_ = tick.Sleep(ctx, applyPoll) // give raft time to free the applied entries
 		return
 	}
-	// The replica may not have received these entries yet. Try again after another batch.MinDrainBytes.
+	// The wait has timed out, perhaps because the replica has not received all entries up to the index committed. Try
+	// again after another batch.MinDrainBytes.
 	s.received.Store(max(0, b.Limit()/2-batch.MinDrainBytes))
 }

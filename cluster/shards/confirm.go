@@ -45,11 +45,11 @@ func (set *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader
 	}
 }
 
-// ConfirmShard waits until reads on this node include everything that was acknowledged in a shard before the call. It
-// retries until ctx ends, unless the error is permanent.
+// ConfirmShard is a read barrier: it waits until reads on this node include every write that was acknowledged in a
+// shard before the call. This is called confirming the shard. It retries until ctx ends, unless the error is permanent.
 //
-// If ctx has a readscope.Scope, the call counts as made when that scope began. This also holds for the other methods
-// that confirm a shard.
+// If ctx has a readscope.Scope, only writes acknowledged before that scope began are guaranteed to be included. This
+// also holds for the other methods that confirm a shard.
 func (set *Set) ConfirmShard(ctx context.Context, id uint64) error {
 	return set.Retry(ctx, id, func(in *Shard, _ uint64) error { return set.confirmInScope(ctx, in) })
 }
@@ -64,8 +64,8 @@ func (set *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
 	})
 }
 
-// Confirm is like ConfirmShard. If partitions have moved out of the shard, it also confirms the metadata and the shards
-// to which they may have moved, because the caller may not have known of the move.
+// Confirm is a read barrier like ConfirmShard. If partitions have moved out of the shard, it also covers the metadata
+// shard and the shards to which they may have moved, because the caller may not have known of the move.
 func (set *Set) Confirm(ctx context.Context, id uint64) error {
 	ctx = set.withMoveTargets(ctx, id)
 	err := set.ConfirmShard(ctx, id)
@@ -89,8 +89,9 @@ func (set *Set) Confirm(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// withMoveTargets returns a context in which the metadata shard and the move targets of a shard are confirmed in
-// parallel with it. It returns ctx itself unless the shard has partitions that are fenced for a move.
+// withMoveTargets prepares ctx for Confirm, so that its read barriers run in parallel: those of the shard itself, of
+// the metadata shard, and of the shards to which its partitions may move. It returns ctx unchanged unless partitions
+// have moved out of the shard or are about to.
 func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context {
 	if set.IsLone() || !set.Get(id).Reader.HasFenced() {
 		return ctx
@@ -102,14 +103,16 @@ func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context 
 	return set.WithScope(ctx, expected)
 }
 
-// moveTargets returns the shards to which partitions can move from a shard: those that were added later.
+// moveTargets returns the shards to which partitions of the given shard can move. These are the shards that were added
+// to the running cluster and have a higher ID.
 func (set *Set) moveTargets(id uint64) []*Shard {
 	added := slices.Clone(set.Data()[set.InitialCount:])
 	return slices.DeleteFunc(added, func(other *Shard) bool { return other.ID <= id })
 }
 
-// mayHaveMoved reports whether the shard from still has a copy of a partition that the topic table places in the shard
-// to. It returns true if from cannot be read.
+// mayHaveMoved reports whether a partition may have moved between the shards with the IDs from and to. That is the case
+// if the old shard still has a copy of a partition that the topic table places in the new shard, or if the old shard
+// cannot be read.
 func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	var placed []state.PartitionID
 	for _, t := range set.Meta().Store.Topics() {
@@ -145,7 +148,8 @@ func (set *Set) TryConfirm(ctx context.Context, id uint64) {
 }
 
 // WithinQuota returns the result of check, which compares the state of a shard with a quota. If the quota is exhausted,
-// it confirms the shard and calls check again, because another node may have just freed some of it.
+// it catches up with the shard's leader and calls check again, because a write through another node may have just freed
+// part of the quota.
 func (set *Set) WithinQuota(ctx context.Context, id uint64, check func() error) error {
 	if err := check(); fault.KindOf(err) != fault.Exhausted {
 		return err
@@ -156,7 +160,7 @@ func (set *Set) WithinQuota(ctx context.Context, id uint64, check func() error) 
 	return check()
 }
 
-// ConfirmAll confirms several shards at once.
+// ConfirmAll runs the read barrier ConfirmShard for several shards in parallel, for at most ConfirmTimeout.
 func (set *Set) ConfirmAll(ctx context.Context, all []*Shard) error {
 	ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 	defer cancel()

@@ -19,7 +19,7 @@ type Health struct {
 
 // shardHealth has the findings of the healthMonitor about one shard.
 type shardHealth struct {
-	isolated atomic.Bool                 // if no leader answers, it is this node that is cut off
+	isolated atomic.Bool                 // this node is cut off from the others, so a silent leader is not at fault
 	outage   atomic.Pointer[bus.Serving] // the current outage, or nil; cleared when the leader confirms a read
 }
 
@@ -40,8 +40,8 @@ func newHealth(set *Set) *Health {
 // DiskHangs reports whether an operation on the data directory is stuck.
 func (h *Health) DiskHangs() bool { return h.Watchdog.Hang() != nil }
 
-// Serving returns whether this node can serve a shard. An election does not count as an outage, because it is short and
-// requests wait for it.
+// Serving reports whether this node can serve a shard, and if not, why and since when. An election does not count as an
+// outage, because it is short and requests wait for it.
 func (h *Health) Serving(s *Shard) bus.Serving {
 	var now bus.Serving
 	hang, outage, lead := h.Watchdog.Hang(), s.health.outage.Load(), s.Leader()
@@ -67,10 +67,12 @@ func (h *Health) Serving(s *Shard) bus.Serving {
 	return now
 }
 
-// IsStarting reports whether the node has started with a replica of the shard, and has not caught up with it since.
+// IsStarting reports whether the local replica already existed when the node started, and has not yet caught up with
+// the shard's leader.
 func (s *Shard) IsStarting() bool { return s.IsLocal() && !s.AddedLive && !s.CaughtUp.Load() }
 
-// IsLeaderUnreachable reports whether this node is known to reach no leader of a shard, even if raft still names one.
+// IsLeaderUnreachable reports whether this node is known to be unable to reach a leader of the shard. That can be true
+// even while raft still reports a leader.
 func (h *Health) IsLeaderUnreachable(s *Shard) bool {
 	reason := h.Serving(s).Reason
 	return reason == bus.CutOff || reason == bus.NoLeader

@@ -13,10 +13,11 @@ import (
 )
 
 const (
-	// observeEvery is the interval between the rounds of the healthMonitor. The monitor measures time by counting
-	// rounds, so a node that was frozen or starved of CPU does not blame the other nodes.
+	// observeEvery is the interval between the checks of the healthMonitor. The monitor measures time by counting its
+	// checks, so a node that was suspended or starved of CPU does not blame the other nodes for the delay.
 	observeEvery = 250 * time.Millisecond
-	// BehindAfter is how long a replica may lack an entry that its leader has applied, before it counts as catching up.
+	// BehindAfter is how long a replica may lack an entry that its leader has applied, before its health is reported as
+	// bus.CatchingUp.
 	BehindAfter = 15 * time.Second
 	// pollAge is the maximum age of a node's last status at the time when a poll of that node fails.
 	pollAge = 3 * members.PollEvery
@@ -34,21 +35,23 @@ type healthMonitor struct {
 	probes sync.WaitGroup
 }
 
-// observation is the monitor's state for one shard. Each duration says how long its condition has held.
+// observation is the monitor's state for one shard. Each time.Duration field says for how long the condition in its
+// comment has been true.
 type observation struct {
 	shard     *Shard
 	announced bus.Serving
 	warned    bool
 
-	unanswered   time.Duration // the leader answers neither polls nor confirmations
-	ledElsewhere time.Duration // another member serves the shard
+	unanswered   time.Duration // the leader has answered neither polls nor ReadIndex requests
+	ledElsewhere time.Duration // another member has been able to serve the shard
 	lacking      time.Duration // the replica has not applied the entry at target
 	target       uint64        // a raft index that the leader has applied
 
 	probing, confirmed atomic.Bool
 }
 
-// heldFor returns the updated duration of a condition after one more round.
+// heldFor updates the time for which a condition has been true, after one more check of the monitor. It returns 0 if
+// the condition no longer holds.
 func heldFor(before time.Duration, holds bool) time.Duration {
 	if !holds {
 		return 0
@@ -87,7 +90,8 @@ func (m *healthMonitor) run(ctx context.Context) {
 	}
 }
 
-// observeOthers decides whether this node is the isolated one, in case no leader of the shard answers.
+// observeOthers decides from the other members' statuses whether this node is cut off from the cluster. If the shard's
+// leader does not answer, that decides which reason is reported: bus.CutOff or bus.NoLeader.
 func (m *healthMonitor) observeOthers(o *observation) {
 	s, members := o.shard, m.peers.Members()
 	served := false
@@ -96,7 +100,7 @@ func (m *healthMonitor) observeOthers(o *observation) {
 			served = served || status.Leads[s.ID] != 0 || status.Follows[s.ID].Member != 0
 		}
 	}
-	o.ledElsewhere = heldFor(o.ledElsewhere, served)    // others may learn of a new leader a poll earlier
+	o.ledElsewhere = heldFor(o.ledElsewhere, served)    // others may see a new leader one poll before this node
 	voters, unknown := members.Voters(bus.MetaShard), 0 // voters that may be up but unreachable
 	for _, member := range voters {
 		if other := members.Others[member]; other != nil && other.Status() == nil && !other.HasExited() {
@@ -107,10 +111,10 @@ func (m *healthMonitor) observeOthers(o *observation) {
 	s.health.isolated.Store(inMinority || o.ledElsewhere > pollAge || served && o.announced.Reason == bus.CutOff)
 }
 
-// observeReplica begins and ends the outages of this node's replica.
+// observeReplica detects when this node's replica of a shard stops or resumes serving, and updates s.health.outage.
 func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	s := o.shard
-	if s.Reader.IsLacking() { // reads go to the leader, whose health the polls track
+	if s.Reader.IsLacking() { // without a usable replica, reads go to the leader, whose health the polls track
 		s.health.outage.Store(nil)
 		return
 	}
@@ -131,7 +135,7 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 	switch {
 	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.IsDown():
-		begin(bus.CatchingUp, 0) // reported once the fault is over, since the others may have moved ahead
+		begin(bus.CatchingUp, 0) // shown after the failure ends, since the other replicas may be ahead by then
 		return
 	case o.unanswered > DownAfter:
 		begin(s.health.unreachableReason(), o.unanswered+pollAge)
@@ -150,8 +154,8 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 }
 
-// announce closes the channel of Health.Changed and writes a log message if the shard's reason has changed. It logs
-// neither a normal start nor a hanging disk, which the watchdog logs once for all shards.
+// announce closes the channel of Health.Changed and writes a log message if the result of Health.Serving has a new
+// Reason for the shard. It logs neither a normal start nor a hanging disk, which the watchdog logs once for all shards.
 func (m *healthMonitor) announce(o *observation) {
 	id, was, now := o.shard.ID, o.announced, m.health.Serving(o.shard)
 	o.announced = now

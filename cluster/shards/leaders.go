@@ -7,9 +7,10 @@ import (
 	"leat/cluster/peer"
 )
 
-// correctLeaders corrects the leaders that raft has reported, because raft reports no changes while it waits for the
-// disk. This node stops acting as a leader once another member claims a later term. If abstains is true, this node
-// leads no shard, and takes the leaders from the polls.
+// correctLeaders corrects the leaders that raft has reported, using the polls of the other members. This is needed
+// because raft reports no changes while it waits for the disk. This node stops acting as a leader once another member
+// claims a later term. If abstains is true, as it is while the disk hangs, this node leads no shard and learns all
+// leaders from the polls.
 func (set *Set) correctLeaders(abstains bool) {
 	set.peers.Network.Abstain(abstains)
 	for _, s := range set.Locals() {
@@ -19,9 +20,10 @@ func (set *Set) correctLeaders(abstains bool) {
 	}
 }
 
-// correctLeader is Set.correctLeaders for one shard. It reports whether the leader has changed.
+// correctLeader corrects the recorded leader of one shard, see Set.correctLeaders. claim is the other member that
+// claims to lead the shard, if any. It reports whether the recorded leader has changed.
 func (s *Shard) correctLeader(abstains bool, claim members.Leader) bool {
-	if !s.leaderMu.TryLock() { // its holder may be waiting for the store; the next round tries again
+	if !s.leaderMu.TryLock() { // the lock's holder may be waiting for the store; the next call tries again
 		return false
 	}
 	defer s.leaderMu.Unlock()
@@ -43,7 +45,7 @@ func (set *Set) LeaderUpdated(info raftio.LeaderInfo) {
 		return
 	}
 	if info.LeaderID == 0 && s.Reader.IsLacking() && !s.Leads() {
-		return // raft does not tell a replica outside the group who leads, see hearOfLeader
+		return // a replica outside the raft group learns the leader from polls instead, see hearOfLeader
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
 		set.announceLeaderChange()

@@ -12,8 +12,9 @@ import (
 	"leat/internal/fault"
 )
 
-// Local is a shard of which this node has a replica. It has the parts that only exist in that case, so code that needs
-// them cannot be called with a shard that may have no replica. Get one from Set.Locals, Set.FindLocal or Shard.Local.
+// Local is a shard of which this node has a replica. It adds the fields that only exist with a replica, so that the
+// compiler keeps other shards away from code that needs those fields. Get one from Set.Locals, Set.FindLocal or
+// Shard.Local.
 //
 // Code that serves clients has to work for any shard: it reads through Shard.Reader and writes through package routing.
 type Local struct {
@@ -22,10 +23,10 @@ type Local struct {
 	Repairs  *repair.Shard
 	Payloads *payloadfiles.Files
 	received atomic.Int64 // bytes of entries received since the last drain, see Buffers.Drain
-	stalled  atomic.Bool  // the last wait for room has timed out, see Buffers.AcceptsEntries
+	stalled  atomic.Bool  // the last wait for buffer space timed out, see Buffers.AcceptsEntries
 }
 
-// Local returns the shard with its replica, nil if this node keeps none.
+// Local returns the shard together with its local replica, or nil if this node has no replica of it.
 func (s *Shard) Local() *Local { return s.local }
 
 // Reclaim frees the disk space of trimmed records. Only whole segments are removed, see log.Partition.DropTrimmed.

@@ -16,8 +16,8 @@ import (
 // Topic returns a topic by name, nil if this node does not know it.
 func (set *Set) Topic(name string) *state.Topic { return set.Meta().Store.Topic(name) }
 
-// LatestTopic returns a topic after confirming the metadata shard. With an outdated topic table, a change could go to a
-// deleted topic of the same name.
+// LatestTopic returns a topic by name, after this node has caught up with the metadata shard. Callers that change a
+// topic need this: with an outdated topic table, the change could go to a deleted topic of the same name.
 func (set *Set) LatestTopic(ctx context.Context, name string) (*state.Topic, error) {
 	if err := set.Confirm(ctx, bus.MetaShard); err != nil {
 		return nil, err
@@ -70,7 +70,8 @@ func (set *Set) LocateID(id state.PartitionID) (*state.Topic, uint64) {
 	return t, t.Shards[id.Partition]
 }
 
-// IsFenced reports whether a partition is fenced for a move, in the shard where this node's topic table places it.
+// IsFenced reports whether a partition is closed to writes because it is moving to another shard. It checks the shard
+// in which this node's topic table places the partition.
 func (set *Set) IsFenced(topic string, partition int32) bool {
 	t, in, err := set.Locate(topic, partition)
 	return err == nil && in.Store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
@@ -138,8 +139,8 @@ func (set *Set) PartitionStatus(topic string, partition int32) (bus.Partition, e
 	return status, nil
 }
 
-// AwaitPartition is like PartitionStatus, but confirms the shards before it reports an unknown topic or partition,
-// because another node may have just created it.
+// AwaitPartition is like PartitionStatus, but catches up with the shards' leaders before it reports an unknown topic or
+// partition, which another node may have just created.
 func (set *Set) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	status, err := set.PartitionStatus(topic, partition)
 	if f := fault.As(err); f == nil || f.Code != raftfault.CodeUnknownTopic && f.Code != raftfault.CodeUnknownPartition {

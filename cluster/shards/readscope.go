@@ -9,10 +9,11 @@ import (
 	"leat/log/bus"
 )
 
-// IsLone reports whether the node has no cluster. Confirmations then cost nothing.
+// IsLone reports whether the node runs without a cluster. Read barriers such as Confirm then cost nothing.
 func (set *Set) IsLone() bool { return set.peers == nil || set.peers.IsLone() }
 
-// WithScope returns a context in which the expected shards are confirmed in parallel, and each shard only once.
+// WithScope returns a context for a request that reads several shards. Within it, the read barrier of each shard (see
+// ConfirmShard) runs only once, and the barriers of the shards in expected run in parallel.
 func (set *Set) WithScope(ctx context.Context, expected readscope.Shards) context.Context {
 	if set.IsLone() {
 		return ctx
@@ -20,7 +21,8 @@ func (set *Set) WithScope(ctx context.Context, expected readscope.Shards) contex
 	return readscope.With(ctx, expected)
 }
 
-// confirmInScope is like Shard.confirmOnce, but shares the confirmation within the readscope.Scope of ctx.
+// confirmInScope makes one attempt at the read barrier of a shard. If ctx has a readscope.Scope, all callers in that
+// scope share one barrier.
 func (set *Set) confirmInScope(ctx context.Context, in *Shard) error {
 	if set.IsLone() {
 		return in.confirmOnce(ctx)
@@ -61,8 +63,8 @@ func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
 	return n.shards.Get(shard).confirmOnce(ctx)
 }
 
-// Start confirms a shard in the background. It reports every failure as NoQuorum, so that a caller that needs the shard
-// retries on its own.
+// Start runs the read barrier of a shard in the background, and passes the result to done. It reports every failure as
+// NoQuorum, so that a caller that needs the shard retries on its own.
 func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
 	started := n.shards.scope.Start(func(life context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)

@@ -44,7 +44,7 @@ func (set *Set) readRemote(ctx context.Context, id uint64, r *reads.Request) (re
 	return a.Result, a.Refusal.Err()
 }
 
-// executeRead executes a read for a node that cannot use a replica of its own.
+// executeRead executes a read on the local replica, on behalf of a caller whose node had no usable replica.
 func (s *Shard) executeRead(ctx context.Context, r *reads.Request) (a reads.Result, err error) {
 	if r.Confirm {
 		err = s.ReadGate.Wait(ctx)
@@ -57,13 +57,13 @@ func (s *Shard) executeRead(ctx context.Context, r *reads.Request) (a reads.Resu
 		a.Answer, err = r.Question.Answer(s.Reader.Replica())
 	}
 	s.Reader.Replica().Complete(r, &a)
-	if s.Store.Closed() { // the answer may be that of an empty store
+	if s.Store.Closed() { // the replica was removed during the read, so the answer may be wrongly empty
 		return reads.Result{}, raftfault.NoQuorum(raftfault.ErrReplicaRemoved)
 	}
 	return a, err
 }
 
-// ReadReply is the result of a read for another node, or the reason why that was refused.
+// ReadReply is the answer to a read from another node: its result, or the reason why it was refused.
 type ReadReply struct {
 	Result  reads.Result
 	Refusal raftfault.Refusal
@@ -75,7 +75,7 @@ type ReadReply struct {
 // Release implements peer.Releaser.
 func (c *ReadReply) Release() { c.pool.Release(c.held) }
 
-// ServeRead executes a read for another node. The memory of the answer counts in pool until the answer is sent.
+// ServeRead executes a read for another node. The memory of the answer is charged to pool until the answer is sent.
 func (s *Local) ServeRead(ctx context.Context, r *reads.Request, pool *memory.Pool, a *ReadReply) {
 	a.pool, a.held = pool, r.Reserve(pool)
 	var err error
@@ -84,7 +84,7 @@ func (s *Local) ServeRead(ctx context.Context, r *reads.Request, pool *memory.Po
 	}
 }
 
-// SeenLogMs returns the highest log time of a data shard that reads on this node have been able to see.
+// SeenLogMs returns the highest log time that a read on this node may have observed in any data shard.
 func (set *Set) SeenLogMs() int64 {
 	ms := set.remoteLogMs.Load()
 	for _, one := range set.Data() {

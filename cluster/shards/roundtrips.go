@@ -25,5 +25,6 @@ func (set *Set) UpdateRoundTrips() {
 	set.near.Store(m.AllNear())
 }
 
-// IsDistant reports whether a raft commit of some local replica takes at least batch.MinRoundTrip in the network.
+// IsDistant reports whether, for some local replica, the network round trip to a majority takes at least
+// batch.MinRoundTrip.
 func (set *Set) IsDistant() bool { return set.distant.Load() }

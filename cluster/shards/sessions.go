@@ -31,5 +31,6 @@ func (s *sessions) noteDropped(id uint64) { s.slot(id).Store(id) }
 // wasDropped reports whether a proposal has certainly not reached any raft log.
 func (s *sessions) wasDropped(id uint64) bool { return s.slot(id).Load() == id }
 
-// NoteDropped records that the network has dropped the proposal with a client ID, instead of forwarding it.
+// NoteDropped records that the transport has dropped a proposal that raft tried to forward to another leader. clientID
+// identifies the proposal.
 func (set *Set) NoteDropped(shard, clientID uint64) { set.Get(shard).sessions.noteDropped(clientID) }

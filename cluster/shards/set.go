@@ -21,8 +21,8 @@ import (
 	"leat/log/bus"
 )
 
-// Set has the raft groups of this node: the metadata shard and the data shards. Its methods also look up topics and
-// partitions. It is safe for concurrent use; shards are added while the node runs.
+// Set holds this node's view of all raft groups: the metadata shard and the data shards. Its methods also look up
+// topics and partitions. It is safe for concurrent use; shards are added while the node runs.
 type Set struct {
 	list atomic.Pointer[[]*Shard] // shard n is at index n-1; copied on write
 	// InitialCount is the number of data shards that the cluster began with. Names are hashed over these shards only,
@@ -37,8 +37,8 @@ type Set struct {
 	// remoteLogMs is the highest log time in the answers of other nodes to reads.
 	remoteLogMs  HighWater
 	leaderChange atomic.Pointer[chan struct{}] // closed at the next change of a leader
-	distant      atomic.Bool                   // see IsDistant
-	near         atomic.Bool                   // all other nodes are near, see members.View.AllNear
+	distant      atomic.Bool                   // a majority of some shard is far away, see IsDistant
+	near         atomic.Bool                   // all other nodes answer as if on the local network
 }
 
 // NewSet returns an empty set of shards.
@@ -59,8 +59,8 @@ func (set *Set) Start(task func(life context.Context)) { set.scope.Start(task) }
 // Context returns a context that ends when the node stops. It is for reads whose caller has no context.
 func (set *Set) Context() context.Context { return set.scope.Context() }
 
-// Put replaces a shard, and wakes the callers that wait for the old one. Only one goroutine at a time may call Put and
-// Add.
+// Put replaces the Shard that has the same ID as changed, and wakes the goroutines that wait on the old Shard. Only one
+// goroutine at a time may call Put and Add.
 func (set *Set) Put(changed *Shard) {
 	all := slices.Clone(set.All())
 	old := all[changed.ID-1]
@@ -72,7 +72,7 @@ func (set *Set) Put(changed *Shard) {
 	close(old.Replaced)
 }
 
-// Add appends the shard with the next ID.
+// Add appends a shard to the set. Its ID must be one more than that of the last shard.
 func (set *Set) Add(next *Shard) {
 	all := append(slices.Clip(set.All()), next)
 	set.list.Store(&all)
@@ -155,7 +155,7 @@ func (set *Set) TotalApplied() (n uint64) {
 // Store returns the Store of a shard, an empty one if this node does not have the shard.
 func (set *Set) Store(id uint64) *fsm.Store { return set.Get(id).Store }
 
-// ForName returns the data shard for a name. It is the same on every call.
+// ForName returns the data shard to which a name hashes. The result never changes, even when shards are added.
 func (set *Set) ForName(name string) uint64 {
 	return membership.FirstDataShard + HashName(name)%uint64(set.InitialCount)
 }

@@ -33,8 +33,8 @@ type Shard struct {
 	leader        atomic.Pointer[Leadership]
 	leaderMu      sync.Mutex     // held while leader is replaced
 	reported      members.Leader // the leader that raft has reported; guarded by leaderMu
-	abstains      bool           // see Set.correctLeaders; guarded by leaderMu
-	pinned        atomic.Uint64  // raft term of the last Pin; 0 once another node has been elected
+	abstains      bool           // this node refuses to lead, see Set.correctLeaders; guarded by leaderMu
+	pinned        atomic.Uint64  // term in which an operator chose this node as leader; 0 once another is elected
 	ComparedIndex atomic.Uint64  // the last raft index at which the state matched that of a majority
 	host          *dragonboat.NodeHost
 	sessions      sessions
@@ -109,7 +109,7 @@ func (set *Set) readerOf(id uint64) *reads.Reader {
 	return nil
 }
 
-// UseHost sets the node host, before raft starts.
+// UseHost sets dragonboat's NodeHost. Call it before raft starts.
 func (s *Shard) UseHost(host *dragonboat.NodeHost) {
 	s.host = host
 	s.sessions.seed()
@@ -124,9 +124,9 @@ func (s *Shard) IsPinned() bool { return s.pinned.Load() != 0 }
 // Leads reports whether this node is the leader of the shard.
 func (s *Shard) Leads() bool { return s.Leader().ID == s.Self }
 
-// Pin records that an operator has chosen this node as the leader, so that it keeps the leadership regardless of the
-// priorities. It may be called shortly before the node becomes the leader. It asks raft for the term, because s.leader
-// may be outdated.
+// Pin records that an operator has chosen this node as the leader, so that the node keeps the leadership regardless of
+// the members' priorities. Pin may be called shortly before the node becomes the leader. It asks raft for the term,
+// because s.leader may be outdated.
 func (s *Local) Pin() {
 	_, term, _, _ := s.host.GetLeaderID(s.ID) // an error means that the node is stopping
 	s.pinned.Store(max(term, 1))
@@ -153,8 +153,9 @@ func (s *Shard) setLeader(id, term uint64) bool {
 	return s.changeLeader(id, term)
 }
 
-// hearOfLeader records that the member from has named leader as the leader, or 0 if it knows none. It only has an
-// effect while raft does not inform this node, because the node has no replica or its replica is not in the raft group.
+// hearOfLeader updates the shard's leader from a poll. The member with the ID from has reported the given leader and
+// term; leader is 0 if that member knows none. The report is used only while raft does not inform this node, because
+// the node has no replica or its replica is not in the raft group.
 //
 // Only two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft
 // can make this node itself the leader.
@@ -262,7 +263,7 @@ func (s *Shard) confirmOnce(ctx context.Context) error {
 	}
 	err := s.ReadGate.Wait(ctx)
 	if err == nil {
-		s.Reader.Promise(s.Store.Applied()) // holds even if the replica is removed before the read
+		s.Reader.Promise(s.Store.Applied()) // keeps the guarantee even if the replica is removed before the read
 	}
 	return err
 }
@@ -296,9 +297,9 @@ func (s *Shard) ReadIndex(ctx context.Context) error {
 	}
 }
 
-// expireOverdue expires overdue documents if the background task is late, as it is right after a start. A read must not
-// return a document that expired while the node was stopped. If this fails, reads still proceed, because a full disk
-// must only stop writes.
+// expireOverdue proposes an empty entry to expire overdue documents, if the background task that normally does so is
+// late, as it is right after a start. A read must not return a document that expired while the node was stopped. If the
+// proposal fails, reads still proceed, because a full disk must only stop writes.
 func (s *Shard) expireOverdue(ctx context.Context) {
 	if at := s.Store.NextExpiryMs(); at == 0 || !s.Leads() || at+maxExpiryDelay.Milliseconds() > s.Clock.NowMs() {
 		return
@@ -308,8 +309,9 @@ func (s *Shard) expireOverdue(ctx context.Context) {
 	_, _ = s.Call(ctx, proposal.CommandHeaderBytes, proposal.EncodeTick)
 }
 
-// Mark proposes an empty entry in a shard that this node leads, and returns its raft index. If hold is positive, it
-// first pauses all other proposals of the shard. They resume after hold, or after the next Mark whose hold is 0.
+// Mark proposes an empty entry in a shard that this node leads, and returns its raft index. Backups use such entries to
+// find a consistent point in all shards. If hold is positive, Mark first pauses all other proposals of the shard. They
+// resume after that duration, or after the next call of Mark with a hold of 0.
 func (s *Shard) Mark(ctx context.Context, hold time.Duration) (uint64, error) {
 	if hold > 0 {
 		if err := s.Coalescer.Hold(ctx, hold); err != nil {

@@ -33,10 +33,10 @@ const (
 	// document may still be read at the leader, by the leader's clock.
 	ExpireEvery    = 50 * time.Millisecond
 	maxExpiryDelay = 4 * ExpireEvery
-	// ProposeTimeout is the time after which a proposal without a result no longer counts as in flight. Callers usually
-	// stop waiting earlier because their context ends.
+	// ProposeTimeout is how long raft waits for the result of a proposal before it gives up. Callers usually stop
+	// waiting earlier, because their context ends.
 	ProposeTimeout = 30 * time.Second
-	// ConfirmTimeout is the time after which a confirmation for reads is requested again.
+	// ConfirmTimeout is how long a raft ReadIndex request may go unanswered before it is sent again.
 	ConfirmTimeout = 2 * time.Second
 	// OutcomeTimeout is how long this node still waits for the result of a proposal after it has lost the leadership.
 	OutcomeTimeout = 500 * time.Millisecond
