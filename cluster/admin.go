@@ -40,7 +40,7 @@ type Admin struct {
 	seeding   singleflight.Group // see ScramSeed
 }
 
-// ID returns the node's replica ID, which is the same in every shard.
+// ID returns the node's member ID, which identifies it in every shard.
 func (a *Admin) ID() uint64 { return a.peers.Identity.ReplicaID }
 
 // Shards returns the status of the node's shards, sorted by number. While the disk hangs, it omits the figures for
@@ -93,8 +93,9 @@ func (a *Admin) describe(d *repair.Damage) bus.Damage {
 	return out
 }
 
-// Records returns the number and total size of a shard's partitions, excluding internal topics. txnRanges counts the
-// ranges of aborted or undecided records by topic. All results are zero if the shard cannot be read.
+// Records returns the number and total size of a shard's partitions, excluding internal topics. txnRanges counts, by
+// topic, the offset ranges that belong to aborted or open transactions. All results are zero if the shard cannot be
+// read.
 func (a *Admin) Records(shard uint64) (partitions int, bytes int64, txnRanges map[string]int) {
 	if a.shards.Health.DiskHangs() {
 		return 0, 0, nil
@@ -156,8 +157,8 @@ func (a *Admin) Membership(ctx context.Context) (bus.Membership, error) {
 	}, nil
 }
 
-// Transfer moves the leadership of a shard from this node to the given replica, and waits until that replica leads. It
-// then remains the leader until it stops or fails, regardless of the priorities.
+// Transfer moves the leadership of a shard from this node to the given replica, and waits until that replica leads. The
+// replica then remains the leader until its node stops or fails, regardless of the members' priorities.
 func (a *Admin) Transfer(ctx context.Context, shard, replica uint64) error {
 	return a.leaders.transfer(ctx, a.router, shard, replica)
 }
@@ -180,7 +181,7 @@ func (a *Admin) describeChange(m membership.Member, err error) (bus.Member, erro
 	return a.describeMember(&m), nil
 }
 
-// AddShards adds the data shards that the cluster lacks, see control.Controller.AddShards.
+// AddShards adds data shards to a cluster that has too few for its members, see control.Controller.AddShards.
 func (a *Admin) AddShards(ctx context.Context) (dataShards int, err error) {
 	return a.control.AddShards(ctx, memberStore{a})
 }

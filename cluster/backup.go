@@ -18,17 +18,18 @@ const (
 	// maxDownloadWait is how long a prepared backup waits for its download to begin. The download never begins if the
 	// client has disconnected.
 	maxDownloadWait = 2 * time.Minute
-	// maxBaseAge is the maximum age, in log time, of the base of an incremental backup.
+	// maxBaseAge is how long, in log time, a backup can serve as the base of an incremental backup.
 	maxBaseAge = 366 * 24 * time.Hour
 )
 
 // backups are the backups in progress that depend on this node.
 type backups struct {
 	own  atomic.Int32 // the number of backups that this node writes
-	cuts backup.Cuts  // the snapshots that it holds for the backups of other nodes
+	cuts backup.Cuts  // the snapshots that this node holds for backups that other nodes write
 }
 
-// inProgress returns the number of backups that this node writes and of cuts that it keeps for others.
+// inProgress returns the number of backups that this node writes, plus the number of snapshots that it holds for the
+// backups of other nodes.
 func (b *backups) inProgress() int { return int(b.own.Load()) + b.cuts.Len() }
 
 // backupRun is one backup, from taking its snapshots to the end of its file.
@@ -74,7 +75,8 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 	}, nil
 }
 
-// prepare takes the snapshots and stores the backupRecord. The caller has to release cut, even after an error.
+// prepare takes a snapshot of every shard and stores the backupRecord. The caller has to release the returned
+// snapshots, even after an error.
 func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, err error) {
 	head.Identity = backup.Identity{ID: rand.Text(), CreatedMs: b.shards.Meta().Clock.NowMs()}
 	var old backupRecord
@@ -101,9 +103,9 @@ func (b *backupRun) prepare(since string) (head backup.Head, cut []backup.Cut, e
 	return head, cut, b.storeBackupRecord(b.life, head.ID, now)
 }
 
-// backupRecord is the document that the cluster stores about a backup, so that it can be the base of an incremental
-// one. The log time of a shard never decreases, so every record that was appended after the backup has at least the log
-// time recorded here.
+// backupRecord is the document that the cluster stores about a backup, so that a later incremental backup can build on
+// it. The log time of a shard never decreases, so every record that was appended after the backup has at least the log
+// time in LogTimesMs. The incremental backup can skip older records.
 type backupRecord struct {
 	CreatedMs  int64   `json:"created_ms"`
 	LogTimesMs []int64 `json:"log_times_ms"` // of each shard that existed at the time
@@ -143,7 +145,8 @@ const (
 	// yieldShare is the ratio of pauses to work in a backup while the node applies entries: after a write that took
 	// 1 ms to prepare, the backup pauses for 32 ms.
 	yieldShare = 32
-	// maxYield limits one pause. If a write took long to prepare, the time was spent waiting for a disk or a node.
+	// maxYield limits one pause of a backup. If a write took long to prepare, the backup was mostly waiting for a disk
+	// or another node, which does not call for a long pause.
 	maxYield = time.Second
 )
 
@@ -155,7 +158,7 @@ type yieldingWriter struct {
 	to      io.Writer
 	applied func() uint64 // returns the number of entries applied so far
 	seen    uint64
-	resumed time.Time // after the last pause
+	resumed time.Time // when the last pause ended
 }
 
 func (y *yieldingWriter) Write(p []byte) (int, error) {

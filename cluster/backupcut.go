@@ -18,14 +18,14 @@ import (
 )
 
 const (
-	// initialHold is the maximum time for which the first attempt at a cut pauses the proposals of the shards. The
-	// pause also ends after that time if the node that makes the backup fails. If the disks or the network are too
-	// slow, each further attempt gets initialHold more, up to maxHold. That is below the timeout of a client's write.
+	// initialHold is how long the first attempt to snapshot all shards may pause their proposals. The pause ends after
+	// that time even if the node that makes the backup fails. If the disks or the network are too slow, each further
+	// attempt may pause for initialHold longer, up to maxHold, which is below the timeout of a client's write.
 	initialHold, maxHold = time.Second, 3 * time.Second
-	// cutPause is the time between two attempts to cut all shards at the same point in time.
+	// cutPause is the time between two attempts to snapshot all shards at the same point in time.
 	cutPause = 100 * time.Millisecond
-	// cutTimeout limits all attempts together, and the other steps of a backup that need a majority. Their duration
-	// does not depend on the number of records.
+	// cutTimeout limits the total time of all attempts to snapshot the shards. It also limits each other part of a
+	// backup that needs a raft majority. None of these take longer with more records.
 	cutTimeout = 10 * time.Second
 )
 
@@ -57,7 +57,7 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 	for hold := initialHold; ctx.Err() == nil; {
 		var cut []backup.Cut
 		shards, pause := b.shards.All(), cutPause // between two attempts, shards may be added and replicas may move
-		err := b.shards.ConfirmAll(ctx, shards)   // done before the pause, to shorten it
+		err := b.shards.ConfirmAll(ctx, shards)   // catch up first, to shorten the pause of proposals
 		if err == nil {
 			began := time.Now()
 			cut, err = b.tryCut(ctx, shards, hold)
@@ -73,8 +73,9 @@ func (b *backupRun) cut() ([]backup.Cut, error) {
 	return nil, raftfault.NoQuorum(raftfault.ErrUnsteady)
 }
 
-// tryCut makes one attempt at a cut, which takes at most hold. It fails with Unavailable if a shard has committed other
-// entries between the marks, or if the cluster has more shards than the given ones.
+// tryCut makes one attempt to snapshot all shards at the same point in time, and pauses their proposals for at most
+// hold. It fails with Unavailable if a shard has committed other entries between its two marks (see backupRun.cut), or
+// if the cluster has more shards than the given ones.
 func (b *backupRun) tryCut(
 	ctx context.Context, shards []*shards.Shard, hold time.Duration,
 ) (cut []backup.Cut, err error) {
@@ -116,8 +117,9 @@ func (a *Admin) checkComplete(shards []*shards.Shard) error {
 	return err
 }
 
-// snapshots makes a snapshot of every shard after its mark was applied: on this node, or on the leader if this node has
-// no replica or one that is still being copied. The caller has to release them, also after an error.
+// snapshots takes a snapshot of every shard, once shards[i] has applied the raft index marks[i]. It uses the local
+// replica, or the leader's if the local one is missing or still being copied. The caller has to release the snapshots,
+// even after an error.
 func (b *backupRun) snapshots(ctx context.Context, shards []*shards.Shard, marks []uint64) ([]backup.Cut, error) {
 	cut := make([]backup.Cut, len(shards))
 	var cutting errgroup.Group
@@ -158,7 +160,8 @@ func (b *backupRun) cutAtLeader(ctx context.Context, s *shards.Shard, index uint
 	}, b.fail), nil
 }
 
-// markAll proposes a mark in every shard, through its leader, and returns the raft indexes of the marks.
+// markAll proposes an empty entry (a mark) in every shard, through its leader, and returns the raft indexes of these
+// entries. See shards.Shard.Mark for hold.
 func (a *Admin) markAll(ctx context.Context, shards []*shards.Shard, hold time.Duration) ([]uint64, error) {
 	indexes := make([]uint64, len(shards))
 	var marking errgroup.Group

@@ -9,11 +9,12 @@ import (
 	"leat/log/bus"
 )
 
-// Version returns the version of the cluster. It may be too low while the node is behind, but not after Topics.Barrier.
+// Version returns the cluster version. The result may be too low while the node is behind; call Topics.Barrier first to
+// get the current version.
 func (a *Admin) Version() feature.Version { return a.version.Active() }
 
-// VersionStatus returns the version of the cluster, and the members that hold it back. It returns the zero value
-// while a starting node does not know the first version.
+// VersionStatus returns the cluster version, and the members that prevent raising it because they are unreachable or
+// run an older release. It returns the zero value while a starting node does not know the cluster's first version.
 func (a *Admin) VersionStatus() feature.Status {
 	s := feature.Status{Active: a.Version(), Supported: a.version.Supported}
 	if s.Active >= s.Supported || a.shards.Health.DiskHangs() {

@@ -26,11 +26,12 @@ import (
 type Config struct {
 	// Dir is the data directory. It is locked while the node runs.
 	Dir string
-	// FS is the file system that has Dir.
+	// FS is the file system that contains Dir.
 	FS log.FS
 	// Memory is the budget of the node; nil = no limit.
 	Memory *memory.Budget
-	// Unpacker decodes the packed batches of producers for readers. All nodes of a cluster need one if any has it.
+	// Unpacker decodes packed batches, which are stored as their producer sent them, into records for readers. If any
+	// node of a cluster has an Unpacker, all need one.
 	Unpacker *log.Unpacker
 	// BootID identifies the boot of the machine. Unsynced writes survive in the page cache until the next boot. The
 	// default is the kernel's boot ID. If there is none, every start is treated like one after a power cut.
@@ -40,8 +41,8 @@ type Config struct {
 	// Members are all nodes of the cluster, including this one. With fewer than two, the node runs alone, and NodeID,
 	// URL and RaftListener are ignored.
 	Members []membership.Node
-	// Invitation makes a node with a new data directory join a running cluster. A data directory that belongs to a
-	// cluster keeps the list of its members; Members then only provide the addresses of nodes.
+	// Invitation makes a node with a new data directory join a running cluster. Once a data directory belongs to a
+	// cluster, it stores the member list, and Members only provides the addresses of the nodes.
 	Invitation *membership.Invitation
 	// Restore is the backup file from which a new data directory is created, "" for none. All initial members of a
 	// cluster need the same file.
@@ -50,7 +51,8 @@ type Config struct {
 	Getenv func(string) string
 	// URL is the address at which clients reach this node.
 	URL string
-	// Services are the addresses of further services of this node, HOST:PORT by name, which the other nodes learn.
+	// Services maps the names of this node's other services to their addresses, as HOST:PORT. The node reports them to
+	// the other nodes.
 	Services map[string]string
 	// RaftListener accepts the connections of the other nodes. Open takes ownership of it.
 	RaftListener net.Listener
@@ -63,17 +65,18 @@ type Config struct {
 	// shards do not make a single node faster, because they split its group commit. The value is only used at the first
 	// start of a data directory, and has to be the same on all nodes.
 	DataShards int
-	// Depth is the maximum number of large proposals of a shard in flight. The default is 4 for a single node and 2
-	// in a cluster. Between distant nodes, further proposals of 1 MiB in total overlap with them.
+	// Depth is the maximum number of large proposals of a shard in flight. The default is 4 for a single node and 2 in
+	// a cluster. If the nodes are far apart, further proposals of up to 1 MiB in total may be in flight as well.
 	Depth int
 	// RaftLogBytes is the number of bytes after which the raft log is compacted. The default is 16 MiB for a single
 	// node and 192 MiB in a cluster. Entries that other nodes are still fetching are kept while there is disk space. A
 	// start has to read the entries after the last compaction again.
 	RaftLogBytes int64
-	// CatchUpBytes limits the entries of a shard that a compaction keeps for an absent member; 0 = it keeps none for it.
+	// CatchUpBytes limits the size of the raft entries that each shard retains for an absent member, so that the member
+	// can catch up without a snapshot. With 0, no entries are retained for it.
 	CatchUpBytes int64
-	// RaftLogFiles is the number of open segments of the raft log above which no entries are kept for an absent member,
-	// 64 by default.
+	// RaftLogFiles limits the open segment files of the raft log, 64 by default. Above the limit, no entries are
+	// retained for an absent member.
 	RaftLogFiles int
 	// CopyRate is the rate in bytes per second at which snapshots and images are written, and at which data moves to a new
 	// shard. The default is DefaultCopyRate.
@@ -82,7 +85,7 @@ type Config struct {
 	// about 4 KiB of memory.
 	MaxPartitions int
 	// OpenFiles is the maximum number of file descriptors for all partitions together, 4096 by default. A partition
-	// with records uses two. If they do not suffice, files are closed and reopened when they are needed.
+	// with records uses two. Beyond the limit, files are closed and reopened when they are needed.
 	OpenFiles int
 	// MaxGroups is the maximum number of committed group offsets in a shard, a million by default. Each uses about 150
 	// bytes of memory plus the group's name.
@@ -94,15 +97,16 @@ type Config struct {
 	// CompareEvery is the interval at which the leader of a shard proposes a comparison of the replicas, and at which the
 	// leader of the metadata shard compares the topics with the stored partitions. It is 30 s by default.
 	CompareEvery time.Duration
-	// Replicas is how many members keep a data shard. The cluster uses the highest value of any member, at least 3.
+	// Replicas is the number of replicas of each data shard. The cluster uses the highest value of any member, and at
+	// least 3.
 	Replicas int
 	// ReplaceAfter is how long a member can be unreachable before others take over its shards; 0 = never.
 	ReplaceAfter time.Duration
 	// Clock is the wall clock. Log time follows it on a single node; in a cluster, log time follows the time that the
 	// clocks of the nodes agree on.
 	Clock func() time.Time
-	// After creates the timer with which the node detects that its process was frozen: the timer then fires late. The
-	// default is time.After.
+	// After replaces time.After, the default, for the timer that detects when the process was suspended. The node
+	// concludes that it was suspended if this timer fires late.
 	After func(time.Duration) <-chan time.Time
 	// Logger receives the node's messages and dragonboat's errors. dragonboat's other messages are logged at the debug
 	// level.
@@ -112,7 +116,7 @@ type Config struct {
 	// panics.
 	Abort func(error)
 
-	// supported is for tests: it takes the place of feature.Latest.
+	// supported overrides feature.Latest in tests, as the highest cluster version that the node supports.
 	supported feature.Version
 	// intercept is for tests: it wraps the state machine of a shard.
 	intercept func(shard uint64, m sm.IOnDiskStateMachine) sm.IOnDiskStateMachine

@@ -71,7 +71,7 @@ func (v controlView) Member(id uint64) control.Member {
 
 func reachableMember(d bus.Disk, full bool, backups int) control.Member {
 	room := max(0, d.Free-d.Reserve)
-	if d.Total == 0 { // it cannot measure its disk
+	if d.Total == 0 { // the member cannot measure its disk, so assume unlimited space
 		room = math.MaxInt64
 	}
 	return control.Member{Reachable: true, Full: full, Tight: disk.Spare(d) == 0, RoomBytes: room, InBackup: backups > 0}
@@ -123,7 +123,7 @@ func (g raftGroups) Add(ctx context.Context, shard, replica uint64, node string)
 	return host.RequestError(g.node.host.SyncRequestAddNonVoting(ctx, shard, replica, node, 0))
 }
 
-// snapshotBytes is the shard size from which a new replica is always initialized with a snapshot.
+// snapshotBytes is the shard size at or above which a new replica starts from a snapshot instead of the raft log.
 const snapshotBytes = 4 << 20
 
 // preferSnapshot removes the first entry of a shard's raft log, so that a new replica gets a snapshot, whose rate is
@@ -159,8 +159,8 @@ func (g raftGroups) Transfer(shard, replica uint64) error {
 	return g.node.host.RequestLeaderTransfer(shard, replica)
 }
 
-// memberStore implements control.Store with a document of the metadata shard. If another node leads that shard, a
-// write is forwarded or refused like the other writes of its Admin.
+// memberStore implements control.Store with a document of the metadata shard. If another node leads that shard, the
+// router of the embedded Admin decides whether a write is forwarded or fails with NotLeader.
 type memberStore struct{ *Admin }
 
 func (s memberStore) Read(ctx context.Context) (list membership.List, version uint64, err error) {
@@ -175,7 +175,8 @@ func (s memberStore) Read(ctx context.Context) (list membership.List, version ui
 	return s.peers.StoredList()
 }
 
-// Write also writes when the disk is full, because the change may add a node with free space.
+// Write stores the member list, if the stored list still has the given version. It is allowed even on a full disk,
+// because the change may add a node with free space.
 func (s memberStore) Write(ctx context.Context, l *membership.List, version uint64) error {
 	value, err := json.Marshal(l)
 	if err != nil {

@@ -37,8 +37,8 @@ func (v coordinatorView) NowMs(shard uint64) int64 {
 	return v.shards.Meta().Clock.NowMs()
 }
 
-// ConfirmOthers confirms only the given shard. Documents.ConfirmOthers also waits for the shards to which its
-// partitions have moved, but transactional IDs never move.
+// ConfirmOthers is a read barrier for the given shard only. Documents.ConfirmOthers would also wait for the shards to
+// which its partitions have moved. The coordinator does not need that, because transactional IDs never move.
 func (v coordinatorView) ConfirmOthers(ctx context.Context, shard uint64) error {
 	if v.shards.IsLone() {
 		return v.Documents.ConfirmOthers(ctx, shard)

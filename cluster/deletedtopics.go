@@ -17,8 +17,9 @@ const sweepEvery = time.Second
 
 // sweepDeleted calls dropDeleted periodically, until ctx ends.
 //
-// DeleteTopic may be interrupted, and only drops partitions from the shards that the topic table names. A partition
-// that is moving is also in a second shard, and the move may open it there after the deletion.
+// This cleanup is needed for two reasons. DeleteTopic may be interrupted. And it only drops partitions from the shards
+// that the topic table names, while a partition that is moving also exists in a second shard, where the move may even
+// open it after the deletion.
 func (t *Topics) sweepDeleted(ctx context.Context) {
 	for range tick.Every(ctx, sweepEvery) {
 		t.obstacles.Report("drop the partitions of deleted topics", 0, t.dropDeleted(ctx))

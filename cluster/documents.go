@@ -20,14 +20,14 @@ import (
 	"leat/log/bus"
 )
 
-// Documents reads and writes the documents of the shards. A read can only fail if it goes to another node. That happens
-// if the local replica is missing, or lacks a write that a client may have seen.
+// Documents reads and writes documents, the versioned key-value entries that each shard stores. A read can only fail if
+// it goes to another node. That happens if the local replica is missing, or lacks a write that a client may have seen.
 type Documents struct {
 	router *routing.Router
 	shards *shards.Set
 }
 
-// Doc is DocContext with a context that ends when the node stops.
+// Doc returns the document with the given key, like DocContext. It waits at most until the node stops.
 func (d *Documents) Doc(shard uint64, key string) (bus.Doc, error) {
 	return d.DocContext(d.shards.Context(), shard, key)
 }
@@ -47,7 +47,7 @@ func (d *Documents) NamespaceRevision(shard uint64, prefix string) any {
 	return nil
 }
 
-// DocExpired reports whether a missing document has expired within the last five minutes of log time.
+// DocExpired reports whether a document is missing because it expired within the last five minutes of log time.
 func (d *Documents) DocExpired(shard uint64, key string) (bool, error) {
 	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.Expired{Key: key})
 }
@@ -57,8 +57,8 @@ func (d *Documents) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
 	return d.DocsPage(shard, prefix, "", math.MaxInt)
 }
 
-// DocsWithin is like Docs, but stops transferring documents from another node shortly after maxBytes, as counted by
-// reads.Docs. fits is false if the documents are larger, and some may then be missing.
+// DocsWithin is like Docs, but limits the transfer from another node to about maxBytes, as counted by reads.Docs. fits
+// is false if the documents exceed maxBytes; some of them may then be missing from the result.
 func (d *Documents) DocsWithin(shard uint64, prefix string, maxBytes int64) (docs []bus.Doc, fits bool, err error) {
 	read := reads.Docs{Prefix: prefix, Limit: math.MaxInt, MaxBytes: maxBytes}
 	docs, err = reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, read)
@@ -71,9 +71,9 @@ func (d *Documents) DocsPage(shard uint64, prefix, after string, limit int) ([]b
 	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, read)
 }
 
-// DocChanges returns the changes after version since to the documents whose key begins with prefix. next is the since
-// of the following call, and the first call can use the result of DocVersion. The error is OutOfRange "changes_gone" if
-// some of these changes have been dropped.
+// DocChanges returns the changes after version since to the documents whose key begins with prefix. To follow the
+// changes, pass the result of DocVersion as since in the first call, and the returned next in each later call. The
+// error is OutOfRange "changes_gone" if some of these changes have been dropped.
 func (d *Documents) DocChanges(shard, since uint64, prefix string) (changes []bus.DocChange, next uint64, err error) {
 	a, err := reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.Changes{Since: since, Prefix: prefix})
 	return a.Changes, a.Next, err
@@ -84,16 +84,17 @@ func (d *Documents) DocVersion(shard uint64) (uint64, error) {
 	return reads.Do(d.shards.Context(), d.shards.Get(shard).Reader, reads.DocVersion(0))
 }
 
-// DocsChanged returns a channel that is closed at the next change of any document of the shard, or earlier.
+// DocsChanged returns a channel that is closed at the next change of any document of the shard. It may also be closed
+// without a change.
 func (d *Documents) DocsChanged(shard uint64) <-chan struct{} {
 	return d.shards.Get(shard).Reader.DocsChanged()
 }
 
-// DataShard returns the data shard for a name. It is the same on every call.
+// DataShard returns the data shard to which the name hint hashes. The result never changes, even when shards are added.
 func (d *Documents) DataShard(hint string) uint64 { return d.shards.ForName(hint) }
 
-// NamespaceShard returns the shard of the namespace with the given prefix. While the namespace moves, reads and
-// transactions fail with bus.CodeMoving, until NamespaceShard returns the new shard.
+// NamespaceShard returns the shard of the key-value namespace with the given prefix. While the namespace moves, reads
+// and transactions fail with bus.CodeMoving, until NamespaceShard returns the new shard.
 func (d *Documents) NamespaceShard(prefix string) uint64 {
 	return split.TableOf(d.shards.Meta().Store, d.shards.InitialCount).ShardOf(prefix)
 }
@@ -136,8 +137,8 @@ func (d *Documents) Confirm(ctx context.Context, shard uint64) error {
 // confirmOthersTimeout is how long ConfirmOthers waits for a majority. It is enough for several elections.
 const confirmOthersTimeout = 10 * time.Second
 
-// ConfirmOthers is like Confirm, but returns at once on a lone node that has started. Such a node has applied all that
-// has been acknowledged, because it acknowledges a write only after applying it.
+// ConfirmOthers is a read barrier like Confirm, but returns at once on a node that has no cluster and has finished
+// starting. Such a node has applied every acknowledged write, because it acknowledges a write only after applying it.
 func (d *Documents) ConfirmOthers(ctx context.Context, shard uint64) error {
 	if d.shards.IsLone() && d.shards.Get(shard).CaughtUp.Load() {
 		return nil
@@ -153,8 +154,8 @@ func (d *Documents) Settle(ctx context.Context, shard uint64) {
 	d.shards.TryConfirm(ctx, shard)
 }
 
-// Transact commits a set of writes in one shard, either all or none. If the fence does not match, the error is Conflict
-// "fenced". After a Timeout, the writes may have been applied.
+// Transact commits a set of writes in one shard, either all or none. If the document named by t.Fence does not have the
+// expected version, the error is Conflict "fenced". After a Timeout, the writes may have been applied.
 func (d *Documents) Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error) {
 	return d.transact(ctx, t, !t.Frees && len(t.Appends)+len(t.Puts) > 0)
 }
@@ -214,13 +215,13 @@ func (d *Documents) transact(ctx context.Context, t bus.Txn, grows bool) (bus.Tx
 	return result, w.Err
 }
 
-// resolve converts a transaction to a command, in which topics have numbers instead of names. size is an upper bound
-// for the encoded size of the command.
+// resolve converts a transaction to a command, in which topics are identified by ID instead of by name. size is an
+// upper bound for the encoded size of the command.
 func (d *Documents) resolve(t *bus.Txn) (c proposal.Txn, size int, err error) {
 	if err := d.checkOwned(t); err != nil {
 		return c, 0, err
 	}
-	size = 96 // with room for the append of guardSource
+	size = 96 // includes the empty append that guardSource may add
 	if t.Fence != nil {
 		c.Fence = &proposal.Fence{Key: t.Fence.Key, Version: t.Fence.Version}
 		size += len(t.Fence.Key)
@@ -291,7 +292,8 @@ func (d *Documents) resolveExpectations(t *bus.Txn) (all []proposal.Expectation,
 	return all, nil
 }
 
-// resolveReassign converts a change of the topic table. It leaves out the topics that were deleted or have moved.
+// resolveReassign converts a request to move topics to another shard into a command for the topic table. It leaves out
+// topics that were deleted or have already moved.
 func (d *Documents) resolveReassign(r *bus.Reassign) *proposal.Reassign {
 	c := &proposal.Reassign{To: r.To}
 	for _, name := range r.Topics {
@@ -302,8 +304,8 @@ func (d *Documents) resolveReassign(r *bus.Reassign) *proposal.Reassign {
 	return c
 }
 
-// resolveCopy converts t.Copy. This node must already have the records to copy, which guarantees that every replica has
-// them when it applies the command.
+// resolveCopy converts t.Copy, a request to copy records within a shard, to its form in a command. This node must
+// already have the records to copy, which guarantees that every replica has them when it applies the command.
 func (d *Documents) resolveCopy(t *bus.Txn) (*proposal.Copy, error) {
 	source, err := d.inShard(t.Copy.Topic, 0, t.Shard)
 	if err != nil {

@@ -19,7 +19,7 @@ import (
 	"leat/log/bus"
 )
 
-// Consumers has the offsets of consumer groups, and the leases of work queues.
+// Consumers manages the committed offsets of consumer groups, and the leases of work queues.
 type Consumers struct {
 	topics *Topics
 	router *routing.Router
@@ -137,8 +137,9 @@ func (c *Consumers) Committed(g bus.GroupOffset) (offset log.Offset, ok bool, er
 	return a.Offset, a.Known, err
 }
 
-// Groups returns up to limit names of groups that have committed in any partition of a topic, sorted, beginning after
-// the name in after. It returns none if the topic does not exist.
+// Groups returns the sorted names of the consumer groups that have a committed offset in any partition of a topic. It
+// returns at most limit names, and only those that sort after the argument after. The result is empty if the topic does
+// not exist.
 func (c *Consumers) Groups(topic, after string, limit int) (names []string, err error) {
 	found := c.shards.Topic(topic)
 	if found == nil {
@@ -182,7 +183,8 @@ func (c *Consumers) GroupLags(limit int, wanted func(topic, group string) bool) 
 	return most, nil
 }
 
-// progress returns how many of the stored records each group of a topic has committed, and how many each topic has.
+// progress returns the inputs for computing consumer lag. groups has, for each group and topic, how many of the stored
+// records the group has consumed. stored has the number of stored records by topic ID.
 func (c *Consumers) progress() (groups []reads.GroupProgress, stored map[uint64]int64, err error) {
 	var sum reads.Sum
 	stored = make(map[uint64]int64)

@@ -13,12 +13,12 @@ import (
 	"leat/internal/fault"
 )
 
-// handOverTimeout is how long a node that shuts down waits until other nodes are the leaders of its shards, if HandOver
-// was not called before.
+// handOverTimeout is how long a stopping node waits for other nodes to take over the leadership of its shards. It
+// applies only if Node.HandOver was not called earlier.
 const handOverTimeout = 1500 * time.Millisecond
 
 // transfer makes a node the leader of a shard and waits until it is. The node remains the leader until it stops or
-// fails, regardless of the priorities.
+// fails, regardless of the members' priorities.
 func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replica uint64) error {
 	s := l.shards.Find(shard)
 	if s == nil {
@@ -46,7 +46,7 @@ func (l *Leaders) transfer(ctx context.Context, r *routing.Router, shard, replic
 			begun = true
 		case lead.ID != 0 && lead.ID != replica && !r.Forwards():
 			return r.NotLeader(lead.ID)
-		case lead.ID != 0: // even if that is the target: only it knows if it still leads, and it has to pin itself
+		case lead.ID != 0: // forward even to the target: only it knows if it still leads, and it must call Pin
 			if err := l.forwardTransfer(ctx, lead.ID, shard, replica); fault.KindOf(err) != fault.NotLeader {
 				return err
 			}
@@ -68,7 +68,7 @@ func (l *Leaders) handOver(ctx context.Context) {
 		return
 	}
 	asked := make(chan struct{})
-	go func() { // waited for at the end
+	go func() { // handOver waits for this goroutine before it returns
 		defer close(asked)
 		var asking sync.WaitGroup
 		for _, other := range l.peers.Members().Others {

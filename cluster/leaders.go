@@ -13,7 +13,8 @@ import (
 	"leat/internal/tick"
 )
 
-// campaignPause is the time between the campaigns of two nodes after a leader's process has exited.
+// campaignPause staggers the candidates in the election after a leader's process has exited: each voter waits this much
+// longer than the previous one.
 const campaignPause = 200 * time.Millisecond
 
 // Leaders reports the leader of each shard, transfers leaderships (handover.go), and speeds up elections.
@@ -23,7 +24,7 @@ type Leaders struct {
 	peers   *members.Peers
 	life    *lifecycle
 	control *control.Controller
-	wake    func(id string, watch time.Duration) bool // see OnWake; may be nil
+	wake    func(id string, watch time.Duration) bool // handles wake-up hints for jobs, see OnWake; may be nil
 }
 
 // Leads reports whether this node is the leader of a shard.

@@ -13,14 +13,15 @@ import (
 	"leat/log/bus"
 )
 
-// staleLogTimeMs is how far log time may lag behind the clock before LogTimes advances it, even though it has reached
-// the wanted time.
+// staleLogTimeMs is how far a shard's log time may lag behind its clock before LogTimes advances it. The limit applies
+// even if log time has already reached the time that the caller asked for.
 const staleLogTimeMs = 100
 
 // LogTimes returns the end offset of each partition of a topic, with the log time of its shard. Log time is the time of
-// the last committed entry. So it stands still while the shard has no leader, and it lags on a replica that lags. The
-// list includes every partition that had a record before these times. While an open transaction withholds records, the
-// end is the stable offset, and the time is the append time of the first withheld record.
+// the last committed entry. So it stands still while the shard has no leader, and it lags on a replica that lags. No
+// partition with a record older than the returned times is missing from the list, even if it was just added. If a
+// partition has an open transaction, the result has the offset and the append time of that transaction's first record
+// instead.
 //
 // Log time does not advance while nothing is written. Once the clock of a shard has reached wantMs, LogTimes proposes
 // an empty entry if log time is before wantMs or stale. Concurrent callers share that entry.
@@ -44,7 +45,8 @@ func (t *Topics) LogTimes(ctx context.Context, topic string, wantMs int64) ([]bu
 	}
 }
 
-// readLogTimes returns the present times of the partitions, and the shards that need an empty entry.
+// readLogTimes returns the end offset and the current log time of each partition of a topic. behind lists the shards
+// whose log time has to be advanced with an empty entry.
 func (t *Topics) readLogTimes(
 	ctx context.Context, topic string, wantMs int64,
 ) (list []bus.PartitionTime, behind []*shards.Shard, err error) {
@@ -71,7 +73,7 @@ func (t *Topics) readLogTimes(
 	return list, behind, nil
 }
 
-// tickKey is the key under which the callers of tickAll share an entry.
+// tickKey is the key under which concurrent callers of tickAll share one proposal.
 type tickKey struct{}
 
 // tickAll proposes an empty entry in each shard, unless one is in flight, and waits for these entries. If one fails,

@@ -13,8 +13,8 @@ import (
 	"leat/log/bus"
 )
 
-// CreateMirror creates a mirrored topic for a source, see bus.SourceTopic. If the source has the topic already, it
-// stays as it is. The error is Conflict "topic_exists" if another kind of topic has the name.
+// CreateMirror creates a mirrored topic for a source, see bus.SourceTopic. If the mirror already exists, it is left
+// unchanged. The error is Conflict "topic_exists" if a topic of that name exists and is not a mirror.
 func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32, policy bus.Retention) error {
 	if have := t.shards.Topic(name); have != nil && have.Mirrored {
 		return t.openPartitions(ctx, have)
@@ -40,7 +40,7 @@ func (t *Topics) CreateMirror(ctx context.Context, name string, partitions int32
 	}
 }
 
-// GrowMirror is GrowTopic for a mirrored topic.
+// GrowMirror raises the number of partitions of a mirrored topic, which GrowTopic refuses to do.
 func (t *Topics) GrowMirror(ctx context.Context, name string, partitions int32) error {
 	_, err := t.grow(ctx, name, partitions, requireMirror)
 	return err
@@ -70,8 +70,9 @@ func errNotOfSource(name string) error {
 		"Topic %q exists and does not belong to the source. Delete it, or choose another name with \"as\"", name)
 }
 
-// checkMirrored returns an error if a command appends to a mirrored partition without the fence of its source or
-// without its position. The key of the position has the ID of the topic, so a stale writer cannot append to a later
+// checkMirrored returns an error if a command appends to a mirrored partition but does not come from the mirror's
+// source. The command must be conditional on a document of that source (c.Fence), and must write the document with the
+// partition's position in Kafka. That document's key contains the topic ID, so a stale writer cannot append to a later
 // topic of the same name.
 func (d *Documents) checkMirrored(c *proposal.Txn) error {
 	appends := c.Appends

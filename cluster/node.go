@@ -45,17 +45,17 @@ type Node struct {
 	Filler     *Filler
 	Locks      *statementlock.Manager
 	Moments    *moments.Service
-	// Freezes detects pauses of the process. It only runs in a cluster, because the clients of a single node cannot
-	// repeat a request elsewhere.
+	// Freezes detects when the process was suspended, so that requests from before the pause can be refused. It only
+	// runs in a cluster, because the clients of a single node cannot have repeated a request at another node.
 	Freezes *arrival.Freezes
 
 	config   *Config
 	identity *membership.Identity
 	life     *lifecycle
 	lock     io.Closer
-	files    *log.FileCache // Config.FS, with the files of all partitions
+	files    *log.FileCache // wraps Config.FS, and limits the open files of all partitions
 	host     *dragonboat.NodeHost
-	alone    host.NoTransport // unused in a cluster
+	alone    host.NoTransport // raft transport of a single node; unused in a cluster
 	raftLog  *host.RaftLog
 	shards   *shards.Set
 	peers    *members.Peers
@@ -63,7 +63,7 @@ type Node struct {
 	buffers  *shards.Buffers
 	backups  backups
 
-	obstacles    *control.Obstacles // of this node; the others report theirs in their status
+	obstacles    *control.Obstacles // why this node's background tasks are stuck; shown in its status
 	version      *version.Tracker
 	admitter     *admission.Admitter
 	intake       *followerlimits.Gate
@@ -73,7 +73,7 @@ type Node struct {
 	maintenance  *maintenance.Tasks
 }
 
-// Services are the functions of a node for clients and queries. If another node leads the shard, a write fails with
+// Services is the API that a node offers to clients and queries. If another node leads the shard, a write fails with
 // NotLeader "not_leader", and the error's detail "leader" has the address of that node. The services in Node.Forwarding
 // forward the write instead.
 type Services struct {
@@ -90,7 +90,7 @@ type Services struct {
 type lifecycle struct {
 	ready    atomic.Bool // the node has caught up and serves clients
 	serving  atomic.Bool // the node answers other nodes
-	stopping atomic.Bool // the node transfers its leaderships to others and accepts none
+	stopping atomic.Bool // the node is handing over its shards, and refuses to become a leader
 	failure  chan error  // the first reason why the node has to shut down
 }
 
@@ -119,7 +119,7 @@ func (l *lifecycle) Fail(reason error) {
 }
 
 // KeepForReplays sets how the node learns which records queries would read again after a crash. Without it, retention
-// keeps none for them. Call it before Run.
+// may delete those records. Call it before Run.
 func (n *Node) KeepForReplays(r retention.Replays) {
 	n.Storage.UseReplays(r)
 	n.Forwarding.Storage.UseReplays(r)
@@ -183,7 +183,8 @@ func (n *Node) tasks() []func(context.Context) {
 	)
 }
 
-// runShard proposes the writes and confirms the reads of a replica, until ctx ends or the replica is removed.
+// runShard runs the two goroutines of a replica that batch its proposals and its ReadIndex requests, until ctx ends or
+// the replica is removed.
 func (n *Node) runShard(ctx context.Context, s *shards.Shard) {
 	ctx, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
@@ -270,8 +271,8 @@ func (n *Node) awaitLeader(ctx context.Context, s *shards.Shard) error {
 	return nil
 }
 
-// reconcileTopics completes changes of topics that were interrupted, by a crash or because their caller stopped
-// waiting. It does so while this node is the leader of the metadata shard.
+// reconcileTopics completes creations and deletions of topics that were interrupted, by a crash or because their caller
+// stopped waiting. It does so while this node is the leader of the metadata shard.
 func (n *Node) reconcileTopics(ctx context.Context) {
 	meta := n.shards.Meta()
 	for ctx.Err() == nil {

@@ -13,10 +13,12 @@ import (
 	"leat/log/bus"
 )
 
-// maxMetadataBytes is how much metadata of committed offsets a shard keeps. It is all in memory.
+// maxMetadataBytes limits, per shard, the total size of the metadata strings that consumers attach to their committed
+// offsets. They are all held in memory.
 const maxMetadataBytes = 256 << 20
 
-// SetCommit is like ResetGroup, and also stores the other fields of a commit.
+// SetCommit sets a group's committed offset like ResetGroup, and also stores the other fields of commit, such as its
+// metadata.
 func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus.Commit, fence *bus.Fence) error {
 	note := &state.Note{Metadata: commit.Metadata, Negative: commit.Negative}
 	if *note == (state.Note{}) {
@@ -36,7 +38,8 @@ func (c *Consumers) SetCommit(ctx context.Context, g bus.GroupOffset, commit bus
 	return err
 }
 
-// admitMetadata returns an error if the metadata of a commit would grow beyond the limit of its shard.
+// admitMetadata returns an error if storing metadata with a group's committed offset would take the shard beyond
+// maxMetadataBytes.
 func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error {
 	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil {
@@ -53,9 +56,9 @@ func (c *Consumers) admitMetadata(ctx context.Context, g bus.GroupOffset, metada
 	})
 }
 
-// Commits returns the committed offset for each of places, or nil if there is none or the partition does not exist.
-// pending[i] is true if an open transaction has stored an offset for places[i]. The result includes everything that any
-// node acknowledged before the call. Only the shards of these partitions need a majority.
+// Commits returns the committed offset for each group and partition in places, or nil if there is none or the partition
+// does not exist. pending[i] is true if an open transaction has stored an offset for places[i]. The result includes
+// everything that any node acknowledged before the call. Only the shards of these partitions need a majority.
 func (c *Consumers) Commits(
 	ctx context.Context, places []bus.GroupOffset,
 ) (commits []*bus.Commit, pending []bool, err error) {
@@ -80,7 +83,7 @@ func (c *Consumers) Commits(
 	return commits, pending, nil
 }
 
-// readCommit reads a commit from the shard of its partition, after it has confirmed that shard.
+// readCommit returns a group's committed offset, with a linearizable read of the partition's shard.
 func (c *Consumers) readCommit(ctx context.Context, g bus.GroupOffset) (none reads.Offset, err error) {
 	topic, s, err := c.shards.Locate(g.Topic, g.Partition)
 	if err != nil { // the partition may be newer than this node's topic table

@@ -9,10 +9,10 @@ import (
 )
 
 // orphansEvery is the interval at which the leader of a shard asks the coordinators about the transactions that are
-// open in its partitions. It does not ask about those that are younger than this.
+// open in its partitions. It only asks about transactions that have been open for at least that long.
 const orphansEvery = 5 * time.Second
 
-// watchOrphans calls abortOrphans periodically, until ctx ends.
+// watchOrphans periodically aborts open transactions that no coordinator is going to end. It runs until ctx ends.
 func (n *Node) watchOrphans(ctx context.Context) {
 	for range tick.Every(ctx, orphansEvery) {
 		n.obstacles.Report("check open transactions", 0, n.abortOrphans(ctx, orphansEvery))

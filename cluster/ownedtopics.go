@@ -16,18 +16,19 @@ import (
 	"leat/log/bus"
 )
 
-// CreateOwned creates a compacted topic with one partition for a source, see bus.SourceTopic. If the source has other
-// topics, the new one is in their shard, and otherwise in the given one. If the source has the topic already, that is
-// not an error.
+// CreateOwned creates a topic that only its source may write to, see bus.SourceTopic. The topic is compacted and has
+// one partition. It is placed in the shard of the source's other topics, or in the given shard if there are none. It is
+// not an error if the source already has the topic.
 //
-// The error is Conflict "topic_exists" if a topic that is not owned has the name.
+// The error is Conflict "topic_exists" if a topic of that name exists and is not owned by a source.
 func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bus.Topic, error) {
 	if t.shards.Topic(name) == nil {
 		if err := t.CheckPartitions(ctx, 1); err != nil {
 			return bus.Topic{}, err
 		}
 	}
-	// An earlier source of this name may have been deleted a moment ago, during a move.
+	// Remove any documents left by an earlier source of the same name, which may have just been deleted while it was
+	// moving between shards.
 	if source, _, _ := strings.Cut(name, "."); len(t.shards.Meta().Store.SourceTopics(source)) == 0 {
 		if err := t.dropSourceDocs(ctx, shard, source); err != nil {
 			return bus.Topic{}, err
@@ -39,7 +40,7 @@ func (t *Topics) CreateOwned(ctx context.Context, name string, shard uint64) (bu
 	if existed && !topic.Owned {
 		return bus.Topic{}, errNotOfSource(name)
 	}
-	// If this is interrupted, reconcileCompaction completes it.
+	// If a crash interrupts this call, package retention switches compaction on later, see its reconcileCompaction.
 	if created := t.shards.Topic(name); err == nil && !existed && created != nil {
 		err = t.storage.CompactNewPartitions(ctx, created, 0)
 	}
@@ -60,8 +61,9 @@ func (t *Topics) DeleteOwned(ctx context.Context, name string) error {
 	return err
 }
 
-// checkOwned returns an error if a transaction trims an owned topic, or appends to one without being fenced by a
-// document of its source. For example, a source may have taken the name of a deleted topic to which a sink wrote.
+// checkOwned protects the topics that a source owns. It returns an error if a transaction trims such a topic, or
+// appends to it without being conditional on a document of that source (t.Fence). For example, a sink may still be
+// writing to a deleted topic whose name a source has since taken.
 func (d *Documents) checkOwned(t *bus.Txn) error {
 	for _, trim := range t.Trims {
 		if topic := d.shards.Topic(trim.Topic); topic != nil && topic.Owned {
@@ -84,12 +86,12 @@ func (d *Documents) checkOwned(t *bus.Txn) error {
 	return nil
 }
 
-// guardSource makes a transaction of a source fail while the source is moving, and in a shard that it has left. A
-// transaction belongs to a source if it writes one of its documents, or is fenced by one. So the documents and all
-// topics of a source stop changing at the same raft index.
+// guardSource makes a source's transaction fail if the source is moving to another shard, or has already left the
+// transaction's shard. A transaction belongs to a source if it writes one of the source's documents, or is conditional
+// on one. As a result, the documents and all topics of a moving source stop changing at the same raft index.
 //
-// To achieve that, it adds an empty append to the oldest topic of the source. A move fences all existing topics with
-// one command, so if any topic of the source is fenced, the oldest one is.
+// To achieve that, guardSource adds to c an empty append to the source's oldest topic. A move closes all existing
+// topics of the source to writes with one command, so if any of them refuses appends, the oldest does.
 func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 	var source string
 	if t.Fence != nil {
@@ -98,7 +100,7 @@ func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 	for i := 0; source == "" && i < len(t.Puts); i++ {
 		source, _ = bus.SourceOfDoc(t.Puts[i].Key)
 	}
-	if source == "" || len(t.Puts)+len(c.Appends) == 0 { // the documents that stay behind can be deleted
+	if source == "" || len(t.Puts)+len(c.Appends) == 0 { // allow pure deletions, which clean up after a move
 		return nil
 	}
 	topics := d.shards.Meta().Store.SourceTopics(source)
@@ -113,8 +115,8 @@ func (d *Documents) guardSource(t *bus.Txn, c *proposal.Txn) error {
 	return nil
 }
 
-// dropStraySources deletes from a shard the documents of the sources that have left it or have no topics. This node
-// has to lead the shard.
+// dropStraySources deletes from a shard the documents of sources that have moved to another shard or have no topics.
+// This node has to lead the shard.
 func (t *Topics) dropStraySources(ctx context.Context, s *shards.Shard) (err error) {
 	for after := ""; ; {
 		first := s.Store.Docs(bus.SourceDocs, after, 1)
@@ -129,8 +131,9 @@ func (t *Topics) dropStraySources(ctx context.Context, s *shards.Shard) (err err
 	}
 }
 
-// hasLeft reports whether a shard no longer needs the documents of a source. A source only moves to newer shards, and
-// its old partitions stay fenced until all nodes know of the move. A source of mirrored topics uses all shards.
+// hasLeft reports whether a shard no longer needs the documents of a source. A source only moves to shards with a
+// higher ID, and its old partitions stay in the state Fenced until all nodes know of the move. A source of mirrored
+// topics uses all shards, so it never leaves one.
 func (t *Topics) hasLeft(s *shards.Shard, source string) bool {
 	return !slices.ContainsFunc(t.shards.Meta().Store.SourceTopics(source), func(topic *state.Topic) bool {
 		return topic.Mirrored || topic.Shards[0] <= s.ID ||
@@ -138,8 +141,8 @@ func (t *Topics) hasLeft(s *shards.Shard, source string) bool {
 	})
 }
 
-// dropSourceDocs deletes the documents of a source from a shard, if hasLeft holds with the current topic table. It
-// leaves those that a new source of that name writes meanwhile.
+// dropSourceDocs deletes the documents of a source from a shard, if the current topic table shows that the shard no
+// longer needs them. It spares documents that a new source of the same name writes meanwhile.
 func (t *Topics) dropSourceDocs(ctx context.Context, shard uint64, source string) error {
 	documents := Documents{router: t.forwarding, shards: t.shards}
 	docs, err := documents.Docs(shard, bus.SourcePrefix(source))
@@ -148,7 +151,8 @@ func (t *Topics) dropSourceDocs(ctx context.Context, shard uint64, source string
 	}
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
-	// A source has topics before it has documents, so the table is read after them.
+	// Read the topic table after the documents. A source creates its topics before its documents, so a new source
+	// cannot be mistaken for a deleted one.
 	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil || !t.hasLeft(t.shards.Get(shard), source) {
 		return err
 	}

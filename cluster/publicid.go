@@ -12,7 +12,7 @@ import (
 const sharedID = "leat"
 
 // publicIDKey returns the key of the document with the ID of the cluster, in the metadata shard. A cluster that is
-// restored from a backup has another key than the original, so it gets an ID of its own.
+// restored from a backup uses a different key from the original cluster, and so gets a new ID.
 func (a *Admin) publicIDKey() string { return "cluster/id/" + a.peers.Identity.Cluster }
 
 // PublicID returns the ID by which clients distinguish this cluster from others. It is the same on all nodes and never
@@ -35,11 +35,11 @@ func (a *Admin) PublicID() (id string, ok bool) {
 // agreeOnID makes one attempt to store the ID of the cluster, unless it has one. It reports whether this node knows the
 // ID afterwards. The first ID that is stored wins.
 //
-// A node proposes its own random ID only if a majority of the founders have one. Otherwise the cluster may have served
-// clients with sharedID before this node was first started.
+// A node proposes its random ID only if a majority of the initial members have generated such an ID. Otherwise the
+// cluster may have run an older release, and reported sharedID to clients, before this node first started.
 //
-// A cluster that gets a random ID is new, or restored from a backup. It begins with the highest version that all
-// reachable founders support, so a late founder has to support that too.
+// A cluster that gets a random ID is new, or restored from a backup. Its first cluster version is the highest that all
+// reachable initial members support. An initial member that starts later has to support that version too.
 func (a *Admin) agreeOnID(ctx context.Context) bool {
 	if _, ok := a.PublicID(); ok {
 		return true
@@ -56,7 +56,7 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	default:
 		puts = append(puts, a.version.FirstDoc())
 	}
-	// This fails if another node was first. After any other error the caller tries again.
+	// The write fails if another node has already stored an ID. After any other error, the caller tries again.
 	_, _ = a.documents.transact(ctx, bus.Txn{
 		Shard: bus.MetaShard, Fence: &bus.Fence{Key: key}, Puts: append(puts, bus.Doc{Key: key, Value: []byte(id)}),
 	}, false)
@@ -64,8 +64,8 @@ func (a *Admin) agreeOnID(ctx context.Context) bool {
 	return ok
 }
 
-// countProposers asks the other nodes for their status. It returns how many nodes propose an ID, including this one,
-// and how many others have answered.
+// countProposers asks the other nodes for their status. proposing is the number of nodes that have a random cluster ID
+// to propose, including this node. others is the number of nodes that answered but have no such ID.
 func (a *Admin) countProposers(ctx context.Context) (proposing, others int) {
 	a.peers.PollAll(ctx)
 	proposing = 1

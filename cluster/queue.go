@@ -24,8 +24,8 @@ func (c *Consumers) leasable(ctx context.Context, g bus.GroupOffset, limit int) 
 	})
 }
 
-// Leasable returns how many records of a partition Lease can lease, at most limit, as far as this node knows. If they
-// are fewer, dueMs is the time until the next lease ends, 0 if there is none.
+// Leasable returns how many records of a partition are available for Lease, up to limit, as far as this node knows. If
+// fewer than limit are available, dueMs is the time until the next lease expires, or 0 if there is no lease.
 func (c *Consumers) Leasable(g bus.GroupOffset, limit int) (records int, dueMs int64, err error) {
 	a, _, err := c.leasable(c.shards.Context(), g, limit)
 	return a.Records, a.DueMs, err
@@ -66,9 +66,9 @@ func (c *Consumers) tryLease(ctx context.Context, g bus.GroupOffset, limit int, 
 	return records, w.Err
 }
 
-// EndLeases settles leased records of a partition. It ignores records that are already acknowledged, or that have been
-// leased again since the given attempt. It returns the number of the others; if the outcome is Processed, those already
-// acknowledged count too, so that a repeated call has the same result.
+// EndLeases ends the leases of the records in s, with the outcome s.Outcome, and returns how many leases it ended. It
+// ignores records that are already acknowledged, or that have been leased again since the given attempt. If the outcome
+// is Processed, the count includes records that were already acknowledged, so that a repeated call has the same result.
 func (c *Consumers) EndLeases(ctx context.Context, g bus.GroupOffset, s bus.Settlement) (int, error) {
 	return bus.RetryMoving(ctx, func() (int, error) { return c.tryEndLeases(ctx, g, s) })
 }

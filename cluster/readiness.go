@@ -9,8 +9,9 @@ import (
 
 // Ready returns nil if clients should use this node, else an error with the reason. It never blocks.
 //
-// The node has to serve every shard of which it has a replica. A data shard without a leader is exempt. Otherwise it
-// would take all its nodes out of service at once, although their other shards work.
+// To be ready, the node must be able to serve every shard of which it has a replica. A data shard without a leader is
+// exempt. Otherwise one such shard would take all of its nodes out of service at once, although their other shards
+// work.
 func (n *Node) Ready() error {
 	if hang := n.Admin.Serving(bus.MetaShard); hang.Reason == bus.DiskHangs {
 		return hang.Err(bus.MetaShard)
@@ -27,7 +28,7 @@ func (n *Node) Ready() error {
 	for _, s := range n.shards.Locals() {
 		now := n.shards.Health.Serving(s.Shard)
 		if now.OK() && s.ID == bus.MetaShard && s.Leader().ID == 0 {
-			now.Reason = bus.NoLeader // for the metadata shard, even an election counts
+			now.Reason = bus.NoLeader // without a metadata leader the node is unready, even during an election
 		}
 		if now.OK() || now.Reason == bus.NoLeader && n.isReadyWithout(s.Shard) {
 			continue
@@ -69,10 +70,10 @@ func (a *Admin) Serving(shard uint64) bus.Serving {
 	return a.shards.Health.Serving(a.shards.Get(shard))
 }
 
-// Outages returns Serving for the shards that this node cannot serve.
+// Outages returns the shards that this node cannot serve, each with the reason and the start of the outage.
 func (a *Admin) Outages() map[uint64]bus.Serving { return a.shards.Health.Outages() }
 
-// ServingChanged returns a channel that is closed soon after the reason of Serving has changed for any shard.
+// ServingChanged returns a channel that is closed soon after the Reason that Serving returns has changed for any shard.
 func (a *Admin) ServingChanged() <-chan struct{} { return a.shards.Health.Changed() }
 
 // Watchdog returns the watchdog of the disk, for other parts of the process that write to the data directory.

@@ -22,7 +22,8 @@ func (t *Topics) Read(topic string, partition int32, from log.Offset, maxBytes i
 	return t.read(topic, partition, r, buf)
 }
 
-// ReadPacked is like Read, but packed batches stay as they are.
+// ReadPacked is like Read, but returns packed batches as their producer sent them, instead of decoding them into
+// records.
 func (t *Topics) ReadPacked(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error) {
 	return t.read(topic, p, reads.Records{From: from, MaxBytes: maxBytes, Isolation: reads.ReadCommitted}, buf)
 }
@@ -68,13 +69,13 @@ func (t *Topics) readRemote(topic string, p int32, r reads.Records) (log.Frames,
 	return log.DecodeFrames(stored, r.From)
 }
 
-// Wait returns a channel that is closed once the partition's stable offset is above after, or the partition is closed.
-// It may be closed earlier, so callers have to check.
+// Wait returns a channel that is closed once the partition's stable offset (the end of its committed records) exceeds
+// the offset after, or the partition is closed. The channel may be closed earlier, so callers have to check.
 func (t *Topics) Wait(topic string, partition int32, after log.Offset) (<-chan struct{}, error) {
 	return t.wait(topic, partition, after, reads.ReadCommitted)
 }
 
-// WaitUncommitted is like Wait, for the end of the partition.
+// WaitUncommitted is like Wait, but also counts the records of open transactions.
 func (t *Topics) WaitUncommitted(topic string, partition int32, after log.Offset) (<-chan struct{}, error) {
 	return t.wait(topic, partition, after, reads.ReadUncommitted)
 }
@@ -92,7 +93,7 @@ func (t *Topics) wait(topic string, partition int32, after log.Offset, i reads.I
 	if err != nil {
 		return nil, err
 	}
-	if s.Store.Moves().HasFenced() && t.shards.IsFenced(topic, partition) { // the next record is appended in another shard
+	if s.Store.Moves().HasFenced() && t.shards.IsFenced(topic, partition) { // the partition is moving, so poll instead
 		soon := make(chan struct{})
 		time.AfterFunc(shards.RetryEvery, func() { close(soon) })
 		return soon, nil
@@ -100,7 +101,8 @@ func (t *Topics) wait(topic string, partition int32, after log.Offset, i reads.I
 	return i.Wait(s.Store, id, p, after), nil
 }
 
-// Lag returns how many records can be read from an offset on, according to the status of a partition.
+// Lag returns the number of records in [from, p.Next) that a consumer can read, which excludes those of aborted
+// transactions. p is the status of the partition.
 func (t *Topics) Lag(topic string, p bus.Partition, from log.Offset) (int64, error) {
 	from = min(max(from, p.First), p.Next)
 	if p.Hidden == 0 || from == p.Next {
@@ -142,7 +144,7 @@ func (t *Topics) searchTimestamp(
 			return found, nil
 		}
 		if ctx.Err() != nil {
-			err = nil // the leader goes on indexing
+			err = nil // the wait was cancelled, but indexing continues
 		}
 	}
 	if err == nil {
@@ -151,12 +153,13 @@ func (t *Topics) searchTimestamp(
 	return log.Timestamped{}, err
 }
 
-// Quiet measures how long a partition has gone without an append, in the log time of its shard. leftMs is the time that
-// is left until that reaches spanMs: at most spanMs, and 0 or less if the partition is already quiet. end is the end
-// offset of the partition.
+// Quiet reports how close a partition is to being quiet, which means that it has had no append for spanMs of log time.
+// leftMs is the remaining time: at most spanMs, and 0 or less if the partition is already quiet. end is the end offset
+// of the partition.
 //
-// For a partition without records, the time counts from the creation of its topic. A partition with withheld records is
-// not quiet. On a lagging replica a partition becomes quiet later, never earlier, because log time lags too.
+// For a partition without records, the time counts from the creation of its topic. A partition with records of an open
+// transaction is never quiet. On a lagging replica a partition becomes quiet later, never earlier, because log time
+// lags too.
 //
 // Log time does not advance while nothing is written. If the span may be over according to the clock of this node,
 // Quiet proposes an empty entry to advance log time.
@@ -182,7 +185,8 @@ func (t *Topics) Quiet(
 		return leftMs, a.End, err
 	}
 	if ahead := a.NowMs - a.LogTimeMs; ahead < leftMs {
-		// The creation of the topic has the time of the metadata shard, whose clock may be ahead of this shard's.
+		// Cap the result at spanMs. The topic's creation time comes from the metadata shard, whose clock may be ahead
+		// of this shard's.
 		return min(leftMs-max(0, ahead), spanMs), a.End, nil
 	}
 	if _, err := t.router.Call(ctx, s, proposal.CommandHeaderBytes, proposal.EncodeTick); err != nil {

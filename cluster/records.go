@@ -73,7 +73,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	})
 	if err == nil && r.Code == proposal.NotOpen {
 		if err = t.finishCreation(ctx, a.Topic); err == nil {
-			return t.Append(ctx, a) // perhaps to another topic of that name
+			return t.Append(ctx, a) // the topic may have been deleted and created again
 		}
 	}
 	if err != nil {
@@ -99,8 +99,8 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	}, w.Err
 }
 
-// withCallback wraps encode so that it also calls queued. This works because a command is encoded when it enters the
-// queue of its shard.
+// withCallback wraps encode so that it also calls the function queued. A command is encoded when it enters the queue of
+// its shard, so the callback signals that the command has been queued.
 func withCallback(queued func(), encode func([]byte) []byte) func([]byte) []byte {
 	if queued == nil {
 		return encode
@@ -111,7 +111,7 @@ func withCallback(queued func(), encode func([]byte) []byte) func([]byte) []byte
 	}
 }
 
-// refusedAppend returns the error for the outcome of an append that changed nothing.
+// refusedAppend returns the error for a result code with which a shard has refused an append, or nil for other codes.
 func refusedAppend(code proposal.Code, a *bus.Append) error {
 	switch code {
 	case proposal.Keyless:
@@ -140,8 +140,8 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 	return nil
 }
 
-// Producers returns the producers that a partition remembers, sorted by ID. The result may be stale unless the caller
-// has confirmed the shard.
+// Producers returns the state that a partition stores about its producers, sorted by producer ID. The result may be
+// stale unless the caller has first called Documents.Confirm for the shard.
 func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.ProducerState, error) {
 	all, _, err := shards.ReadPartition(ctx, t.shards, topic, p, func(id state.PartitionID) reads.Producers {
 		return reads.Producers{ID: id}
@@ -152,8 +152,8 @@ func (t *Topics) Producers(ctx context.Context, topic string, p int32) ([]bus.Pr
 // Lone reports whether this node runs without a cluster, so that it receives every append.
 func (t *Topics) Lone() bool { return t.shards.IsLone() }
 
-// KeepsPacked reports whether an append to a partition should be a packed batch. The partition must not be compacted,
-// because compaction would unpack the batch again.
+// KeepsPacked reports whether a producer's batch should be stored in a partition as it was sent, without unpacking it
+// into records. It returns false for a compacted partition, because compaction would unpack the batch anyway.
 func (t *Topics) KeepsPacked(topic string, partition int32) bool {
 	found, s, err := t.shards.Locate(topic, partition)
 	if err != nil {
@@ -224,8 +224,8 @@ func murmur2(key []byte) uint32 {
 	return h ^ h>>15
 }
 
-// preferLed returns the first partition that this node leads, searching cyclically from the given one. If there is
-// none, it returns the first whose shard is not down, or else the given one.
+// preferLed returns the first partition whose shard this node leads, searching cyclically from the given partition. If
+// there is none, it returns the first partition whose shard is not down, or else the given partition.
 func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
 	count := int32(len(topic.Shards))
 	for i := range count {
@@ -245,11 +245,12 @@ func preferLed(s *shards.Set, topic *state.Topic, partition int32) int32 {
 // lower 32 bits are its partition.
 type roundRobin struct{ last atomic.Uint64 }
 
-// nextPartition distributes appends round-robin, but all appends of one batch go to the same partition. So many small
-// appends are stored in few frames. For a client that waits for each response, the partition changes with every append.
+// nextPartition chooses partitions round-robin. Appends that are batched into one raft proposal all go to the same
+// partition, so that many small appends can share a few storage frames. For a client that waits for each response, the
+// partition changes with every append.
 //
-// It only uses the partitions that this node leads. If there are none, it uses all, and the partition changes with
-// every append, because the batches are made by other nodes.
+// Only partitions whose shard this node leads are used. If there are none, all partitions are used, and the partition
+// changes with every append, because the batching then happens on other nodes.
 func (t *Topics) nextPartition(topic *state.Topic) int32 {
 	have, ok := t.shared.roundRobins.Load(topic.ID)
 	if !ok {
@@ -302,14 +303,15 @@ func (t *Topics) HasReplica(topic string, partition int32) bool {
 	return err == nil && s.IsLocal()
 }
 
-// Distant reports whether the other nodes are so far away that even small appends should overlap.
+// Distant reports whether the round trip to the other nodes is so long that callers should pipeline even small appends.
 func (t *Topics) Distant() bool { return t.shards.IsDistant() }
 
-// Barrier waits until reads on this node include everything that any node acknowledged before the call. It waits until
-// ctx ends for the metadata shard, the given shard, and the shards of the given topics. It skips any other shard that
-// is down, so that an unrelated outage does not block the caller.
+// Barrier waits until reads on this node include everything that any node acknowledged before the call. It always waits
+// for the metadata shard, the given shard, and the shards of the given topics, until ctx ends if necessary. Any other
+// shard is skipped if it is down, so that an unrelated outage does not block the caller.
 //
-// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, the call counts as made when that scope began.
+// Admin.Version is up to date afterwards. If ctx has a readscope.Scope, only writes acknowledged before that scope
+// began are guaranteed to be included.
 func (t *Topics) Barrier(ctx context.Context, shard uint64, topics ...string) error {
 	ctx = t.shards.WithScope(ctx, readscope.All)
 	if err := t.shards.ConfirmShard(ctx, bus.MetaShard); err != nil {

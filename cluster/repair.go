@@ -9,7 +9,7 @@ import (
 	"leat/cluster/repair"
 )
 
-// checkRecords checks the records of all shards in the background, until ctx ends.
+// checkRecords scans the records of all local replicas for damage in the background, until ctx ends.
 func (n *Node) checkRecords(ctx context.Context) {
 	repair.Check(ctx, func() (all []*repair.Shard) {
 		for _, s := range n.shards.Locals() {

@@ -52,11 +52,12 @@ func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *
 		switch {
 		case s.IsLocal() && replica != s.ReplicaID:
 			if s.Leads() {
-				continue // another node has to lead first
+				continue // keep the replica until another node has taken over the leadership
 			}
 			s.Reader.SetLacking(true)
-			// Wait until raft has removed the replica. That is certain if raft has closed its state machine, if the
-			// leader says so, or if the list already gives this member a new replica.
+			// Delete the data only after raft has removed the replica from its group. That is certain if raft has
+			// closed the state machine, if the leader reports that the group matches the member list, or if the list
+			// already assigns this node a new replica of the shard.
 			if !keeps && !s.Store.Closed() && !n.peers.HasSettled(s.ID, m.Version) {
 				continue
 			}

@@ -82,7 +82,8 @@ func (s *rpcService) Records(r *repair.Range, a *repair.Run) error {
 }
 
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
-// is starting, because two starting nodes may be waiting for each other. Once the raft log is open, the shards are too.
+// is starting, because two starting nodes may be waiting for each other. That is safe because the shards are opened
+// before the raft log.
 func (s *rpcService) Blocks(r *payloadfiles.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
@@ -114,11 +115,12 @@ func (s *rpcService) Read(r *reads.Request, a *shards.ReadReply) error {
 	return nil
 }
 
-// CutMade describes a snapshot that this node keeps for another one, or has the reason why it made none.
+// CutMade is the reply to the remote call Cut. It describes the snapshot that this node now holds for another node's
+// backup, or gives the reason why none was taken.
 type CutMade struct {
 	ID, Index            uint64
 	LogTimeMs, SizeBytes int64
-	Renews               bool // always true; without it, release 0.5 does not renew the lease of the cut
+	Renews               bool // always true; otherwise a caller of release 0.5 would not renew the snapshot's lease
 	Refusal              raftfault.Refusal
 }
 
@@ -140,7 +142,7 @@ func (s *rpcService) Cut(p *routing.Entry, made *CutMade) error {
 	return nil
 }
 
-// CutPiece is a backup.Reply, or the reason why the request was refused.
+// CutPiece is the reply to the remote call ReadCut: a piece of a snapshot, or the reason why the request was refused.
 type CutPiece struct {
 	Piece     backup.Piece
 	SizeBytes int64
@@ -158,7 +160,7 @@ func (s *rpcService) ReadCut(r *backup.Request, p *CutPiece) error {
 }
 
 // Keep announces that an operator is making this node the leader of a shard. The node then remains the leader
-// regardless of the priorities.
+// regardless of the members' priorities.
 func (s *rpcService) Keep(id uint64, _ *int) error {
 	shard := s.node.shards.FindLocal(id)
 	if !s.node.life.serving.Load() || s.node.life.stopping.Load() || shard == nil {
@@ -176,20 +178,20 @@ func (s *rpcService) Diverged(d *divergence.Notice, _ *int) error {
 	return nil
 }
 
-// Mark is a request to propose a mark in a shard, see shards.Shard.Mark.
+// Mark is a request to propose an empty entry in a shard, as a reference point for a backup. See shards.Shard.Mark.
 type Mark struct {
 	Shard     uint64
 	HoldMs    int64
 	TimeoutMs int64
 }
 
-// Marked is the raft index of a mark, or the reason why it was refused.
+// Marked is the reply to a Mark: the raft index of the empty entry, or the reason why the request was refused.
 type Marked struct {
 	Index   uint64
 	Refusal raftfault.Refusal
 }
 
-// Mark proposes a mark in a shard whose leader is this node.
+// Mark proposes an empty entry for another node's backup, in a shard that this node leads.
 func (s *rpcService) Mark(m *Mark, done *Marked) (err error) {
 	if !s.node.life.serving.Load() || !s.node.shards.Leads(m.Shard) {
 		done.Refusal = raftfault.RefusalOf(raftfault.NoQuorum(raftfault.ErrNotLeading))
@@ -223,11 +225,11 @@ func (s *rpcService) Pin(c *moments.PinCall, _ *bool) error {
 	return nil
 }
 
-// PinAndReport is like Pin, and returns the highest log time that the jobs of this node may have seen without the pin.
-// Releases 0.5 and 0.6 refuse it.
+// PinAndReport is like Pin, and also returns the highest log time that the jobs of this node may have seen before the
+// pin arrived. Releases 0.5 and 0.6 do not support this call.
 func (s *rpcService) PinAndReport(c *moments.PinCall, seenMs *int64) error {
 	s.node.Moments.Receive(c)
-	if s.node.life.serving.Load() { // otherwise it runs no jobs
+	if s.node.life.serving.Load() { // a node that is not serving runs no jobs
 		*seenMs = s.node.shards.SeenLogMs()
 	}
 	return nil

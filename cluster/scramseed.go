@@ -16,8 +16,9 @@ const (
 	scramSeedTimeout = 3 * time.Second
 )
 
-// ScramSeed returns a random text that is the same on all nodes, and stores it on first use. Unlike PublicID it
-// survives a restore, so the keys that a connection pooler has derived from it stay valid.
+// ScramSeed returns the random seed from which SCRAM salts are derived. It is the same on all nodes, and is stored on
+// first use. Unlike PublicID, the seed survives a restore from a backup, so the SCRAM keys that a connection pooler has
+// cached stay valid.
 //
 // It returns "" while the version of the cluster lacks feature.ScramSeed. It also does so if the seed
 // cannot be stored, so that clients can log in without a majority.

@@ -16,8 +16,8 @@ import (
 	"leat/log/bus"
 )
 
-// lookupGrace is how long data stays in its old shard after all nodes know of its move, for the requests that have
-// just looked up the shard.
+// lookupGrace is how long moved data stays in its old shard after all nodes know of the move. The delay lets requests
+// finish that looked up the old shard just before.
 const lookupGrace = 500 * time.Millisecond
 
 // Filler moves a share of the partitions, namespaces and queries to each shard that is added. It implements
@@ -30,7 +30,8 @@ type Filler struct {
 	progress split.Progress
 }
 
-// MoveQueries sets the queries that move to new shards; without it, none do. Call it before Node.Run.
+// MoveQueries sets the interface through which the Filler moves queries to new shards. Without it, no query moves. Call
+// it before Node.Run.
 func (f *Filler) MoveQueries(queries split.Queries) { f.queries = queries }
 
 // Fill implements control.Mover.
@@ -46,7 +47,7 @@ func (f *Filler) Fill(ctx context.Context, shard uint64, done func(context.Conte
 	}
 	a.peers.Refresh()
 	if !a.shards.IsFilling(to) {
-		return nil // the previous leader has completed it
+		return nil // the previous leader has finished filling the shard
 	}
 	if err := f.cluster(shard).Fill(ctx, shard, len(a.shards.Data()), &f.progress); err != nil {
 		if errors.Is(err, split.ErrMoreToMove) {
@@ -70,7 +71,8 @@ func (f *Filler) RemoveMoved(ctx context.Context, shard uint64) error {
 	})
 }
 
-// cluster returns the split.Cluster for a node that leads the shard led.
+// cluster returns the view of the cluster that package split needs to move data. led is the ID of the shard being
+// filled or cleaned up, which this node leads.
 func (f *Filler) cluster(led uint64) *split.Cluster {
 	return &split.Cluster{
 		Shards: splitShards{f.admin, f.direct, led}, Queries: f.queries, Named: f.admin.shards.InitialCount,
@@ -78,8 +80,8 @@ func (f *Filler) cluster(led uint64) *split.Cluster {
 	}
 }
 
-// splitShards implements split.Shards. Commands for the shard led fail once another node leads it, because the new
-// leader continues the move.
+// splitShards implements split.Shards. The field led is the ID of a shard that this node leads. Commands for that shard
+// are not forwarded, so they fail once another node leads it. The new leader then continues the move.
 type splitShards struct {
 	admin  *Admin
 	direct *routing.Router
@@ -103,7 +105,7 @@ func (s splitShards) Call(
 	}
 	r, err := router.Do(ctx, to, routing.Command{Size: size, Encode: encode, Grows: grows})
 	if err == nil && grows {
-		s.admin.obstacles.Report(control.TaskFill, 0, nil) // the copy proceeds, and may take long
+		s.admin.obstacles.Report(control.TaskFill, 0, nil) // clear any earlier error now, since the copy may take long
 	}
 	return r.Code, err
 }
@@ -122,7 +124,7 @@ func (s splitShards) IsDown(shard uint64) bool { return s.admin.shards.Get(shard
 
 func (s splitShards) Spare(shard uint64) (int64, error) { return s.admin.admitter.SpareBytes(shard) }
 
-// arriving describes what is moving to a shard, as its leader has reported it.
+// arriving describes the data that has yet to move to a newly added shard, as the shard's leader has reported it.
 func (a *Admin) arriving(s *shards.Shard) bus.Arriving {
 	if a.control.Filling() != s.ID {
 		return bus.Arriving{}

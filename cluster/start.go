@@ -36,12 +36,14 @@ import (
 // with its name.
 const firstProbeTimeout = 2 * time.Second
 
-// endsProbeTimeout is how long a starting node waits for the others to report whether it had more entries before.
+// endsProbeTimeout is how long a starting node waits for the others to report whether its raft log was once longer than
+// it is now, which would mean that it has lost data.
 const endsProbeTimeout = 500 * time.Millisecond
 
 // Open starts the node's replicas and waits until each has applied its raft log. The node serves no requests until Run.
 //
-// ctx ends the wait for the answers of the other nodes. It does not interrupt work on the disk, such as a restore.
+// Cancelling ctx ends the wait for the answers of the other nodes. It does not interrupt work on the disk, such as a
+// restore.
 func Open(ctx context.Context, config Config) (*Node, error) {
 	config.FS = config.files()
 	var err error
@@ -68,7 +70,8 @@ func Open(ctx context.Context, config Config) (*Node, error) {
 	return n, nil
 }
 
-// abortWith returns a function that calls Config.Abort with an explained error, nil if that is not set.
+// abortWith returns a function that adds a diagnosis of the disk to an error and passes it to Config.Abort. It returns
+// nil if Config.Abort is not set.
 func abortWith(c *Config) func(error) {
 	if c.Abort == nil {
 		return nil
@@ -97,7 +100,7 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.connect(ctx, isNew); err != nil {
 		return err
 	}
-	if isNew { // save it only now, so that a crash cannot leave a directory that the others do not know
+	if isNew { // save the identity only now, so that a crash cannot leave one that the other nodes do not know
 		if err := id.Save(settings); err != nil {
 			return err
 		}
@@ -120,7 +123,8 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
-	// Dragonboat syncs a directory only when it creates it, so one may still be unsynced after a kill.
+	// Dragonboat syncs a directory only when it creates it. If the process was killed in between, the directory exists
+	// but may never have been synced.
 	err = errors.Join(n.dropDamagedFlags(), durable.SyncTree(n.config.FS, filepath.Join(n.config.Dir, "nodehost")))
 	if err != nil {
 		return err
@@ -170,8 +174,8 @@ func (n *Node) restore(ctx context.Context, s *membership.Settings) error {
 	return backup.Restore(ctx, target, n.config.Restore)
 }
 
-// replicaDir returns the directory of a replica. A replica that was added to a running shard has its number in the
-// name, so that it never finds the files of an earlier replica on this node.
+// replicaDir returns the directory of a replica. A replica that was added to a running shard has its replica ID in the
+// directory's name, so that it never finds the files of an earlier replica on this node.
 func (n *Node) replicaDir(shard, replica uint64) string {
 	name := strconv.FormatUint(shard, 10)
 	if replica != peer.MemberOf(replica) {
@@ -191,7 +195,7 @@ func (n *Node) newMachine(shard, replica uint64, repairer fsm.Repairer, payloads
 	})
 }
 
-// nextShard returns the shard after the last one, see openShard.
+// nextShard opens the shard whose ID follows that of the last shard in n.shards.
 func (n *Node) nextShard(list *membership.List) (*shards.Shard, error) {
 	return n.openShard(list, bus.MetaShard+uint64(len(n.shards.All())))
 }
@@ -283,8 +287,8 @@ func (n *Node) hostConfig() dbconfig.NodeHostConfig {
 	return c
 }
 
-// engineConfig is part of the on-disk format: dragonboat refuses to open a node with another number of execution
-// shards.
+// engineConfig returns the numbers of dragonboat's workers. They are part of the on-disk format: dragonboat refuses to
+// open a data directory that was created with a different ExecShards.
 func engineConfig() dbconfig.EngineConfig {
 	return dbconfig.EngineConfig{ExecShards: 4, CommitShards: 4, ApplyShards: 4, SnapshotShards: 4, CloseShards: 4}
 }
@@ -292,7 +296,7 @@ func engineConfig() dbconfig.EngineConfig {
 // startRaft starts raft in all shards, unless this node has lost data on which raft relies.
 //
 // Raft relies on a replica not to lose its votes or the entries that it has acknowledged. The checks detect such a loss
-// before raft starts. Package raftlog detects damaged files and some missing ends of the log. The checks here compare
+// before raft starts. Package raftlog detects damaged files and some cases of a truncated log. The checks here compare
 // the end of the log with the state of the shards, the identity of the directory, and what the other nodes know.
 func (n *Node) startRaft(ctx context.Context) error {
 	askOthers := func() error { return n.checkEndsWithPeers(ctx) }
@@ -318,7 +322,8 @@ func (n *Node) startRaft(ctx context.Context) error {
 	return nil
 }
 
-// markRaftLog records in the identity that the directory has a raft log from now on.
+// markRaftLog records in the identity file that the data directory has a raft log, so that a later start can detect a
+// missing log.
 func (n *Node) markRaftLog() error {
 	if n.identity.HasRaftLog {
 		return nil
@@ -376,7 +381,7 @@ func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 		return s.Machine
 	}
 	first := n.firstReplicas(s.Shard, added)
-	joined := first == nil // the replicas come from a snapshot
+	joined := first == nil // a replica that joined later learns the group's members from a snapshot
 	votes, err := n.votesInSnapshot(s.Shard)
 	if err != nil {
 		return err
@@ -402,8 +407,8 @@ func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 	return nil
 }
 
-// firstReplicas returns the replicas that a shard began with, if this node has one of them. Otherwise it returns nil,
-// and the node learns the replicas from a snapshot.
+// firstReplicas returns the initial members of a shard's raft group, if this node's replica is one of them. Otherwise
+// it returns nil, and the node learns the members from a snapshot.
 func (n *Node) firstReplicas(s *shards.Shard, added []membership.Shard) map[uint64]dragonboat.Target {
 	if s.ReplicaID != s.Self { // the replica was added to the running shard
 		return nil

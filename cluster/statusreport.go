@@ -48,7 +48,8 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 	return out
 }
 
-// Stand returns the status of this node. It answers the polls of package members.
+// Stand is the remote call with which other nodes poll this node's status, see package members. Its name is part of the
+// protocol.
 func (s *rpcService) Stand(_ int, status *members.Status) error {
 	if !s.node.life.serving.Load() || s.node.life.stopping.Load() {
 		return errNotServing

@@ -35,7 +35,7 @@ const internalPrefix = "$"
 // Topics creates and deletes topics, and appends and reads records.
 type Topics struct {
 	router     *routing.Router
-	forwarding *routing.Router // for follow-up commands, which may go to the shards of other leaders
+	forwarding *routing.Router // for the further commands that a write causes, in shards that others may lead
 	shards     *shards.Set
 	storage    *retention.Storage
 	version    *version.Tracker
@@ -47,7 +47,7 @@ type Topics struct {
 
 // topicState is shared by all Topics of a node.
 type topicState struct {
-	changes     changeLock // of the topic table
+	changes     changeLock // serializes changes of the topic table
 	roundRobins sync.Map   // topic ID → *roundRobin
 }
 
@@ -55,7 +55,8 @@ type topicState struct {
 // waiting for it when their context ends, because its holder may wait long for a shard without a leader.
 type changeLock struct{ slots *semaphore.Weighted }
 
-// How many slots of a changeLock a creation takes, and how many any other change takes.
+// The weights with which a changeLock is acquired. Creating a topic takes one unit of the semaphore, so that several
+// creations can run at once. Any other change takes all units.
 const (
 	oneCreation = 1
 	allChanges  = 64
@@ -125,8 +126,8 @@ func (t *Topics) CreateTopic(ctx context.Context, name string, partitions int32)
 	return t.createUserTopic(ctx, name, partitions, bus.XXHash)
 }
 
-// CreateHashedTopic is CreateTopic with a hash function for keys. If the topic exists with another one, the error is
-// Conflict "topic_exists".
+// CreateHashedTopic is like CreateTopic, but also sets the hash function that maps record keys to partitions. If the
+// topic exists with a different hash function, the error is Conflict "topic_exists".
 func (t *Topics) CreateHashedTopic(
 	ctx context.Context, name string, partitions int32, hash bus.KeyHash,
 ) (bus.Topic, error) {
@@ -149,7 +150,7 @@ func (t *Topics) createUserTopic(
 	return t.create(ctx, t.newTopic(name, partitions, hash))
 }
 
-// newTopic returns the entry in the table for a topic that a user creates.
+// newTopic returns the topic table's entry for a new user topic, with its partitions assigned to shards.
 func (t *Topics) newTopic(name string, partitions int32, hash bus.KeyHash) state.Topic {
 	return state.Topic{Name: name, Shards: t.placement(name, partitions), KeyHash: uint8(hash), Packs: true}
 }
@@ -215,7 +216,7 @@ func (t *Topics) grow(
 	if err != nil {
 		return fail(err)
 	}
-	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
+	ctx = arrival.WithoutStamp(ctx) // the change is committed, so finish it without checking for a stale request
 	topic = t.shards.Topic(name)
 	if answer.Code == proposal.NoTopic || topic == nil {
 		return bus.Topic{}, raftfault.UnknownTopic(name)
@@ -272,8 +273,8 @@ func (t *Topics) create(ctx context.Context, added state.Topic) (bus.Topic, erro
 	return topic, err
 }
 
-// proposeTopic adds a topic to the table with the command that encode appends, then opens its partitions in their
-// shards. If a crash interrupts this, reconcile or the first append completes it.
+// proposeTopic adds a topic to the topic table, by proposing the command that encode writes. It then opens the topic's
+// partitions in their shards. If a crash interrupts this, Topics.reconcile or the first append completes it.
 func (t *Topics) proposeTopic(
 	ctx context.Context, added *state.Topic, size int, encode func([]byte) []byte,
 ) (_ bus.Topic, existed bool, _ error) {
@@ -289,7 +290,7 @@ func (t *Topics) proposeTopic(
 	if err != nil {
 		return fail(err)
 	}
-	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
+	ctx = arrival.WithoutStamp(ctx) // the change is committed, so finish it without checking for a stale request
 	r := &wire.Reader{Rest: answer.Body}
 	id, partitions := r.Uint(), int(r.Uint())
 	if answer.Code == proposal.TopicExists && partitions != len(shards) {
@@ -309,8 +310,8 @@ func (t *Topics) proposeTopic(
 	return busTopic(topic), answer.Code == proposal.TopicExists, nil
 }
 
-// openPartitions opens the partitions of a topic in the data shards, unless they are already open. It leaves those of
-// a shard that is down to reconcile.
+// openPartitions opens the partitions of a topic in the data shards, unless they are already open. It skips shards that
+// are down; Topics.reconcile opens their partitions later.
 func (t *Topics) openPartitions(ctx context.Context, topic *state.Topic) error {
 	byShard := make(map[uint64][]int32)
 	for p, shard := range topic.Shards {
@@ -349,7 +350,8 @@ func (t *Topics) DeleteTopic(ctx context.Context, name string) error {
 	})
 }
 
-// DeleteTopicByID is like DeleteTopic for a topic that this node knows. It never deletes a later topic of that name.
+// DeleteTopicByID is like DeleteTopic, but identifies the topic by ID, so it never deletes a later topic of the same
+// name. The topic must be in this node's topic table.
 func (t *Topics) DeleteTopicByID(ctx context.Context, id uint64) error {
 	topic, found := t.TopicByID(id)
 	switch {
@@ -373,7 +375,7 @@ func (t *Topics) delete(ctx context.Context, name string, check func(*state.Topi
 	return t.deleteWith(ctx, name, check, func(dst []byte) []byte { return proposal.EncodeDeleteTopic(dst, name) })
 }
 
-// deleteWith is like delete, with the command that encode appends.
+// deleteWith deletes a topic by proposing the command that encode writes, unless check returns an error for the topic.
 func (t *Topics) deleteWith(
 	ctx context.Context, name string, check func(*state.Topic) error, encode func([]byte) []byte,
 ) error {
@@ -395,7 +397,7 @@ func (t *Topics) deleteWith(
 	if answer.Code == proposal.NoTopic {
 		return raftfault.UnknownTopic(name)
 	}
-	ctx = arrival.WithoutStamp(ctx) // the change is committed, so it is completed even if the request is stale
+	ctx = arrival.WithoutStamp(ctx) // the change is committed, so finish it without checking for a stale request
 	r := &wire.Reader{Rest: answer.Body}
 	id, shards := r.Uint(), t.shards.Data()
 	if topic.ID == id {
@@ -411,7 +413,8 @@ func (t *Topics) deleteWith(
 }
 
 // drop removes the remains of a topic that has been deleted from the table: its partitions in the given shards, even if
-// this node does not know them yet, and its retention policies. It leaves a shard that is down to sweepDeleted.
+// this node does not know them yet, and its retention policies. It skips shards that are down; sweepDeleted cleans them
+// up later.
 func (t *Topics) drop(ctx context.Context, topic uint64, shards []*shards.Shard) error {
 	for _, s := range shards {
 		if s.IsDown() {
@@ -434,8 +437,8 @@ func (t *Topics) reconcile(ctx context.Context) error {
 		return err
 	}
 	defer t.shared.changes.slots.Release(allChanges)
-	// Read the table after the policies: a topic is added to the table before it has any, so a topic that has some but
-	// is not in the table was deleted.
+	// Read the topic table after the retention policies. A topic is added to the table before it has policies, so a
+	// topic that has policies but is not in the table must have been deleted.
 	limited := t.storage.TopicsWithPolicies()
 	if err := t.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
@@ -464,8 +467,8 @@ func (t *Topics) Partition(topic string, partition int32) (bus.Partition, error)
 	return t.shards.PartitionStatus(topic, partition)
 }
 
-// AwaitPartition is Partition, but if this node does not know the partition, it first waits for everything that was
-// acknowledged before the call. After that "unknown_topic" and "invalid_partition" are certain.
+// AwaitPartition is like Partition. But if this node does not know the partition, it first catches up with all writes
+// that were acknowledged before the call. So the errors "unknown_topic" and "invalid_partition" are definitive.
 func (t *Topics) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	return t.shards.AwaitPartition(ctx, topic, partition)
 }

@@ -6,26 +6,29 @@ import (
 )
 
 // A query runs on the leader of its shard. A client that waits for its results may be connected to any node, which then
-// notifies the leader. The call is only a hint, so it may be lost. Release 0.5 does not support it.
+// tells the leader to wake the query's job. The call is only a hint, so it may be lost. Release 0.5 does not support
+// it.
 
 // OnWake sets the function that receives the calls of WakeJobAt from other nodes. Call it before Node.Run.
 func (l *Leaders) OnWake(wake func(id string, watch time.Duration) (found bool)) { l.wake = wake }
 
-// Wake is a hint for the job of a query.
+// Wake is a hint that a client is waiting for the results of the query with the given ID, so that its job should run.
 type Wake struct {
 	ID      string
 	WatchMs int64
 }
 
-// wakeCall is the key under which the callers of WakeJobAt share a call.
+// wakeCall is the key under which concurrent callers of WakeJobAt with the same hint share one remote call.
 type wakeCall struct {
 	leader uint64
 	hint   Wake
 }
 
-// WakeJobAt passes a hint to the function that the leader of a shard has set with OnWake, unless this node is that
-// leader. It returns when the leader has received it, or when ctx ends. The call continues after ctx ends, and
-// equal hints share one call.
+// WakeJobAt tells the leader of a shard that a client is waiting for the results of the query id. The leader passes id
+// and watch to the function that it has set with OnWake. WakeJobAt does nothing if this node is the leader.
+//
+// It returns when the leader has received the hint, or when ctx ends; the remote call continues even then. Concurrent
+// callers with equal hints share one remote call.
 func (l *Leaders) WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration) {
 	s := l.shards.Find(shard)
 	if s == nil || s.Leads() || l.peers.IsLone() {

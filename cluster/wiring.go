@@ -71,8 +71,8 @@ func newNode(c *Config, lock io.Closer) *Node {
 	return n
 }
 
-// newServices returns services that send the writes of their callers through r. They send the follow-up commands of
-// such a write, which may go to other shards, through forwarding.
+// newServices returns services that send their callers' writes through the router r. A write may cause further commands
+// in other shards; these always go through the router forwarding.
 func (n *Node) newServices(r, forwarding *routing.Router, shared *topicState) Services {
 	c := n.config
 	documents := &Documents{router: r, shards: n.shards}
