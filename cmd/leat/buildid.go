@@ -7,8 +7,8 @@ import (
 	"os"
 )
 
-// name returns a name that distinguishes builds. That is the version, followed by a checksum of the build ID if the
-// commit is unknown.
+// name returns a string that distinguishes this build from others. It is the version, followed by a checksum of the Go
+// build ID if the git commit is unknown.
 func (b buildInfo) name() string {
 	if b.Version != unversioned {
 		return b.Version

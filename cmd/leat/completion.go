@@ -56,8 +56,8 @@ For every session:
 // the text typed so far.
 type nameLister func(ctx context.Context, c *client.Client, args []string, begin string) ([]string, error)
 
-// setArgumentRules makes every command check its number of arguments, and adds completion to the commands that have
-// none of their own.
+// setArgumentRules makes every command check its number of arguments. It also adds shell completion to the commands
+// that do not define any.
 func setArgumentRules(s *cli.Session, root *cobra.Command) {
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
@@ -76,8 +76,8 @@ func setArgumentRules(s *cli.Session, root *cobra.Command) {
 	_ = root.RegisterFlagCompletionFunc("output", forms)
 }
 
-// argumentListers returns a nameLister for each argument in the usage line of a command. It is nil for an argument that
-// cannot be completed.
+// argumentListers returns a nameLister for each argument in the usage line of a command. The entry is nil for an
+// argument that cannot be completed.
 func argumentListers(c *cobra.Command) (arguments []nameLister) {
 	kinds := map[string]nameLister{"TOPIC": topicNames, "SUBJECT": subjectNames, "PREFIX": subjectNames, "KEY": keyNames}
 	if c.Parent().Name() == "query" {

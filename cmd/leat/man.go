@@ -28,7 +28,7 @@ func newMan() *cobra.Command {
 				return err
 			}
 			b := readBuild()
-			date, _ := time.Parse(time.RFC3339, b.Time) // that of the commit, so that packages are reproducible
+			date, _ := time.Parse(time.RFC3339, b.Time) // use the git commit's time, for reproducible packages
 			date = cmp.Or(date, time.Unix(0, 0).UTC())
 			quoteHelp(c.Root())
 			return doc.GenManTree(c.Root(), &doc.GenManHeader{Date: &date, Source: "leat " + b.Version}, args[0])

@@ -16,10 +16,10 @@ import (
 // version is set by the linker if the build has no access to the repository, as in a container.
 var version string
 
-// comingRelease is the number of the next release. Builds of the commits before it are its pre-releases.
+// comingRelease is the version of the next release. Builds of untagged git commits are numbered as its pre-releases.
 const comingRelease = "v0.7.0"
 
-// unversioned is the version of a build of which no commit is known.
+// unversioned is the version of a build whose git commit is unknown.
 const unversioned = comingRelease + "-dev"
 
 // moduleVersion converts the module version that Go reports to Leat's version. A tag is kept. A pseudo-version such as

@@ -82,7 +82,7 @@ func TLSConfig(file string) (*tls.Config, error) {
 	return config, nil
 }
 
-// suggestion returns the suggestion of a client error, reworded to name the flag that can resolve it.
+// suggestion returns e.Suggestion, reworded to name the command-line flag that can resolve the error.
 func suggestion(e *client.Error) string {
 	var unknown x509.UnknownAuthorityError
 	switch {
@@ -98,8 +98,9 @@ func suggestion(e *client.Error) string {
 // value is ready to use.
 type Outage struct{ began time.Time }
 
-// Retry reports whether the caller should repeat a request that has returned err. It does so, after a short pause, for
-// the first ten seconds in which the server is unreachable or unavailable. Any other result resets that time.
+// Retry reports whether the caller should repeat a request that has returned err. During the first ten seconds in which
+// the server is unreachable or unavailable, it pauses briefly and returns true. Any other result, including success,
+// ends the outage.
 func (o *Outage) Retry(ctx context.Context, err error) bool {
 	const longest, pause = 10 * time.Second, 200 * time.Millisecond
 	var refused *client.Error
@@ -133,7 +134,7 @@ func (s *Session) TokenFlags(c *cobra.Command) {
 	Configurable(c.Flags(), "ca", "LEAT_CA")
 }
 
-// Get sends a GET request for which the client has no method.
+// Get sends a GET request to a route that client.Client has no method for.
 func Get(ctx context.Context, c *client.Client, path string) ([]byte, error) {
 	return c.Call(ctx, client.Request{Method: http.MethodGet, Path: path})
 }
@@ -155,5 +156,6 @@ func DecodeResponse(body []byte, into any) error {
 	return nil
 }
 
-// Outdated reports whether the latest response came from a node that is cut off or behind the others.
+// Outdated reports whether the latest response came from a node that is disconnected from its cluster or lags behind
+// it.
 func (s *Session) Outdated() bool { return s.outdated.Load() }

@@ -30,7 +30,7 @@ type Error struct {
 	Exit int
 	Code string
 	Text string
-	Body json.RawMessage // as the server sent it; nil if the error is not from a server
+	Body json.RawMessage // the server's error response; nil if the error is not from a server
 }
 
 func (f *Error) Error() string { return f.Text }

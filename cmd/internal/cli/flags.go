@@ -73,7 +73,7 @@ func (f durationFlag) String() string {
 
 func (f durationFlag) Type() string { return "duration" }
 
-// ZoneFlag adds the flag for the rules of time zones.
+// ZoneFlag adds --zoneinfo, which names the directory of the time zone database.
 func ZoneFlag(flags *pflag.FlagSet, dir *string) {
 	flags.StringVar(dir, "zoneinfo", "",
 		"directory with the rules of time zones, like /usr/share/zoneinfo (default: those of this version)")
@@ -85,7 +85,7 @@ func AllowLossFlag(flags *pflag.FlagSet, value *bool) {
 	flags.BoolVar(value, "allow-loss", false, "make a change even if records or rows are lost by it")
 }
 
-// ParseTime parses the time in a flag. It returns the zero time for "".
+// ParseTime parses text, the value of the named flag, as a time. It returns the zero time for "".
 func ParseTime(flag, text string) (time.Time, error) {
 	if text == "" {
 		return time.Time{}, nil

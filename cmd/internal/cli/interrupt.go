@@ -9,8 +9,8 @@ import (
 )
 
 // An interrupt stops a command from taking more input, but the command finishes what it has taken: it sends the records
-// that it has read, commits those that it has printed, and completes the files that it has begun. A second interrupt
-// ends the process at once.
+// that it has read, commits the offsets of those that it has printed, and completes the files that it has begun. A
+// second interrupt ends the process at once.
 
 const (
 	// gracePeriod is how long a command may take to finish its work after an interrupt.
@@ -34,7 +34,7 @@ func GraceContext(ctx context.Context) (context.Context, context.CancelFunc) {
 type interruptibleReader struct {
 	ctx    context.Context
 	from   io.Reader
-	buffer []byte // after ctx has ended, a Read of from may still use it
+	buffer []byte // reused for reads; an abandoned read may still write to it after ctx has ended
 }
 
 func (r *interruptibleReader) Read(p []byte) (n int, err error) {
@@ -61,7 +61,7 @@ func (r *interruptibleReader) Read(p []byte) (n int, err error) {
 			return 0, r.ctx.Err()
 		}
 	}
-	if read.err != nil && r.ctx.Err() != nil { // Ctrl-C has also ended the writer of the pipe, perhaps within a line
+	if read.err != nil && r.ctx.Err() != nil { // Ctrl-C also killed the pipe's writer, so this is not a clean EOF
 		read.err = r.ctx.Err()
 	}
 	return copy(p, r.buffer[:read.n]), read.err

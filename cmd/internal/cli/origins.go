@@ -13,7 +13,8 @@ import (
 	"leat/client"
 )
 
-// origins records where each setting that is not on the command line comes from, by the name of its flag.
+// origins maps the name of a flag to the environment variable or configuration key that has set it. Flags that were
+// given on the command line have no entry.
 //
 // Messages are written in terms of flags, like "--port has to be from 0 to 65535". They pass through reword before they
 // are printed, so that they name the variable or key that the user really wrote.
@@ -28,8 +29,8 @@ type origin struct {
 // leaves it unchanged.
 var flagOrQuoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\B--[a-z][a-z-]*`)
 
-// reword replaces each flag in a message by the variable or configuration key that has set it. If the message has the
-// value of a setting instead, such as a file name or a host, reword appends where that value was set.
+// reword replaces each flag name in message by the environment variable or configuration key that has set the flag. If
+// message contains only the flag's value, such as a file name or a host, reword appends where that value was set.
 func (o origins) reword(message string) string {
 	message = flagOrQuoted.ReplaceAllStringFunc(message, func(match string) string {
 		if set, known := o[strings.TrimPrefix(match, "--")]; known {
@@ -52,8 +53,9 @@ func (o origins) reword(message string) string {
 	return message
 }
 
-// connectionOrigin returns a suffix for the message of a failed request, which says where the server's address or the
-// token was set. It returns "" if a flag has set it, or if text already names the place.
+// connectionOrigin returns a suffix for text, the message of a failed request. The suffix names the environment
+// variable or configuration key that supplied the server's address or the token. It is "" if the value came from a
+// flag, or if text already names its origin.
 func (o origins) connectionOrigin(refused *client.Error, text string) string {
 	what, place := "address", o["server"].place
 	if refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden {
@@ -81,5 +83,6 @@ func (s *Session) Reword(message string) string { return s.origins.reword(messag
 // Origin returns the variable or the configuration key that has set a flag, or "" if there is none.
 func (s *Session) Origin(flag string) string { return s.origins[flag].place }
 
-// SetOrigin makes error messages name place instead of a flag that the command does not have.
+// SetOrigin makes error messages say place, such as an environment variable, wherever they would name flag. It is for
+// flags that the running command does not have.
 func (s *Session) SetOrigin(flag, place string) { s.recordOrigin(flag, place, nil) }

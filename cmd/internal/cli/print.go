@@ -21,8 +21,9 @@ func CheckFormat(format string) error {
 	return Usagef("--output has to be table, json or yaml, not %q", format)
 }
 
-// requestedFormat returns the output format that args request, even if the rest of them cannot be parsed, so that the
-// parse error is printed in that format. Without a valid flag, it returns the first valid format in others.
+// requestedFormat returns the value of -o or --output in args. It works even if the rest of args is invalid, so that
+// the parse error can be printed in the requested format. If args has no valid format, it falls back to the first valid
+// one in others.
 func requestedFormat(args []string, others ...string) string {
 	format := output.FormatTable
 	for _, other := range slices.Backward(others) {
@@ -49,7 +50,7 @@ func requestedFormat(args []string, others ...string) string {
 }
 
 // PrintResponse prints the response to a request. With -o json or -o yaml it prints body, and otherwise it calls draw.
-// If the request has failed with err, it only returns err.
+// If err is not nil, it prints nothing and returns err.
 func (s *Session) PrintResponse(body []byte, err error, draw func(io.Writer) error) error {
 	if err != nil {
 		return err
@@ -72,7 +73,8 @@ func (s *Session) Print(value any, draw func(io.Writer) error) error {
 // Text returns the standard output, wrapped so that control characters are escaped.
 func (s *Session) Text() io.Writer { return output.TextWriter{W: s.Out} }
 
-// Warn prints warnings to the standard error. HTTP calls in their advice are translated to commands.
+// Warn prints warnings to the standard error. Where a warning suggests an HTTP call, Warn substitutes the equivalent
+// leat command.
 func (s *Session) Warn(warnings ...string) {
 	for _, warning := range warnings {
 		fmt.Fprintf(s.Err, "warning: %s\n", howto.Commands(warning))

@@ -53,9 +53,10 @@ func SingleValued(flags *pflag.FlagSet, names ...string) {
 	}
 }
 
-// ResolveRepeatedFlags applies the rules above to the flags of a command, which cobra has parsed.
+// ResolveRepeatedFlags handles the flags of c that were given more than once: it joins their values, warns or fails, as
+// described above. cobra must have parsed the flags already.
 func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
-	given := map[string][]string{} // the different values, in the order of their last occurrence
+	given := map[string][]string{} // by flag: its distinct values, in order of last occurrence
 	parser := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
 	parser.AddFlagSet(c.Flags())
 	parser.SetOutput(s.Err)
@@ -73,10 +74,11 @@ func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
 	return err
 }
 
-// resolveRepeated applies the rule of a flag that was given with several values. pflag has set it to the last one.
+// resolveRepeated handles the flag f, which was given with several values: it fails, joins the values, or warns. pflag
+// has already set f to the last value.
 func (s *Session) resolveRepeated(f *pflag.Flag, values []string) error {
 	last, rule := values[len(values)-1], annotation(f, repeatAnnotation)
-	whole := slices.Contains(values, "") || slices.Contains(values, "*") // these mean none and all, and cannot be combined
+	whole := slices.Contains(values, "") || slices.Contains(values, "*") // "" (none) and "*" (all) cannot be joined
 	switch {
 	case rule == repeatFails:
 		return Usagef("--%s is given more than once, as %q and %q, and takes only one value: run the command once for each",

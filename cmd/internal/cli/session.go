@@ -28,10 +28,10 @@ type Shell struct {
 type Session struct {
 	// In stops reading at an interrupt, and Err escapes control characters.
 	Shell
-	Format string // of the output
+	Format string // output format, from --output
 	Server string // addresses, separated by commas
 	Token  string
-	CA     string // file, "" = only the CAs of the system
+	CA     string // PEM file from --ca; "" = trust only the system's CAs
 	Config server.ConfigFile
 	// Endless is set by commands that run until they are interrupted. For all others, an interrupt is a failure.
 	Endless bool

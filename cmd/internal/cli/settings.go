@@ -24,7 +24,7 @@ const envAnnotation = "leat-env"
 // configFlag is the flag with the name of the configuration file. It is the only option that the file cannot set.
 const configFlag = "config"
 
-// haPrefix is the prefix of variables that are only used if RF_HA_ENABLED is on.
+// haPrefix is the prefix of the environment variables that are ignored unless RF_HA_ENABLED is on.
 const haPrefix = "RF_HA_"
 
 // Configurable allows environment variables and the configuration file to set a flag that is not given on the command
@@ -70,8 +70,8 @@ func visitOptions(c *cobra.Command, visit func(*cobra.Command, *pflag.Flag)) {
 	}
 }
 
-// Configure sets the flags of a command that were not given, from the environment
-// and the configuration file.
+// Configure fills in the flags of c that are not on the command line. It takes their values from the environment and
+// the configuration file.
 func (s *Session) Configure(c *cobra.Command) error {
 	flags := c.Flags()
 	named := flags.Lookup(configFlag)
@@ -139,9 +139,9 @@ func normalizeFlag(s *Session, f *pflag.Flag) error {
 	return f.Value.Set(value)
 }
 
-// resolveDataDir chooses between name, as the user wrote it, and meant, in which ~ is expanded and quotes are removed.
-// It returns meant unless name is a directory with data, which older releases created because they took the name
-// literally.
+// resolveDataDir returns the data directory to use. name is the path as the user wrote it, and meant is that path with
+// ~ expanded and quotes removed. Older releases took the path literally, so name is used if it already holds a node's
+// data. Otherwise the result is meant.
 func resolveDataDir(s *Session, name, meant string) string {
 	if name == meant {
 		return name
@@ -153,8 +153,8 @@ func resolveDataDir(s *Session, name, meant string) string {
 	return name
 }
 
-// setFromEnvironment sets a flag that was not given from its environment variables. If two of them are set and differ,
-// that is an error.
+// setFromEnvironment sets f from its environment variables, unless f was given on the command line. It fails if two of
+// the variables have different values.
 func setFromEnvironment(s *Session, f *pflag.Flag) error {
 	if f.Changed {
 		return nil

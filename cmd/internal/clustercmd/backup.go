@@ -83,8 +83,8 @@ func backUp(ctx context.Context, s *cli.Session, c *client.Client, name, since s
 		time.Duration(done.ElapsedMs)*time.Millisecond))
 }
 
-// replaceFile writes a file that only its owner can read, or an object on S3. An existing one is replaced only after
-// write has succeeded.
+// replaceFile writes a file that only its owner can read, or an object on S3. An existing file or object is replaced
+// only after write has succeeded.
 func replaceFile(
 	ctx context.Context, s *cli.Session, address string, write func(io.Writer) (int64, error),
 ) (size int64, err error) {

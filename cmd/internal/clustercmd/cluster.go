@@ -163,8 +163,8 @@ func printCluster(w io.Writer, view *clusterView) error {
 	return err
 }
 
-// printDistribution prints how many shards each node stores and leads. It prints nothing for up to three nodes, which
-// all store every shard.
+// printDistribution prints how many shards each node stores and leads. It prints nothing if there are at most three
+// nodes, because each of them then stores every shard.
 func printDistribution(w io.Writer, cluster *api.ClusterState) error {
 	if len(cluster.Nodes) <= 3 {
 		return nil
@@ -187,7 +187,8 @@ func printDistribution(w io.Writer, cluster *api.ClusterState) error {
 	return shares.Write(w)
 }
 
-// shardNotes describes the moves and the damage of a shard.
+// shardNotes returns status lines about a shard: data that is being moved or copied, a missing leader, and damaged
+// files.
 func shardNotes(h *api.ShardState) (notes []string) {
 	if m := h.Arriving; m != nil {
 		note := fmt.Sprintf(

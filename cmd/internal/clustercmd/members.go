@@ -98,8 +98,8 @@ used again. It is safe to repeat the command. Needs the scope admin.`,
 	}
 }
 
-// printMember prints the state of a cluster member from the response to a change. If the request has failed with err,
-// it only returns err.
+// printMember prints the response to adding or removing a cluster member. If err is not nil, it prints nothing and
+// returns err.
 func printMember(s *cli.Session, body []byte, err error) error {
 	return s.PrintResponse(body, err, func(w io.Writer) error {
 		var m api.MemberSettings
@@ -151,10 +151,10 @@ type rejoinResult struct {
 	Node    string `json:"node_id"`
 	Replica uint64 `json:"replica_id"`
 	Dir     string `json:"data_dir"`
-	Aside   string `json:"moved_to,omitempty"` // folder with the old content of the directory, "" if there was none
+	Aside   string `json:"moved_to,omitempty"` // folder to which the old data was moved; "" if there was none
 }
 
-// rejoin replaces the node's membership by one with a new replica ID, and prepares the data directory for it.
+// rejoin registers the node with its cluster under a new replica ID, and prepares the data directory dir for that ID.
 func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMessage, error) {
 	members, err := FetchInvitation(ctx, c)
 	if err != nil {
@@ -164,7 +164,7 @@ func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMe
 	if err != nil {
 		return nil, err
 	}
-	// If the directory is fresh, an earlier rejoin has already prepared it but was interrupted: continue with it.
+	// A fresh directory was left by an interrupted rejoin, which has already registered the new replica ID.
 	if !membership.IsFresh(log.OS(), dir, members, node) {
 		if err := membership.CheckRejoin(log.OS(), dir, node, members); err != nil {
 			return nil, err

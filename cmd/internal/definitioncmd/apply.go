@@ -1,5 +1,5 @@
-// Package definitioncmd has the commands that keep the definitions of a cluster in a folder: leat export, diff and
-// apply.
+// Package definitioncmd has the commands leat export, diff and apply. They synchronize a folder of files with the
+// definitions of a cluster's tables, queries and other objects.
 package definitioncmd
 
 import (
@@ -37,7 +37,7 @@ type applyRun struct {
 	leftOut []string // warnings about the files that are not sent
 }
 
-// sourceWait is how long the node may wait for sources that are behind before it refuses the files.
+// sourceWait is how long the node may wait for lagging sources to catch up before it rejects the definitions.
 const sourceWait = 30 * time.Second
 
 func newDiff(s *cli.Session) *cobra.Command {
@@ -71,7 +71,7 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
 			return err
 		}
-		if r.Format == output.FormatTable { // with JSON or YAML, they are part of the result
+		if r.Format == output.FormatTable { // JSON and YAML output includes these warnings
 			r.Warn(r.leftOut...)
 		}
 		return r.withProblems(run(cmd.Context()))
@@ -106,8 +106,8 @@ func (r *applyRun) diff(ctx context.Context) error {
 	return err
 }
 
-// send applies the files with a short wait, so that the progress of rebuilds can be shown. The node may then refuse
-// them only because a source is behind, so a refusal is retried with a long wait.
+// send sends the definition files to the node. The first request has a short wait, so that the progress of rebuilds can
+// be shown soon. A rejection may then be due only to a lagging source, so send retries once with sourceWait.
 func (r *applyRun) send(ctx context.Context) (client.AppliedDefinitions, error) {
 	options := r.options
 	options.Wait = time.Second
@@ -167,9 +167,9 @@ func (r *applyRun) awaitRebuilds(ctx context.Context, names []string) error {
 			switch {
 			case err != nil || q.State == "paused" || next == nil && (seen[name] || len(seen) == 0 && poll > 0):
 				return ctx.Err()
-			case next == nil: // it waits for a query that it reads
+			case next == nil: // its rebuild has not begun, because an upstream query is rebuilt first
 				continue
-			case next.State == "failed" && name == names[0]: // later ones may just lack their rebuilt input
+			case next.State == "failed" && name == names[0]: // later queries may fail only for lack of a rebuilt input
 				return fmt.Errorf("the rebuild of %s has failed: %v; it keeps running with its earlier definition", name, next.Error)
 			case poll%reportEvery == 0:
 				fmt.Fprintf(r.Err, "rebuilding %s: %s\n", name, rebuildProgress(next))

@@ -127,7 +127,7 @@ func readFolder(folder string) (files []client.DefinitionFile, warnings []string
 		case isHidden(entry) || entry.IsDir():
 			return nil
 		case !isDefinitionFile(path):
-			if info, err := os.Stat(full); err == nil && info.IsDir() { // --prune would drop all that is defined there
+			if info, err := os.Stat(full); err == nil && info.IsDir() { // if skipped, --prune would drop its objects
 				return fmt.Errorf("%s is a link to a folder, which is not followed; copy its files instead", full)
 			}
 			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it is not %s", path, definitionPatterns))

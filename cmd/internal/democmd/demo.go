@@ -71,8 +71,8 @@ You can explore the node and its console until you press Ctrl-C, which also dele
 	return cmd
 }
 
-// optionalPort returns the port for Kafka's or Postgres's protocol. A port that the user has chosen is returned as it
-// is. The default port is replaced by 0, which means off, if it is not wanted or is in use.
+// optionalPort returns the port on which to serve the Kafka or Postgres protocol, or 0 for none. If the user has chosen
+// port, it is always used. Otherwise port is the default, and is used only if wanted is true and the port is free.
 func optionalPort(port int, chosen, wanted bool) int {
 	if chosen {
 		return port
@@ -101,7 +101,7 @@ func runDemo(ctx context.Context, s *cli.Session, c server.Settings, listener ne
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ready, ended := make(chan struct{}), make(chan error, 1)
-	go func() { // every return below waits for ended
+	go func() { // runDemo always receives from ended before it returns
 		ended <- e.Run(ctx, func() error {
 			close(ready)
 			return nil

@@ -85,7 +85,7 @@ type demonstration struct {
 	out      *printer
 
 	loaded map[string]int64 // topic → records
-	days   []dayRow         // results of byDay, as followed
+	days   []dayRow         // the results of the query byDay received so far
 }
 
 // dayRow is a result of the queries byDay and bySchedule.
@@ -209,7 +209,8 @@ func (d *demonstration) follow(ctx context.Context, rows chan<- dayRow) error {
 	}
 }
 
-// showDay prints the last received day if it is complete and the first of a month.
+// showDay prints the average delays of the latest day, if all three airports have their rows and the day is the first
+// of a month.
 func (d *demonstration) showDay() {
 	last := len(d.days) - 1
 	if last < 2 || d.days[last].Airport != "LGA" || time.UnixMilli(d.days[last].Day).UTC().Day() != 1 {
@@ -421,7 +422,7 @@ func (d *demonstration) fog(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The records do not name their schema, so the console and new queries decode them with that of the topic.
+	// The records carry no schema ID, so the console and new queries decode them with the topic's registered schema.
 	if _, err := d.Schemas().Register(ctx, "flights_avro-value", client.Definition{Text: string(schema)}); err != nil {
 		return err
 	}

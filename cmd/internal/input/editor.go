@@ -22,8 +22,8 @@ import (
 
 const specFlagAdvice = "give the spec with -f FILE or -f -"
 
-// GetCurrent calls get for an object that is going to be edited and sent back. It skips nodes that are cut off or
-// behind, because sending their version to another node would undo newer changes.
+// GetCurrent fetches the named object with get, so that it can be edited and sent back. It skips nodes that are
+// disconnected or lagging, because sending back their stale version would undo newer changes.
 func GetCurrent[T any](
 	ctx context.Context, s *cli.Session, c *client.Client, get func(context.Context, string) (T, error), name string,
 ) (object T, err error) {
@@ -65,7 +65,7 @@ func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, sen
 			return err
 		case isSpec(first):
 			return send(readSpecFrom("the standard input", in))
-		case len(first) > 0 || !output.IsTerminal(s.Err): // otherwise vi reads from that terminal, as it does under xargs
+		case len(first) > 0 || !output.IsTerminal(s.Err): // else vi can read keys from the terminal on stderr
 			run = func(file string) error { return runWithKeystrokes(s, editorCommand(ctx, editor, file), editor, in) }
 		}
 	}
@@ -89,7 +89,7 @@ func IndentSpec(spec []byte) ([]byte, error) {
 	if err := json.Indent(&text, spec, "", "  "); err != nil {
 		return nil, fmt.Errorf("read the spec: %w", err)
 	}
-	// The first pair skips an escaped backslash, which does not begin another escape.
+	// The first replacement leaves an escaped backslash as it is, so that \\u003c is not mistaken for \u003c.
 	unescape := strings.NewReplacer(`\\`, `\\`, `\u003c`, "<", `\u003e`, ">", `\u0026`, "&")
 	return []byte(unescape.Replace(text.String())), nil
 }
@@ -101,7 +101,8 @@ func isScreenEditor(command string) bool {
 	return !strings.ContainsAny(command, " \t") && slices.Contains(known, filepath.Base(command))
 }
 
-// peekInput waits for input, and returns what has arrived without consuming it. It is empty if there is no input.
+// peekInput waits for input, and returns what has arrived without consuming it. The result is empty if there is no
+// input.
 func peekInput(ctx context.Context, in *bufio.Reader) ([]byte, error) {
 	arrived := make(chan []byte, 1)
 	go func() { // ends with the first input, or with the process

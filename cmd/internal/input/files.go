@@ -184,6 +184,6 @@ func DecodeText(name string, text []byte) ([]byte, error) {
 	return decoded, nil
 }
 
-// MaxBytes limits an input that is read into memory whole. It is above the limits of a server, so that the server's own
-// error reports a value that is too long.
+// MaxBytes limits an input that is read into memory whole. It is higher than the server's limits, so that the user
+// normally gets the server's error for an oversized value.
 const MaxBytes = 64 << 20

@@ -87,8 +87,9 @@ func readImport(folders []importFolder, name string) (string, error) {
 	return "", fs.ErrNotExist
 }
 
-// paths returns the possible paths of an import in the folder: its name, and its name without leading parts that match
-// the end of the folder's own path. For example, a/b/x.proto may be x.proto in the folder a/b.
+// paths returns the relative paths at which to look for the import name in the folder. The first is name itself. The
+// others omit leading directories of name that the folder's path already ends with: in the folder a/b, the import
+// a/b/x.proto may be x.proto.
 func (f *importFolder) paths(name string) []string {
 	paths := []string{name}
 	full, err := filepath.Abs(f.name)

@@ -115,7 +115,7 @@ func staleFlag(c *cobra.Command) {
 	c.Flags().Bool("stale", false, "read this node's copy, which may be behind")
 }
 
-// readable returns the namespace, with stale reads if --stale is given.
+// readable returns a client for reading the namespace. It allows stale reads if --stale is given.
 func readable(cmd *cobra.Command, c *client.Client, namespace string) client.KV {
 	kv := c.KV(namespace)
 	kv.Stale, _ = cmd.Flags().GetBool("stale") // cannot fail: the flag exists

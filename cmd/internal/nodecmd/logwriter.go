@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// logTimeout is how long a write waits for the log. It is well below an election timeout.
+	// logTimeout is how long Write waits for its line to be written. It is well below an election timeout.
 	logTimeout = 250 * time.Millisecond
-	// logBacklogBytes limits the lines that wait for a blocked log.
+	// logBacklogBytes limits the total size of the lines that are queued while the log output is blocked.
 	logBacklogBytes = 1 << 20
 )
 
@@ -32,7 +32,7 @@ type logWriter struct {
 // Write implements io.Writer for one line. It never fails.
 func (w *logWriter) Write(line []byte) (int, error) {
 	if w.enqueue(line) {
-		go w.drain() // Flush waits for it, unless the log is blocked
+		go w.drain() // Flush waits for this goroutine, up to logTimeout
 		w.Flush()
 	}
 	return len(line), nil

@@ -1,4 +1,5 @@
-// Package nodecmd has the commands that take the settings of a node: leat serve runs one, and leat doctor checks one.
+// Package nodecmd has the commands leat serve, which runs a node, and leat doctor, which checks one. They share the
+// flags for a node's settings.
 package nodecmd
 
 import (
@@ -176,7 +177,7 @@ func replicaFlags(flags *pflag.FlagSet, c *server.Settings) {
 		"bytes per second at which a shard is copied to another node, like 100MiB")
 }
 
-// describeNodeFlags says which flags of a node are lists, and which variables set them.
+// describeNodeFlags marks the node's flags that take lists, and binds the flags to their environment variables.
 func describeNodeFlags(flags *pflag.FlagSet) {
 	cli.CommaList(flags, "nodes", "join")
 	cli.Cumulative(flags, ",", "cors-origin", "webhook-allow", "webhook-env", "postgres", "files", "kafka",
@@ -197,12 +198,12 @@ func describeNodeFlags(flags *pflag.FlagSet) {
 	cli.Configurable(flags, "write-concern", "LEAT_WRITE_CONCERN", "RF_HA_WRITE_CONCERN")
 }
 
-// inviter returns a function that asks a member of a cluster for its members. The function uses the token in LEAT_TOKEN
-// and the CA in LEAT_CA.
+// inviter returns a function that fetches a cluster's ID and member list from one of its nodes. The function uses the
+// token in LEAT_TOKEN and the CA in LEAT_CA.
 func inviter(s *cli.Session) func(context.Context, string) (*membership.Invitation, error) {
 	return func(ctx context.Context, member string) (_ *membership.Invitation, err error) {
 		defer func() {
-			if err != nil { // the message names the flags of a client, which a node does not have
+			if err != nil { // the error may name --ca, --token or --server, which leat serve lacks
 				s.SetOrigin("ca", "LEAT_CA")
 				s.SetOrigin("token", "LEAT_TOKEN")
 				s.SetOrigin("server", cmp.Or(s.Origin("join"), "--join"))

@@ -1,4 +1,5 @@
-// Package outputfile writes the file of the flag --to, on disk or on S3. The file gets its name only when it is complete.
+// Package outputfile writes the file that the flag --to names, on disk or on S3. The file appears under that name only
+// when it is complete.
 package outputfile
 
 import (
@@ -33,7 +34,7 @@ type File struct {
 	out     rows.Writer
 
 	Written   int  // number of rows
-	KeepTypes bool // see formats.NewTypedRowFile
+	KeepTypes bool // keep times, UUIDs and enums in the schema of an Avro file
 }
 
 // New returns a file that has not been created yet. name is a path or s3://…. The caller has to defer Discard.
@@ -90,9 +91,9 @@ func (f *File) Commit(ctx context.Context) error {
 	})
 }
 
-// KeepPartial reports whether the file should be committed although the command has failed with err. That is so after
-// an interrupt, if the file is local and has rows. A partial file never replaces an existing one, so KeepPartial may
-// change the name, as from rows.csv to rows.partial.csv.
+// KeepPartial reports whether to call Commit even though the command has failed with err. It returns true if err is an
+// interrupt, and the file is local and has rows. A partial file never replaces an existing file, so KeepPartial may
+// change the final name, for example from rows.csv to rows.partial.csv.
 func (f *File) KeepPartial(err error) bool {
 	if !errors.Is(err, context.Canceled) || f.Written == 0 || f.store != nil {
 		return false
@@ -110,7 +111,8 @@ func (f *File) KeepPartial(err error) bool {
 	}
 }
 
-// Interrupted returns the error for a command that has committed a partial file.
+// Interrupted returns the error that tells the user that the command was interrupted, and which partial file it has
+// left.
 func (f *File) Interrupted() error {
 	return fmt.Errorf("%w: %s has the %s so far", context.Canceled, f.name, output.Plural(f.Written, "row"))
 }
@@ -153,8 +155,8 @@ func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
 	return err
 }
 
-// createUntyped creates the file for rows that may not all have the type row, such as those of an edited query. name is
-// the name of the record type in the file's schema. row may be nil.
+// createUntyped creates the file for rows whose types may vary, such as the results of an edited query. row is their
+// expected type, and may be nil. name is the name of the record type in the file's schema.
 func (f *File) createUntyped(name string, row *codecs.Type) (err error) {
 	if err := f.openTemp(); err != nil {
 		return err
@@ -194,14 +196,15 @@ func (f *File) put(row []byte) error {
 	return nil
 }
 
-// TakesDetails reports whether the file can store the parts of values that JSON lacks, such as microseconds. See
-// engine.Output.Details.
+// TakesDetails reports whether the file's format can store information that plain JSON rows lose, such as the
+// microseconds of a time. If so, the caller can enable engine.Output.Details.
 func (f *File) TakesDetails() bool {
 	kind := rows.FileKind(f.name)
 	return kind == rows.FileAvro || kind == rows.FileParquet
 }
 
-// PutDetailed appends a row that may have details (see TakesDetails). It fails if the file cannot store the row.
+// PutDetailed appends a row that may carry the extra information of engine.Output.Details. It fails if the file cannot
+// store the row.
 func (f *File) PutDetailed(row []byte) error {
 	if p, ok := f.out.(*rows.ParquetFile); ok {
 		row = p.ResolveDetails(row)
@@ -209,7 +212,7 @@ func (f *File) PutDetailed(row []byte) error {
 	return f.put(row)
 }
 
-// planWriter adapts formats.RowFile, which writes rows of the type that a plan has, to rows.Writer.
+// planWriter adapts formats.RowFile to the interface rows.Writer.
 type planWriter struct{ *formats.RowFile }
 
 func (p planWriter) Add(row []byte) (string, error) { return "", p.Append(row) }
@@ -219,8 +222,8 @@ func ErrExtension() error {
 	return cli.Usagef("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv")
 }
 
-// Write creates the file with the given name, and returns its number of rows. each has to call put for every row.
-// query names the record type in the file's schema. row is the type of the rows, and may be nil.
+// Write creates the named file, fills it, and returns the number of rows written. The callback each must call put for
+// every row. query is the name of the record type in the file's schema. row is the type of the rows, and may be nil.
 func Write(ctx context.Context, s *cli.Session, name, query string, row *codecs.Type,
 	each func(put func(row []byte) error) error) (written int, _ error) {
 	file := New(s, name)

@@ -33,8 +33,8 @@ func Command(s *cli.Session) *cobra.Command {
 	return cli.Group("query", "Start, watch and delete queries, and run them once", commands...)
 }
 
-// specCommand gives c the flag -f and a RunE that passes the spec to send. outcome returns the line to print if the
-// server accepts the spec.
+// specCommand completes c as a command that reads a query spec from -f and passes it to send. outcome returns the line
+// to print if the server accepts the spec.
 func specCommand(s *cli.Session, c *cobra.Command,
 	send func(queries client.Queries, ctx context.Context, spec []byte) (client.Accepted, error),
 	outcome func(ctx context.Context, c *client.Client, name string) string) *cobra.Command {
@@ -69,13 +69,14 @@ func newQueryCreate(s *cli.Session) *cobra.Command {
 	return c
 }
 
-// nodeFlag adds --node. otherwise describes the default, for the help text.
+// nodeFlag adds --node to c. The parameter otherwise is the description of the default in the help text.
 func nodeFlag(c *cobra.Command, node *string, otherwise string) {
 	c.Flags().StringVar(node, "node", "", "node that runs the query (default: "+otherwise+")")
 	cli.SingleValued(c.Flags(), "node")
 }
 
-// createdOutcome describes a query after "query create". One that already existed may not be running.
+// createdOutcome returns the line that "leat query create" prints. If the query already existed, it may be paused or
+// have failed.
 func createdOutcome(ctx context.Context, c *client.Client, name string) string {
 	switch stateOf(ctx, c, name) {
 	case "paused":
@@ -88,7 +89,7 @@ func createdOutcome(ctx context.Context, c *client.Client, name string) string {
 
 // stateOf returns the state of a query, or "" if its status cannot be read.
 func stateOf(ctx context.Context, c *client.Client, name string) string {
-	status, _ := c.Queries().Get(ctx, name) // a failure here must not fail the command, whose change is made
+	status, _ := c.Queries().Get(ctx, name) // safe to ignore: the command has already succeeded
 	return status.State
 }
 
@@ -113,7 +114,8 @@ func newQueryList(s *cli.Session) *cobra.Command {
 	}
 }
 
-// printQueries writes the table of the queries to w, and the reasons for its notes to warnings.
+// printQueries writes the table of queries to w. For each query with a NOTE, it writes the errors and warnings behind
+// that note to warnings.
 func printQueries(w, warnings io.Writer, list []client.Query) error {
 	g := &output.Table{Header: []string{"QUERY", "STATE", "LAG", "IN", "USED", "FILTERED", "LATE", "DEAD", "OUT"}}
 	noted := slices.ContainsFunc(list, func(q client.Query) bool { return statusNote(&q) != "" })
@@ -192,7 +194,8 @@ func newQueryShow(s *cli.Session) *cobra.Command {
 	}
 }
 
-// stateText describes the size of a query's state, and where it is if some of it can be on disk.
+// stateText returns the size of a query's state as text. If part of the state is on disk, it adds the sizes in memory
+// and on disk.
 func stateText(q *client.Query) string {
 	text := usertext.Thousands(q.StateBytes) + " bytes"
 	if q.StateDiskBytes > 0 {
@@ -202,7 +205,7 @@ func stateText(q *client.Query) string {
 	return text
 }
 
-// printRebuild describes the rebuild of a query that has one.
+// printRebuild prints the progress of q.Rebuild, which must not be nil.
 func printRebuild(w io.Writer, q *client.Query) {
 	next := q.Rebuild
 	fmt.Fprintf(w, "a new spec is %s: %s rows read, %s records left\n", next.State, usertext.Thousands(next.Rows.In),
@@ -286,7 +289,7 @@ func printQuery(w io.Writer, q *client.Query) error {
 	return g.Write(w)
 }
 
-// unmatchedText returns the line for a join in the status of its query.
+// unmatchedText returns the status line that says how many rows of a join have found no match.
 func unmatchedText(j client.Join) string {
 	text := fmt.Sprintf("rows without a partner in %s: %s left", j.Step, usertext.Thousands(j.UnmatchedLeft))
 	if j.UnmatchedRight != nil {
@@ -298,7 +301,7 @@ func unmatchedText(j client.Join) string {
 // sourceNames returns the name of the topic or query behind each partition that q reads.
 func sourceNames(q *client.Query) []string {
 	var status struct{ Partitions []struct{ Query string } }
-	_ = json.Unmarshal(q.JSON(), &status) // q has been decoded from it
+	_ = json.Unmarshal(q.JSON(), &status) // cannot fail: q was decoded from this JSON
 	names := make([]string, len(q.Partitions))
 	for i, p := range q.Partitions {
 		names[i] = p.Topic
@@ -390,7 +393,8 @@ func newQueryActions(s *cli.Session) []*cobra.Command {
 	return commands
 }
 
-// resumedOutcome describes a query after "query resume". Without a warning, a failed query is about to run again.
+// resumedOutcome returns the outcome that "leat query resume" prints. If the state is still "failed" but the server
+// sent no warning, the query is about to restart, and is reported as running.
 func resumedOutcome(state string, warnings []string) string {
 	switch {
 	case state == "completed":
@@ -466,9 +470,9 @@ func sendSpec(ctx context.Context, s *cli.Session, q client.Queries, name string
 	})
 }
 
-// editQuerySpec opens the spec of a query in an editor: written, which is the author's own text, or else the stored
-// spec with indentation. If the latter is not changed, it is sent as stored, because the server would keep the
-// indentation as the query's text.
+// editQuerySpec opens the spec of a query in an editor, and passes the result to send. It shows written, the text as
+// its author wrote it. If that is empty, it shows an indented copy of stored. If the user leaves the copy unchanged,
+// stored itself is sent, so that the server does not save the copy as the author's text.
 func editQuerySpec(
 	ctx context.Context, s *cli.Session, name, written string, stored []byte, send func([]byte, error) error,
 ) error {

@@ -42,7 +42,8 @@ func (r *rowRange) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// newRowCommand returns a command that prints rows of one of a query's logs.
+// newRowCommand returns a command that prints rows from the given log of a query, such as its late rows or dead
+// letters.
 func newRowCommand(s *cli.Session, use, log, short, example string,
 	draw func([]json.RawMessage) (*output.Table, error)) *cobra.Command {
 	var r rowRange
@@ -97,7 +98,7 @@ func (r rowRange) print(ctx context.Context, s *cli.Session, queries client.Quer
 	})
 }
 
-// noteSkipped prints how many of the requested rows have been deleted.
+// noteSkipped tells the user how many of the requested rows were skipped because they have been deleted.
 func noteSkipped(s *cli.Session, rows int64) {
 	if rows > 0 {
 		fmt.Fprintf(s.Err, "leat: left out %s that have been deleted\n", output.Plural(int(rows), "row"))
@@ -110,8 +111,8 @@ func noteNoRows(s *cli.Session, why client.Wait) {
 		output.Printable(howto.Commands(why.Advice)))
 }
 
-// noteOnTable warns if the printed results are changes, or include rows from before a rebuild. It prints nothing if the
-// status cannot be read.
+// noteOnTable warns if the printed results are a changelog rather than the current rows, or include rows from before a
+// rebuild. It prints nothing if the query's status cannot be read.
 func (r rowRange) noteOnTable(ctx context.Context, s *cli.Session, queries client.Queries, query string) {
 	status, err := queries.Get(ctx, query)
 	if err != nil {
@@ -215,7 +216,7 @@ func formatWindowBounds(g *output.Table) {
 		}
 		for _, row := range g.Rows {
 			if n, err := strconv.ParseInt(row[i], 10, 64); err == nil {
-				ms, _ := codecs.Moment(codecs.IntValue(n)) // in SQL, bounds have the unit of their column
+				ms, _ := codecs.Moment(codecs.IntValue(n)) // SQL windows may use a unit other than ms
 				row[i] = output.Time(ms)
 			}
 		}
@@ -240,8 +241,8 @@ func decodeRejects(rows []json.RawMessage) ([]reject, error) {
 	return records, nil
 }
 
-// rejectTable returns a table with the origin of each row, the given columns and the value. It has a column for the
-// stage only if a row has one.
+// rejectTable formats late rows or dead letters as a table. Its columns are the topic, partition and offset, then those
+// in header, then the record's value. A STAGE column is added if any row names a stage.
 func rejectTable(rows []json.RawMessage, header []string, cells func(*reject) []any) (*output.Table, error) {
 	records, err := decodeRejects(rows)
 	origin := []string{"TOPIC", "PARTITION", "OFFSET"}
@@ -295,7 +296,7 @@ func (r rowRange) follow(ctx context.Context, s *cli.Session, queries client.Que
 	defer rows.Close()
 	noted := map[string]bool{}
 	rows.OnNoRows(func(why client.Wait) {
-		if !noted[why.Reason] { // the pause between two windows is explained only once
+		if !noted[why.Reason] { // print each reason only once, not after every window
 			noted[why.Reason] = true
 			noteNoRows(s, why)
 		}

@@ -18,8 +18,8 @@ import (
 // pageRows is the number of rows that are asked for at once.
 const pageRows = 1000
 
-// writeTo writes the results of a query to the file name. If they are changes of a table, each row gets its key, offset
-// and operation.
+// writeTo writes the results of a query to the named file. If the results are a changelog, each row also gets the
+// fields _key, _offset and _op.
 func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Queries, query, name string) error {
 	status, err := queries.Get(ctx, query)
 	if err != nil {
@@ -62,7 +62,7 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 // full, so that it does not follow a busy query for ever.
 func (r *rowRange) each(s *cli.Session, read func(offset int64, limit int) (client.Rows, error),
 	put func(row []byte) error) error {
-	var warnings []string // of the last page, which has the newest numbers
+	var warnings []string // only those of the last page, whose counts are the most recent
 	defer func() { s.Warn(warnings...) }()
 	for done := 0; r.limit == 0 || done < r.limit; done += pageRows {
 		most := pageRows

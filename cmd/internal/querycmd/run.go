@@ -43,10 +43,10 @@ type fileRun struct {
 	now        string // value of now(), "" for the default
 	encoding   string // encoding of the lines, "" or b64
 	to         string // file for the rows
-	keepTypes  bool   // in the schema of an Avro file
+	keepTypes  bool   // keep times, UUIDs and enums in the schema of an Avro file
 	late, dead string // files for all late rows and dead letters
 	tables     input.CSVFlags
-	zoneinfo   string // directory with the rules of time zones, "" = those of the program
+	zoneinfo   string // directory of the time zone database; "" = the built-in one
 }
 
 func newQueryRun(s *cli.Session) *cobra.Command {
@@ -182,8 +182,8 @@ func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err
 
 func errTableToFile() error { return cli.Usagef("--to writes a file, -o table the terminal: take one") }
 
-// execute runs the query. An interrupt stops a run over files at once. The records of a pipe cannot be read again, so
-// the query goes on until it has processed those that have arrived.
+// execute runs the query. If all inputs are files, an interrupt stops it at once. If an input is a pipe, the query
+// first processes the records that have already arrived, because they cannot be read again.
 func (r fileRun) execute(ctx context.Context, s *cli.Session, config filerun.Config) (checkpoint.RowCounts, error) {
 	if !slices.ContainsFunc(config.Inputs, func(in filerun.Input) bool { return input.IsStream(s, in.Name) }) {
 		return filerun.Run(ctx, config)
@@ -198,7 +198,7 @@ func (r fileRun) execute(ctx context.Context, s *cli.Session, config filerun.Con
 }
 
 // checkUsable returns an error if a run has read no records, or if it has no results because everything became a dead
-// letter. dead has the first dead letters.
+// letter. The error quotes the reason of the first entry in dead.
 func checkUsable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
 	switch {
 	case counts.In == 0:
@@ -286,8 +286,8 @@ func opener(s *cli.Session, name string) func() (io.ReadCloser, error) {
 	}
 }
 
-// checkPipes returns an error if the standard input or a named pipe is in files twice, because it can be read only
-// once. path expands the name of a file.
+// checkPipes returns an error if files lists the standard input or a named pipe twice, because these can be read only
+// once. The function path expands ~ in a file name.
 func checkPipes(files []string, path func(string) string) error {
 	for i, file := range files {
 		what := "the standard input"
@@ -391,7 +391,7 @@ type runOutput struct {
 	file       *outputfile.File // used instead of rows if not nil
 	late, dead rejectLog
 	warnings   spec.Warnings
-	onNode     bool // only the first dead letters are available
+	onNode     bool // the query ran on a node, which returns only the first dead letters
 }
 
 func (o *runOutput) close() error { return errors.Join(o.late.file.close(), o.dead.file.close()) }

@@ -105,7 +105,7 @@ func sharedInputs(s *cli.Session, inputs, namespaces []string) (map[string]strin
 	return files, nil
 }
 
-// caseReport is the result of a run of cases.
+// caseReport is the output of leat query test.
 type caseReport struct {
 	OK     bool             `json:"ok"`
 	Passed int              `json:"passed"`

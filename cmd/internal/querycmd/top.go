@@ -53,7 +53,7 @@ The display refreshes until you press Ctrl-C.`,
 
 // sample is the result of one poll of "leat query top".
 type sample interface {
-	// computeRates computes the rates since an earlier view.
+	// computeRates sets the per-second rates by comparing this sample with earlier, which was taken seconds ago.
 	computeRates(earlier sample, seconds float64)
 	// table returns the rows, and lines of text below them.
 	table() (*output.Table, []string)
@@ -212,7 +212,7 @@ func (a *queriesSample) table() (*output.Table, []string) {
 	return g, below
 }
 
-// stepRates has the rates and status of a step of a query.
+// stepRates has the rates and status of one plan step of a query.
 type stepRates struct {
 	client.Step
 	In  float64 `json:"rows_in_per_second"`
@@ -269,7 +269,8 @@ func formatRate(perSecond float64) string {
 	return usertext.Thousands(int64(perSecond + 0.5))
 }
 
-// formatAge formats an age in the largest unit in which it is at least 2, or in seconds or milliseconds.
+// formatAge formats an age in ms, s, min, h or days. It switches to minutes, hours or days once there are at least two
+// of them.
 func formatAge(ms int64) string {
 	age := time.Duration(ms) * time.Millisecond
 	switch {

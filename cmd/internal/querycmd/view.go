@@ -120,8 +120,8 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 
 const defaultViewRows = 100
 
-// warnIfStale warns how old the rows are, and why. stale may be nil. It ignores outages, which the session's client
-// reports.
+// warnIfStale prints how stale the rows are, and why. It prints nothing if stale is nil, or if the cause is an outage,
+// which the session's client has already reported.
 func warnIfStale(s *cli.Session, stale *client.Stale) {
 	if stale != nil && !stale.IsOutage() {
 		s.Warn(output.Printable(stale.String()))
@@ -134,7 +134,7 @@ func (f *viewFlags) writeTo(ctx context.Context, s *cli.Session, queries client.
 	if err != nil {
 		return err
 	}
-	if row != nil { // a view has no withdrawn rows; a user's own field of that name is still written
+	if row != nil { // drop the withdrawal marker from the type; a user's field of that name is still written
 		row.Fields = slices.DeleteFunc(row.Fields, func(f codecs.TypeField) bool {
 			return f.Name == operators.WithdrawnMember
 		})
@@ -211,7 +211,7 @@ func (f *viewFlags) printChanges(ctx context.Context, s *cli.Session, queries cl
 	}
 	defer changes.Close()
 	var outage cli.Outage
-	var stale *client.Stale // of the last change with an offset
+	var stale *client.Stale // staleness of the last change that had an offset
 	printer := &rowPrinter{w: s.Out}
 	for {
 		change, err := changes.Next()

@@ -77,7 +77,8 @@ func (f *schemaFlags) read(s *cli.Session, cmd *cobra.Command) (d localSchema, e
 	return d, nil
 }
 
-// readImports reads the files of --import, or else those that a .proto file needs.
+// readImports reads the files that --import names. Without that flag, it finds and reads the imports of main, if main
+// is a Protobuf schema.
 func (f *schemaFlags) readImports(s *cli.Session, main registry.Draft) (files []client.SchemaFile, _ error) {
 	for _, name := range f.imports {
 		d, err := readSchema(s, name)

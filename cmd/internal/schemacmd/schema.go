@@ -212,8 +212,8 @@ FULL_TRANSITIVE. The modes are READWRITE, READONLY, READONLY_OVERRIDE and IMPORT
 	return c
 }
 
-// updateSetting sets the field of the setting at path, unless value is "". If reset is true, it removes the setting
-// instead.
+// updateSetting sets the registry setting at path by sending {field: value}. It does nothing if value is "". If reset
+// is true, it deletes the setting instead.
 func updateSetting(ctx context.Context, c *client.Client, path, field, value string, reset, force bool) error {
 	if reset {
 		_, err := c.Call(ctx, client.Request{Method: http.MethodDelete, Path: path})

@@ -27,8 +27,9 @@ func kindFlag(c *cobra.Command, kind *string) {
 	c.Flags().StringVar(kind, "kind", "", "postgres or kafka, if both have a connection of this name")
 }
 
-// connectionKind returns the value of --kind, or else the kind of the node's connection with that name. If that is
-// unclear, it returns Postgres, and the caller's next request reports an unknown name or a refused token.
+// connectionKind returns whether the named connection is to Postgres or to Kafka. flag is the value of --kind; if it is
+// empty, the node is asked. When in doubt, the result is Postgres, and the caller's next request reports the unknown
+// name or the refused token.
 func connectionKind(ctx context.Context, c *client.Client, name, flag string) (string, error) {
 	if flag == postgresKind || flag == kafkaKind {
 		return flag, nil
@@ -80,7 +81,8 @@ func (f *sourceFlags) applyToKafka(spec client.KafkaSourceSpec) ([]byte, error) 
 	return json.Marshal(spec)
 }
 
-// findKafkaTopic returns the index of a topic by its name in Kafka, or else by that of its copy, or -1.
+// findKafkaTopic returns the index of the named topic in spec.Topics, or -1. name may be the topic's name in Kafka or
+// the name of its mirror in Leat.
 func findKafkaTopic(spec client.KafkaSourceSpec, name string) int {
 	if i := slices.IndexFunc(spec.Topics, func(t client.KafkaTopicSpec) bool { return t.Topic == name }); i >= 0 {
 		return i
@@ -105,7 +107,7 @@ func parseKafkaStart(text string) (json.RawMessage, error) {
 	return json.Marshal(map[string]int64{"timestamp": at.UnixMilli()})
 }
 
-// printKafkaTopics writes the topics of a source for Kafka.
+// printKafkaTopics prints the lag and the topics of a Kafka source.
 func printKafkaTopics(w io.Writer, source *client.Source) error {
 	if lag, known := source.LagOffsets(); known {
 		fmt.Fprintf(w, "lag in offsets: %s, measured at %s\n", usertext.Thousands(lag), output.Time(source.MeasuredMs))

@@ -83,7 +83,7 @@ printed to standard error.`,
 	}
 }
 
-// printSources writes the table of the sources to w, and what is wrong with them to warnings.
+// printSources writes the table of sources to w, and their errors and warnings to warnings.
 func printSources(w, warnings io.Writer, list []client.Source) error {
 	g := &output.Table{Header: []string{"SOURCE", "STATE", "CONNECTION", "TABLES", "LAG", "RETAINED"}}
 	for _, source := range list {

@@ -16,8 +16,8 @@ import (
 	"leat/internal/howto"
 )
 
-// sourceSpecCommand gives c the flags and a RunE that pass the spec of a source to send. The spec comes from a file or
-// from the arguments. outcome returns the text to print if the server accepts it.
+// sourceSpecCommand completes c as a command that passes the spec of a source to send. The spec is read from -f, or
+// built from the arguments and flags. outcome returns the text to print if the server accepts the spec.
 func sourceSpecCommand(s *cli.Session, c *cobra.Command,
 	send func(sources client.Sources, ctx context.Context, spec []byte) (client.AcceptedSource, error),
 	outcome func(name string) string) *cobra.Command {

@@ -49,7 +49,7 @@ func errStartNeedsKafka(connection string) error {
 // if the connection is one to Kafka. kind is the value of --kind.
 func (f *sourceFlags) newSpec(ctx context.Context, c *client.Client, plain client.SourceSpec,
 	kind string) ([]byte, error) {
-	spec, err := f.apply(plain, nil) // mistakes in the flags need no server
+	spec, err := f.apply(plain, nil) // report invalid flags before contacting the server
 	if err == nil {
 		kind, err = connectionKind(ctx, c, plain.Postgres, kind)
 	}
@@ -105,7 +105,8 @@ func findRenamed(tables []tableDraft, source, name string) int {
 	})
 }
 
-// findDraft returns the index of the table that has name in the spec or in the status, or -1.
+// findDraft returns the index of the named table in tables, or -1. name may be the table's name in the spec or in the
+// source's status, or the name of its topic.
 func findDraft(tables []tableDraft, source, name string) int {
 	for _, is := range []func(tableDraft) bool{
 		func(t tableDraft) bool { return t.Table == name },
@@ -119,8 +120,8 @@ func findDraft(tables []tableDraft, source, name string) int {
 	return -1
 }
 
-// apply returns the JSON of a spec with the changes that the flags ask for. status has the tables of the source, if it
-// exists.
+// apply returns the JSON of a spec with the changes that the flags ask for. status lists the source's current tables,
+// and is nil for a new source.
 func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable) ([]byte, error) {
 	tables := make([]tableDraft, max(len(spec.Tables), len(status)))
 	for i, t := range status {

@@ -166,7 +166,7 @@ func (r *sqlRun) print(ctx context.Context, s client.Statement) error {
 	})
 }
 
-// stream prints only rows to standard output.
+// stream executes s and streams its rows to standard output. Notices and the command tag go to standard error.
 func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
 	result, err := r.client.OpenRows(ctx, s, r.Format)
 	if err != nil {
@@ -185,8 +185,8 @@ func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
 	return err
 }
 
-// completeLineWriter passes on only lines that end with a line break. A failed download ends with an error message
-// without one, which is thus left out.
+// completeLineWriter forwards only complete lines. A failed download ends with an error message that has no line break,
+// so the message stays out of the output.
 type completeLineWriter struct {
 	to   io.Writer
 	rest []byte
@@ -233,8 +233,8 @@ func (r *sqlRun) writeFile(ctx context.Context, s client.Statement) error {
 		output.Line("%s to %s", output.Plural(written, "row"), name))
 }
 
-// withPosition adds to the error of a statement the line of the script in which it occurred, with a caret below the
-// position. several says that the script has more than one statement.
+// withPosition extends the error of a SQL statement with the line of script at which it occurred, and a caret below the
+// position. several is true if script has more than one statement.
 func (r *sqlRun) withPosition(err error, script string, piece sqltext.Piece, several bool) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if !ok || e.SQLState == "" {

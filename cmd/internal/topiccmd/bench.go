@@ -26,11 +26,11 @@ type benchLoad struct {
 	kind        string // produce or consume
 	topic       string
 	connections int
-	size        int // bytes of a record, produce
-	batch       int // records of a request
+	size        int // bytes per record; only for produce
+	batch       int // records per request
 	duration    time.Duration
 	mode        string
-	remote      bool // the server may be on another machine
+	remote      bool // --yes is given, so the server may be on another machine
 }
 
 const (
@@ -114,7 +114,7 @@ func (l *benchLoad) check(server string) error {
 	return nil
 }
 
-// benchResult is the result of a load.
+// benchResult is the output of leat bench.
 type benchResult struct {
 	OK                bool             `json:"ok"`
 	Load              string           `json:"load"`
@@ -175,7 +175,7 @@ func printBenchResult(w io.Writer, m *benchResult) error {
 	return err
 }
 
-// Latencies are recorded in microseconds, up to slowest, with three significant digits.
+// Latencies are recorded in microseconds, up to maxLatency, with three significant digits.
 const (
 	maxLatency    = int64(2 * time.Minute / time.Microsecond)
 	latencyDigits = 3
@@ -246,7 +246,7 @@ func (t *connectionStats) run(ctx context.Context, request benchRequest) error {
 			return nil
 		case err == nil:
 			t.requests, t.records, t.bytes = t.requests+1, t.records+records, t.bytes+bytes
-			// RecordValue only fails for values over the range, and a request times out earlier.
+			// Safe to ignore: RecordValue fails only above maxLatency, and requests time out before that.
 			_ = t.took.RecordValue(max(time.Since(began).Microseconds(), 1))
 		case cli.Classify(err).Exit == cli.ExitUnavailable && cli.Classify(err).Code != "unreachable":
 			t.failed[cli.Classify(err).Code]++

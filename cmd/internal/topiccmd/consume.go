@@ -30,7 +30,7 @@ type consumeOptions struct {
 	topic      string
 	group      string
 	share      bool
-	member     string // name, with share
+	member     string // this consumer's name in the group; only with share
 	partitions []int  // none = all
 	offset     int64  // -1 = after the group's committed offset, or the first record
 	limit      int64  // 0 = no limit
@@ -41,13 +41,13 @@ type consumeOptions struct {
 	decode     bool
 	rows       formatFlags
 	to         string // file for the rows, "" = print them
-	codec      string // of a container file
+	codec      string // compression of an Avro container file
 }
 
 // pageRecords is the maximum number of records per request.
 const pageRecords = 1000
 
-// maxReported is the number of records for which --to says why they are left out.
+// maxReported limits how many skipped records --to reports individually, each with its reason.
 const maxReported = 5
 
 // memberWait is how long a member of a group waits for records in one request.
@@ -206,9 +206,9 @@ type recordPrinter struct {
 	rows          rows.Reader      // nil = print values without decoding them
 	file          *outputfile.File // nil = print to the standard output
 	leftOut       int              // number of records that could not be written to the file
-	deletes       bool             // a record that was left out is a tombstone
+	deletes       bool             // a tombstone record with a key was left out of the file
 	last          map[int]int64    // by partition, the offset to be committed when the file is complete
-	noted         map[int]int64    // by partition, the start time of the last transaction that was reported
+	noted         map[int]int64    // by partition, the start time of the last open transaction reported
 }
 
 // read prints the existing records, one partition after another.
@@ -243,15 +243,16 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 	return nil
 }
 
-// noteLimit tells the user that there may be more records, if the default limit has been reached. left is the unused
-// part of the limit.
+// noteLimit tells the user that there may be more records, if the default limit has been reached. left is how many more
+// records the limit allows.
 func (p *recordPrinter) noteLimit(left int64) {
 	if p.limit > 0 && left == 0 && !p.limitSet {
 		output.NoteLimit(p.Err, "record", int(p.limit))
 	}
 }
 
-// noteNewHolds reports the open transactions that withhold records, each only once per partition.
+// noteNewHolds tells the user about open transactions that hold back records. It reports each transaction only once per
+// partition.
 func (p *recordPrinter) noteNewHolds(holds []client.Hold) {
 	for _, h := range holds {
 		if p.noted[h.Partition] != h.StartedMs {
@@ -354,7 +355,8 @@ func (p *recordPrinter) consumeAsMember(ctx context.Context) (err error) {
 	return nil
 }
 
-// print prints a page of records, and commits it if a group is given and --commit is not false.
+// print prints a page of records. With --group, it then commits the last offset, unless --commit is false. With --to,
+// that commit is deferred until the file is complete.
 func (p *recordPrinter) print(page client.Page) error {
 	if page.Skipped > 0 {
 		fmt.Fprintf(p.Err, "leat: %s of partition %d have been deleted: the log begins later\n", output.Plural(int(page.Skipped), "record"),
@@ -546,7 +548,7 @@ func (p *recordPrinter) warnOfChanges() {
 	var settings struct{ Cleanup string }
 	topic, err := p.client.Topic(p.finish, p.topic)
 	if err == nil {
-		_ = json.Unmarshal(topic.JSON(), &settings) // topic has been decoded from it
+		_ = json.Unmarshal(topic.JSON(), &settings) // cannot fail: topic was decoded from this JSON
 	}
 	if p.deletes || topic.Source != "" || strings.Contains(settings.Cleanup, "compact") {
 		p.Warn(fmt.Sprintf(`the records of topic %q are changes of a table, so the file may have rows that were replaced `+
@@ -581,7 +583,8 @@ func (r *consumeOptions) fileReader(ctx context.Context, c *client.Client) (read
 	return reader, schema, nil
 }
 
-// fileKind returns the format of the file of --to, "" if neither its name nor a flag determines it.
+// fileKind returns the format of the file that --to names. It goes by the extension, and assumes Avro if the extension
+// is unknown but --schema is given. Otherwise it returns "".
 func (r *consumeOptions) fileKind() string {
 	if kind := rows.FileKind(r.to); kind != "" || r.rows.schema == "" {
 		return kind

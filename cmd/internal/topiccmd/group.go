@@ -75,7 +75,7 @@ records after the committed offset. If the group has not committed yet, all reco
 			partitions := []client.GroupProgress{}
 			g := &output.Table{Header: []string{"PARTITION", "COMMITTED", "NEXT", "LAG"}}
 			for _, p := range topic.Partitions {
-				// A read at the end returns no records, but the committed offset of the group.
+				// Fetch at the end of the partition: the response has no records, but has the group's committed offset.
 				page, err := c.Fetch(cmd.Context(), client.Fetch{Topic: topic.Topic, Partition: p.Partition, Offset: &p.Next,
 					Group: args[0], Limit: 1})
 				if err != nil {
@@ -105,8 +105,8 @@ records after the committed offset. If the group has not committed yet, all reco
 	}
 }
 
-// serverLags asks the node for the lag of a group in each partition. It returns nil if the topic has no hidden records,
-// because the lag then follows from the offsets.
+// serverLags asks the node for the lag of a group in each partition. That is needed only if aborted transactions have
+// taken up offsets in the topic. Otherwise it returns nil, and the caller computes the lag from the offsets.
 func serverLags(ctx context.Context, c *client.Client, topic client.Topic, group string) (map[int]int64, error) {
 	if !slices.ContainsFunc(topic.Partitions, func(p client.Partition) bool { return p.Hidden > 0 }) {
 		return nil, nil

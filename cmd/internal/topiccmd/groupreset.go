@@ -18,7 +18,7 @@ type groupReset struct {
 	topic     string
 	group     string
 	partition int    // -1 = all
-	offset    int64  // of the last record that counts as processed
+	offset    int64  // offset of the last record that counts as processed
 	from      string // time at which to continue
 	latest    bool
 	given     bool // --offset is given

@@ -31,7 +31,7 @@ import (
 // produceOptions has the arguments of a produce command.
 type produceOptions struct {
 	topic          string
-	files          []string // of records, "-" is the standard input
+	files          []string // the values of -f; "-" is the standard input
 	key            string
 	idempotencyKey string
 	headers        []string // NAME=VALUE, as given
@@ -228,7 +228,7 @@ type produceSummary struct {
 	Warnings []string `json:"warnings,omitempty"`
 }
 
-// uploadInput is the file, folder or pattern of one -f.
+// uploadInput is the file, folder or pattern that one -f flag names.
 type uploadInput struct {
 	name, path string
 	file       io.Reader         // nil for a folder or a pattern
@@ -272,7 +272,7 @@ func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produc
 		err = fmt.Errorf("%w; the lines of the unfinished batch are not sent, so that repeating the command with the "+
 			"same --idempotency-key writes exactly what is missing", context.Canceled)
 	} else if errors.Is(err, context.Canceled) && ctx.Err() != nil && !u.unanswered {
-		err = ctx.Err() // without the number of the line at which the interrupt came
+		err = ctx.Err() // omit the line number, which is of no use after an interrupt
 	}
 	if err != nil && total.Records > 0 {
 		return fmt.Errorf("after %s %s written: %w", output.Plural(int(total.Records), "record"),
@@ -295,7 +295,7 @@ type upload struct {
 	show       func(warnings ...string) // prints warnings; if nil, they are only added to total
 	client     *client.Client
 	bar        *output.Progress
-	read       atomic.Int64 // bytes of all files
+	read       atomic.Int64 // bytes read so far from all files
 	total      produceSummary
 	declared   *declaredColumns // set by the first call of open
 	unanswered bool             // a batch has failed, so it may or may not be written
@@ -317,10 +317,10 @@ func (u *upload) open(ctx context.Context, in uploadInput, hints recordfile.Hint
 	if u.declared == nil {
 		u.declared = newDeclaredColumns(ctx, u.client, u.topic)
 	}
-	if u.format.IsPlain() && !u.envelope { // a schema has types of its own
+	if u.format.IsPlain() && !u.envelope { // with a schema, the schema determines the types
 		o.Declared, o.LineTables = u.declared.cells, u.declared.lines
 	}
-	if u.envelope { // the lines are not rows
+	if u.envelope { // envelopes get no columns from folder names such as city=York
 		in.path = ""
 	}
 	o.Path, o.Prompt = in.path, in.isPipe && u.idempotencyKey == ""
@@ -364,7 +364,7 @@ func (u *upload) send(ctx context.Context, in uploadInput) error {
 	next := b.Next
 	if in.files != nil { // regular files never block, so batches need no timeout
 		defer file.Close()
-	} else if u.idempotencyKey == "" { // with a key, a repeated command has to make the same batches
+	} else if u.idempotencyKey == "" { // idempotent retries need identical batches, so no timeout then
 		var stop func()
 		next, stop = b.Prompt(lingerTime)
 		defer stop()
@@ -411,8 +411,8 @@ func unregisteredSchema(ctx context.Context, c client.Schemas, topic, fileSchema
 		"--subject %s", topic, subject)}
 }
 
-// adviseOnKeys adds remedies to the error for records without keys. It does not suggest --key, which gives all records
-// the same key, so that compaction would keep only the last.
+// adviseOnKeys adds advice to a missing_key error. It does not suggest --key, because that flag gives all records the
+// same key, and compaction would then keep only the last record.
 func adviseOnKeys(err error) error {
 	if refused, ok := errors.AsType[*client.Error](err); !ok || refused.Code != "missing_key" {
 		return err
@@ -426,7 +426,7 @@ func adviseOnKeys(err error) error {
 func (u *upload) sendBatch(ctx context.Context, name string, lines rows.Batch, binary bool) error {
 	o := u.options(int(u.total.Batches))
 	o.Base64 = binary
-	o.Text = !u.envelope // the file's reader has its own warning about a header
+	o.Text = !u.envelope // recordfile already warns about a header line
 	done, err := u.client.ProduceLines(ctx, u.topic, lines.Bytes, o)
 	if err != nil {
 		return err
@@ -444,8 +444,8 @@ func (u *upload) sendBatch(ctx context.Context, name string, lines rows.Batch, b
 	return nil
 }
 
-// warn adds new warnings about the file name to the summary. With table output they are also printed at once, because a
-// pipe may never end.
+// warn adds warnings about the named file to the summary, without duplicates. With table output it also prints them at
+// once, because a pipe may never end.
 func (u *upload) warn(name string, warnings []string) {
 	for _, warning := range warnings {
 		if len(u.files) > 1 {

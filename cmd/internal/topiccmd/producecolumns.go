@@ -29,7 +29,7 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 		defer cancel()
 		columns, err := c.DeclaredColumns(ctx, topic)
 		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
-			return nil, nil // a node of release 0.5 lacks the call
+			return nil, nil // a node of release 0.5 lacks this endpoint
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the declared columns of %q: %w", topic, err)
@@ -47,7 +47,8 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 	})}
 }
 
-// members returns the columns. It has no error result, so callers have to check the method err before they send rows.
+// members returns the declared columns, and fetches them on the first call. A failure is reported by d.err, which
+// callers must check before they send rows.
 func (d *declaredColumns) members() []sqltable.Member {
 	members, err := d.load()
 	d.mu.Lock()

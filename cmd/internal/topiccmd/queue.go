@@ -143,8 +143,8 @@ func printJobs(s *cli.Session, jobs []client.Job) error {
 	return s.PrintResponse(body, nil, t.Write)
 }
 
-// newSettleCommand returns a command that calls end for leased records, to acknowledge them, return them or extend
-// their leases.
+// newSettleCommand returns the command ack, nack or extend. The command parses its PARTITION/OFFSET arguments, and
+// passes these leased records to the callback end.
 func newSettleCommand(s *cli.Session, name, short, long string,
 	end func(client.Queue, context.Context, ...client.Job) (client.Settled, error)) *cobra.Command {
 	return &cobra.Command{

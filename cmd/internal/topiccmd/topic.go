@@ -198,8 +198,8 @@ With --cleanup compact,delete, the topic is compacted and the limits apply too.`
 	return c
 }
 
-// retentionLine returns the line that describes the policy that was set. A limit that policy leaves unset is inherited
-// from a more general policy, whose value is not in the response.
+// retentionLine returns a function that prints the retention policy that was set. A limit that policy leaves unset is
+// described only as inherited, because the response does not include the inherited value.
 func retentionLine(set *client.Retained, policy client.Retention) func(io.Writer) error {
 	where := "topic " + set.Topic
 	if set.Topic == "*" {
