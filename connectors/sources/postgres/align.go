@@ -12,16 +12,17 @@ import (
 // message lists columns in attnum order, and an added column has a higher attnum than all earlier ones. So the number
 // of columns usually shows which ones they are, unless the migration drops several, or both drops and adds columns.
 
-// alignment is a list of columns, by attnum, that a table may have had during its migration.
+// alignment is a guess at which columns a Relation message describes: a list of attnums that the table may have had
+// during its migration.
 type alignment struct {
 	numbers  []int16
-	unique   bool // no other list has the same length
-	fitsXids bool // the transaction IDs suggest it; their order can differ from commit order
+	unique   bool // no other alignment has the same number of columns
+	fitsXids bool // consistent with the order of the transaction IDs, which may not be commit order
 }
 
-// align identifies the columns described by a Relation message in the transaction xid. from is the shape before that
-// message. ok is false if they are ambiguous, as when a column has been replaced by another with the same name and
-// type.
+// align maps the columns of a Relation message in the transaction xid to known columns of the table. The parameter from
+// is the table's definition before that message. ok is false if the mapping is ambiguous, as when a column has been
+// replaced by another with the same name and type.
 func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageColumn, xid uint32) (
 	columns []introspect.Column, ok bool,
 ) {
@@ -34,7 +35,7 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 			}
 		}
 	}
-	// Matching names prove nothing by themselves, because a column may have had any name between two observations.
+	// Matching names are not proof, because a column may have had any name between two reads of the catalogs.
 	if len(named) != 1 || len(typed) > 1 && !named[0].fitsXids {
 		return nil, false
 	}
@@ -46,7 +47,7 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 		if at < 0 {
 			at = indexOfNumber(m.known, number)
 		}
-		if at < 0 { // it was added and dropped between two observations
+		if at < 0 { // the column was added and dropped between two reads of the catalogs
 			return nil, false
 		}
 		c := m.known[at]
@@ -56,8 +57,8 @@ func (m *migration) align(from *shape, described []*pglogrepl.RelationMessageCol
 	return columns, true
 }
 
-// alignments returns the possible lists of length columns: before the first drop, after it, after the second, and so
-// on.
+// alignments returns the column lists of the given length that the table may have had during the migration. It
+// considers the table before the first DROP COLUMN, after the first, after the second, and so on.
 func (m *migration) alignments(from *shape, length int, xid uint32) (all []alignment) {
 	var numbers []int16
 	for _, c := range from.Columns {
@@ -69,7 +70,7 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 		}
 	}
 	drops := slices.DeleteFunc(slices.Clone(m.drops), func(d drop) bool { return !slices.Contains(numbers, d.number) })
-	old := len(from.Columns) // how many of numbers are columns of from
+	old := len(from.Columns) // how many entries of numbers existed before the migration
 	unique := len(drops) == 0 || length == len(numbers) || old == len(numbers) && length == old-len(drops)
 	for done := range len(drops) + 1 {
 		fitsXids := done == len(drops) || int32(xid-drops[done].xid) < 0
@@ -93,8 +94,8 @@ func (m *migration) alignments(from *shape, length int, xid uint32) (all []align
 	return all
 }
 
-// compare reports whether the types and the names in described match observed versions of the columns in a. A column
-// that was never observed matches anything.
+// compare reports whether the types and the names in the Relation message match those that the catalogs have shown for
+// the columns in a. A column that the catalogs have never shown matches anything.
 func (m *migration) compare(a alignment, described []*pglogrepl.RelationMessageColumn) (types, names bool) {
 	names = true
 	for i, number := range a.numbers {

@@ -18,16 +18,17 @@ type transaction struct {
 	changes uint64 // how many of its changes have arrived
 	stored  uint64 // how many of its changes an earlier run has stored
 
-	described    [2]*relation   // the last two Relation messages since the last change; nil if fewer
-	descriptions map[uint32]int // Relation messages by OID, since the table was last truncated
+	described    [2]*relation   // the last two Relation messages since the last change, padded with nil
+	descriptions map[uint32]int // number of Relation messages by table OID; reset by TRUNCATE
 }
 
-// applier dispatches the messages of the stream, and skips the changes that an earlier run has stored.
+// applier dispatches the messages of the replication stream. After a restart, it skips the changes that are already
+// stored.
 type applier struct {
 	applierEnv
 }
 
-// applierEnv is what the applier uses of the rest of the run.
+// applierEnv holds the dependencies of the type applier. They are set in wiring.go.
 type applierEnv struct {
 	writer *store.Writer
 	tx     *transaction
@@ -56,9 +57,9 @@ func (ap *applier) applyBatch(batch []byte) (err error) {
 	return err
 }
 
-// keepalive records that Postgres has read its WAL up to at. Usually that is stored only at the next tick, because
-// every commit in any database can cause a keepalive. It is stored at once if the server has asked for a reply, because
-// a server that shuts down waits for the confirmation.
+// keepalive records that Postgres has read its WAL up to the position at. Usually the position is stored only at the
+// next tick, because every commit in any database can cause a keepalive. It is stored at once if the server has asked
+// for a reply, because a server that shuts down waits for the confirmation.
 func (ap *applier) keepalive(at lsn, asked bool) error {
 	if ap.tx.open {
 		return nil
@@ -124,12 +125,13 @@ func (ap *applier) commit(end lsn) error {
 		return err
 	}
 	if ap.verifier.noted && ap.writer.Unmarked() < markBytes {
-		return nil // after the catalog check, one write stores the records and their cut
+		return nil // wait for the catalog check, so that one write stores both records and cut
 	}
 	return ap.progress.mark()
 }
 
-// change applies a message that counts in position.Changes, unless an earlier run has stored it.
+// change applies a row change, a truncation or a transactional logical message, and counts it in position.Changes. It
+// skips a message that was already stored before a restart.
 func (ap *applier) change(message []byte) (err error) {
 	x, kind := ap.tx, pglogrepl.MessageType(message[0])
 	if x.changes == 0 {
@@ -157,7 +159,8 @@ func (ap *applier) change(message []byte) (err error) {
 	return ap.progress.markIfLarge()
 }
 
-// firstChange checks that the current transaction follows the stored position, and moves the position into it.
+// firstChange is called for the first change of a transaction. It checks that the transaction continues the stored
+// position, and updates the position to point into the transaction.
 func (ap *applier) firstChange() error {
 	x, p := ap.tx, &ap.progress.position
 	switch {
@@ -194,14 +197,14 @@ func (ap *applier) applyTruncateOrMessage(message []byte) error {
 	return nil
 }
 
-// truncate deletes all keys of a table. The position stays before this change until that is done, so after a failure
-// the next run repeats it.
+// truncate applies a TRUNCATE by deleting all keys from the table's topic. The stored position advances only
+// afterwards, so the deletion is repeated if the source fails halfway.
 func (ap *applier) truncate(oid uint32) error {
 	t, err := ap.matcher.tableFor(oid)
 	if err != nil {
 		return err
 	}
-	// even if the table is ignoring changes until its copy begins
+	// Record the truncation even if t is nil because the table ignores changes until its copy begins.
 	if named := ap.matcher.findTable(ap.matcher.relations[oid]); named != nil {
 		ap.noteTruncate(named)
 	}
@@ -214,7 +217,8 @@ func (ap *applier) truncate(oid uint32) error {
 	return t.writer.DeleteBefore(t.writer.Next(), ap.rows.headers(store.OpTruncate), ap.progress.position)
 }
 
-// noteTruncate records that the current transaction has truncated t, which gives it new files.
+// noteTruncate records that the current transaction has truncated t, so that t's new data files in Postgres are not
+// mistaken for a rewrite.
 func (ap *applier) noteTruncate(t *table) {
 	t.detail.Truncated = ap.tx.xid
 	for oid := range t.seen.Versions.Files {

@@ -11,12 +11,13 @@ import (
 )
 
 // backfill is the stored progress of rewriting the records that have outdated columns. The topic is read from its
-// beginning, in small steps between changes, and superseded records are skipped. The progress is stored together with
-// the new records, so it continues after a failure.
+// beginning, a few records at a time, and superseded records are skipped. The progress is stored together with the new
+// records, so the backfill resumes after a failure.
 type backfill struct {
-	PendingColumns []string   `json:"pending_columns"` // see bus.TopicCut
-	At             log.Offset `json:"at,omitempty"`    // the records before it are done
-	// Earlier has the columns of the records from offset At on. The records after its last range are up to date.
+	PendingColumns []string   `json:"pending_columns"` // added, dropped or renamed; some records lag behind
+	At             log.Offset `json:"at,omitempty"`    // the records before this offset are done
+	// Earlier lists the ranges of records that still have old columns, starting at offset At. The records after the
+	// last range are up to date.
 	Earlier []recordRange `json:"earlier,omitempty"`
 	// Missing has, by attnum, the JSON value that each added column has in older rows.
 	Missing map[int16]string `json:"missing"`
@@ -29,8 +30,8 @@ type recordRange struct {
 	Numbers []int16    `json:"numbers"`
 
 	// These are set by prepare.
-	current *pgtext.Layout // the table's layout
-	own     *pgtext.Layout // the range's layout, which can only split rows
+	current *pgtext.Layout // the table's present layout
+	own     *pgtext.Layout // the layout of this range's records; usable only for SplitRow
 	from    []int          // for each column of current: its position in own, or -1
 	missing [][]byte       // for each column of current: its value if from is -1
 	values  [][]byte       // scratch memory
@@ -48,8 +49,8 @@ func changedNames(a, b []introspect.Column) (names []string) {
 	return names
 }
 
-// markPending marks the names as pending that would change if t got these columns, and reports whether there are any.
-// The caller must call t.describe.
+// markPending compares the columns of t with the given ones, and adds the names that differ to the backfill's
+// PendingColumns. It reports whether any differ. The caller must call t.describe to store the result.
 func (t *table) markPending(columns []introspect.Column) bool {
 	names := changedNames(t.detail.Shape.Columns, columns)
 	if names == nil {
@@ -63,7 +64,8 @@ func (t *table) markPending(columns []introspect.Column) bool {
 	return true
 }
 
-// endRange adds a range to Earlier: the records after the last range and before end have these columns.
+// endRange appends a range to f.Earlier. It covers the offsets from the end of the previous range up to end, whose
+// records have the given columns.
 func (f *backfill) endRange(columns []introspect.Column, end log.Offset) {
 	if n := len(f.Earlier); end == f.At || n > 0 && end == f.Earlier[n-1].End {
 		return
@@ -75,8 +77,8 @@ func (f *backfill) endRange(columns []introspect.Column, end log.Offset) {
 	f.Earlier = append(f.Earlier, g)
 }
 
-// splitRecord appends the values of row, which is the newest record of a key and has the given offset. They are in the
-// order of the table's present columns, even if the record has older columns.
+// splitRecord appends the column values of row to dst, in the order of the table's present columns, even if row was
+// written with older columns. row must be the newest record of its key, and offset is its offset.
 func (t *table) splitRecord(dst [][]byte, offset log.Offset, row []byte) (_ [][]byte, ok bool) {
 	f := t.detail.Backfill
 	if f == nil || len(f.Earlier) == 0 || offset >= f.Earlier[len(f.Earlier)-1].End {
@@ -114,18 +116,18 @@ func (g *recordRange) prepare(t *table) {
 	}
 }
 
-// backfiller runs the backfills of all tables in turns, between the batches of the stream.
+// backfiller runs the backfills of all tables in round-robin order, between batches of the replication stream.
 type backfiller struct {
 	backfillerEnv
-	changing []*table // tables with a migration or a backfill, in turn order; some may be done
-	// The stream has priority until backfillAfter, so that it gets at least half of the time.
+	changing []*table // queue of the tables with a migration or a backfill; some may be done
+	// Until the time backfillAfter, pending replication messages go first. So they get at least half of the time.
 	backfillAfter time.Time
 
 	values [][]byte // buffer
 	row    []byte   // buffer
 }
 
-// backfillerEnv is what the backfiller uses of the rest of the run.
+// backfillerEnv holds the dependencies of the type backfiller. They are set in wiring.go.
 type backfillerEnv struct {
 	maxRecordBytes int
 
@@ -143,7 +145,7 @@ func (bf *backfiller) queueBackfill(t *table) {
 	}
 }
 
-// endMigrations ends the migrations that the stream has passed.
+// endMigrations ends each migration for which all changes with the old columns have arrived.
 func (bf *backfiller) endMigrations() {
 	for _, t := range bf.changing {
 		bf.endMigration(t)
@@ -165,7 +167,7 @@ func (bf *backfiller) canBackfill(t *table) bool {
 	return t.migration == nil || bf.progress.reached >= t.migration.until
 }
 
-// backfillNext takes one step for the table whose turn it is.
+// backfillNext rewrites one batch of records for the next table in the queue.
 func (bf *backfiller) backfillNext() error {
 	began, i := time.Now(), slices.IndexFunc(bf.changing, bf.canBackfill)
 	t := bf.changing[i]

@@ -19,16 +19,16 @@ import (
 // columns. So it determines which keys of the topic belong to the partition, even after the partition has been dropped.
 
 const (
-	// maxBounds limits the partitions in a region, because Postgres tests each key against each bound.
+	// maxBounds limits the number of partition bounds in a region, because Postgres tests each key against each bound.
 	maxBounds = 256
-	// boundsPerQuery limits the locks that one statement takes.
+	// boundsPerQuery is the number of partition bounds that one statement reads. It limits the locks that are held.
 	boundsPerQuery = 100
 )
 
 // region is the part of a table that some present or former partitions cover.
 type region struct {
 	bounds []string
-	since  log.Offset // obsolete keys of the region can only be at this offset or later
+	since  log.Offset // stale keys of these partitions can occur only from this topic offset on
 }
 
 func (g *region) add(bound string) {
@@ -66,7 +66,8 @@ func (p *partitions) checkNames(s shape) bool {
 	return false
 }
 
-// forgetBounds discards the stored bounds that may have changed between the versions was and the observation o.
+// forgetBounds discards the stored partition bounds that may have changed between two reads of the catalogs: the older
+// was and the newer o.
 func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
 	sameSet := maps.EqualFunc(was.Files, o.Versions.Files, stayedAttached)
 	maps.DeleteFunc(p.Bounds, func(oid uint32, _ string) bool {
@@ -74,7 +75,8 @@ func (p *partitions) forgetBounds(was introspect.Versions, o catalog.Observed) {
 	})
 }
 
-// loadBounds reads and stores the bounds that are not stored yet. o must have the same partitions as the shape of t.
+// loadBounds reads and stores the partition bounds of t that are not stored yet. o must list the same partitions as
+// t.detail.Shape.
 func (ex *examiner) loadBounds(t *table, o catalog.Observed) error {
 	d := &t.detail
 	if !d.Shape.Partitioned || len(d.Shape.Key) == 0 {
@@ -96,8 +98,9 @@ func (ex *examiner) loadBounds(t *table, o catalog.Observed) error {
 	return err
 }
 
-// boundsSQL returns the bounds of some partitions, and then the versions of their rows in pg_inherits. Reading a bound
-// locks the partition, so the second statement shows whether it was detached and attached since the observation.
+// boundsSQL returns the bounds of some partitions, and then the xmin of their rows in pg_inherits. The first statement
+// locks the partitions. The second reveals whether one was detached and attached again since the catalogs were last
+// read.
 //
 // The text of a constraint omits the collation of the partition key. So the bound is NULL if that differs from the
 // collation of the column.
@@ -142,9 +145,9 @@ const withinSQL = `
 SELECT e.n, c.value FROM json_array_elements(%s) WITH ORDINALITY e(key, n),
 	LATERAL (SELECT %[3]s AS value FROM (SELECT %[2]s) k) c WHERE c.value IS NOT FALSE`
 
-// keysWithin calls visit for each key of the topic that is within bounds and whose newest record has an offset in
-// [from, before). It stops when visit returns false. Postgres evaluates the bounds, without reading the table. ok is
-// false if it cannot.
+// keysWithin calls visit for each key in the topic that lies within the partition bounds, and whose newest record has
+// an offset in [from, before). It stops when visit returns false. Postgres evaluates the bounds, without reading the
+// table. ok is false if Postgres cannot evaluate them.
 func (ex *examiner) keysWithin(t *table, bounds []string, from, before log.Offset, visit func(key []byte) bool) (
 	ok bool, err error,
 ) {
@@ -161,7 +164,7 @@ func (ex *examiner) keysWithin(t *table, bounds []string, from, before log.Offse
 	more := true
 	err = t.writer.Keys(from, before, func(keys [][]byte) (bool, error) {
 		list := keysAsJSON(keys, len(t.detail.Shape.Key))
-		sure := !strings.ContainsRune(list, utf8.RuneError) // in SQL_ASCII, it replaces invalid bytes
+		sure := !strings.ContainsRune(list, utf8.RuneError) // keysAsJSON replaces bytes that are invalid UTF-8
 		ok, err = ex.probe(fmt.Sprintf(withinSQL, pgsql.QuoteText(list), columns, anyOf(bounds)), func(row [][]byte) {
 			if sure = sure && row[1] != nil; sure && more {
 				more = visit(keys[pgsql.ParseInt(string(row[0]))-1])

@@ -28,7 +28,7 @@ func (k *Kind) Browse(ctx context.Context, connection string) ([]source.Offer, e
 func (k *Kind) Check(ctx context.Context, s cdc.Source) (cdc.Findings, error) {
 	r := k.request(s)
 	for i, t := range s.Tables {
-		// Removing a table and adding it again has to work even if its stored state cannot be read.
+		// Safe to ignore: the user must be able to remove and re-add a table whose stored state is unreadable.
 		was, _ := storedShape(t.Detail)
 		r.Selections[i].Restriction = was.Restriction
 	}
@@ -50,7 +50,7 @@ func (k *Kind) Discover(ctx context.Context, s cdc.Source, stored []store.Table)
 	return introspect.Discover(ctx, r, s, stored)
 }
 
-// storedShape returns the shape in a store.Table.Detail, which may be nil.
+// storedShape decodes the table definition from text, which is a store.Table.Detail and may be nil.
 func storedShape(text json.RawMessage) (_ shape, err error) {
 	var d detail
 	if text != nil {

@@ -30,16 +30,17 @@ import (
 //     unless it predates the copy. Those keys are deleted, and the table joins the cut.
 
 const (
-	// trackedBytes limits the memory for each of the sets of keys in a tableCopy.
+	// trackedBytes limits the memory of each of the maps tableCopy.changed and tableCopy.ahead.
 	trackedBytes = 8 << 20
 	// trackedOverhead is about what an entry of a map takes besides its key.
 	trackedOverhead = 64
-	// urgentWait is how long the stream waits for the next piece of an urgent copy. It is limited because the reader
-	// may be waiting for a lock.
+	// urgentWait is how long the replication stream pauses for the next piece while tableCopy.urgent is set. The pause
+	// is limited because the goroutine that reads the table may be waiting for a lock.
 	urgentWait = 100 * time.Millisecond
 )
 
-// tableCopy is the copy in progress. During step 1, its table is in the state Waiting.
+// tableCopy is the state of the table copy in progress. Until the logical message that begins the copy has arrived, the
+// table is in the state Waiting.
 type tableCopy struct {
 	table *table
 	shape shape
@@ -51,25 +52,25 @@ type tableCopy struct {
 	pieces chan *chunks.Piece // from the reader goroutine; nil if there is none
 	cancel context.CancelFunc // ends that goroutine
 
-	// All further chunks see at least what snapshot sees. changed has the keys that the stream has changed in
-	// transactions that snapshot does not see, each with the ID of the last such transaction.
+	// Every later chunk sees at least the transactions that snapshot sees. changed holds the keys that were changed by
+	// streamed transactions that snapshot does not see. It maps each key to the ID of the last such transaction.
 	snapshot     pgsql.Snapshot
 	changed      map[string]uint32
 	changedBytes int
 
-	// A change that snapshot does not see may need a query for its TOAST values, which is far slower than the stream.
-	// The copy then becomes urgent: the stream waits for the next chunk, whose snapshot sees all changes that have
-	// queued up.
+	// urgent pauses the replication stream until the next chunk arrives. It is set when a change that snapshot does not
+	// see needs a query for its TOAST values, which is slow. The next chunk's snapshot sees all changes that have
+	// queued up, so these need no such query.
 	urgent    bool
 	lastPiece time.Time // when the last piece was stored
 
-	// emitted and arrived count the logical messages of this copy. awaited is the content of the last one, or "" if it
-	// has arrived.
+	// emitted and arrived count the logical messages that this copy has written to the WAL and has received back.
+	// awaited is the content of the last message written, or "" once it has arrived.
 	emitted, arrived int
 	awaited          string
-	// These fields hold message numbers, counted from 1. Until message allAhead has arrived, any record may be newer
-	// than the stream. ahead has a later number for each key that was read after the chunks. needed is the highest of
-	// all these numbers.
+	// These fields track which records may be newer than the replication stream. They hold the numbers of logical
+	// messages, counted from 1. Until message allAhead has arrived, any record may be newer. For a key whose row was
+	// read again after the last chunk, that lasts until message ahead[key]. needed is the highest of all these numbers.
 	allAhead, needed int
 	ahead            map[string]int
 	aheadBytes       int
@@ -82,7 +83,7 @@ type copier struct {
 	idle    uint64     // the last tableSet.epoch in which no table needed a copy
 }
 
-// copierEnv is what the copier uses of the rest of the run.
+// copierEnv holds the dependencies of the type copier. They are set in wiring.go.
 type copierEnv struct {
 	ctx          context.Context
 	control      *pgsession.Control
@@ -107,7 +108,8 @@ type copierEnv struct {
 	awaitsReconnect func(*table) bool
 }
 
-// scheduleCopy starts the next copy or the next step of the current one, if it is time for that.
+// scheduleCopy starts the next table copy if none is in progress. If the current copy is not waiting for anything,
+// scheduleCopy starts its reader or writes its final logical message.
 func (cp *copier) scheduleCopy() error {
 	for cp.current == nil && cp.idle != cp.tables.epoch {
 		t := cp.nextToCopy()
@@ -135,7 +137,8 @@ func (cp *copier) scheduleCopy() error {
 	return nil
 }
 
-// nextToCopy returns nil if no table needs a copy. At most one table is in the state Copying, and it comes first.
+// nextToCopy returns the table to copy next, or nil if none needs a copy. A table in the state Copying comes first;
+// there is at most one.
 func (cp *copier) nextToCopy() *table {
 	for _, is := range []func(*table) bool{
 		func(t *table) bool { return t.state == store.Copying },
@@ -167,7 +170,7 @@ func (cp *copier) newCopy(t *table) error {
 		return err
 	}
 	cp.current = c
-	if t.state == store.Following { // skip step 1, because all changes of t are already being stored
+	if t.state == store.Following { // no starting message is needed: all changes of t are already being stored
 		cp.beginQueuedCopy()
 	}
 	if cp.current != nil {
@@ -189,7 +192,7 @@ func (cp *copier) endCopy() {
 	cp.tables.epoch++
 }
 
-// copyOf returns the copy that is in progress if it is that of t, and otherwise nil.
+// copyOf returns the copy in progress if it is copying t, and otherwise nil.
 func (cp *copier) copyOf(t *table) *tableCopy {
 	if cp.current != nil && cp.current.table == t {
 		return cp.current
@@ -204,7 +207,7 @@ func (cp *copier) endCopyOf(t *table) {
 	}
 }
 
-// followRename makes a copy of t that is in progress use the name that was observed last.
+// followRename updates the table name that the copy in progress queries, if it is copying t and t has been renamed.
 func (cp *copier) followRename(t *table) {
 	if c := cp.copyOf(t); c != nil {
 		if name := strings.TrimPrefix(c.from, "ONLY "); name != t.seen.Name {
@@ -220,7 +223,8 @@ func (cp *copier) dropTruncated() {
 	cp.rewindKeyless()
 }
 
-// dropChunk discards the rows that have been read but not stored. The next reader sees all changes that are stored now.
+// dropChunk stops the reader goroutine, and discards the rows that it has read but that are not stored yet. The next
+// reader will see all changes that are stored now.
 func (cp *copier) dropChunk() {
 	c := cp.current
 	if c.pieces != nil {
@@ -246,7 +250,8 @@ func (cp *copier) startReader() {
 	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, pieces) })
 }
 
-// noteChange records a change of key, so that a chunk that does not see the change cannot overwrite it.
+// noteChange records that the current transaction has changed the row with this key. A chunk that does not see the
+// transaction then cannot overwrite the change.
 func (cp *copier) noteChange(key []byte) {
 	c, xid := cp.current, cp.tx.xid
 	if c.pieces == nil || c.snapshot.Sees(xid) {
@@ -262,7 +267,8 @@ func (cp *copier) noteChange(key []byte) {
 	}
 }
 
-// noteRead records that the row of key has been read from the table, so its record may be newer than the stream.
+// noteRead records that the row with this key has been queried directly from the table, so its record may be newer than
+// the replication stream.
 func (c *tableCopy) noteRead(key []byte) {
 	if !c.table.detail.Read {
 		return
@@ -274,7 +280,7 @@ func (c *tableCopy) noteRead(key []byte) {
 	}
 }
 
-// mayBeAhead reports whether the record of a key may be newer than the stream.
+// mayBeAhead reports whether the record of key may reflect changes that the replication stream has not delivered yet.
 func (c *tableCopy) mayBeAhead(key []byte) bool {
 	return !c.table.detail.Read || max(c.allAhead, c.ahead[string(key)]) > c.arrived
 }
@@ -283,7 +289,7 @@ func copyHeaders() log.Headers {
 	return log.Headers(nil).Append([]byte(store.HeaderOperation), []byte(store.OpCopy))
 }
 
-// storePiece stores what the reader has sent.
+// storePiece handles a piece from the reader goroutine. Usually that means writing its rows to the table's topic.
 func (cp *copier) storePiece(p *chunks.Piece) error {
 	c, t := cp.current, cp.current.table
 	switch {
@@ -301,7 +307,7 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 			cp.tables.stop(t, p.Problem)
 		}
 		return cp.progress.save()
-	case t.state == store.Waiting: // step 1: the reader has only waited for the table's writers
+	case t.state == store.Waiting: // the copy has not begun: the reader has only waited for writers
 		cp.dropChunk()
 		return cp.emitForCopy()
 	case c.shape.isKeyless():
@@ -335,7 +341,8 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 	return cp.progress.save()
 }
 
-// emitForCopy writes the message that begins or ends the copy, if the table is still as the copy expects.
+// emitForCopy writes the logical message that begins or ends the copy. It first reads the table's definition again, and
+// writes nothing if that cancels the copy.
 func (cp *copier) emitForCopy() error {
 	c := cp.current
 	if err := cp.observeTable(c.table); err != nil {
@@ -351,8 +358,8 @@ func (cp *copier) emitForCopy() error {
 	return cp.progress.save()
 }
 
-// messageArrived begins or ends the copy if it is waiting for the logical message m. The commit of the message's
-// transaction stores that.
+// messageArrived begins or ends the copy if the copy is waiting for the logical message m. The new state is stored when
+// the Commit message of m's transaction arrives.
 func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 	if c := cp.current; c == nil || c.awaited == "" || m.Prefix != cp.slot || string(m.Content) != c.awaited {
 		return nil
@@ -367,7 +374,7 @@ func (cp *copier) messageArrived(m *pglogrepl.LogicalDecodingMessage) error {
 		cp.reviewVersions(t)
 		return cp.examiner.loadBounds(t, t.seen)
 	}
-	if c.needed > c.arrived { // rows have been read since the message was written, so another one follows
+	if c.needed > c.arrived { // rows were read after m was written, so another message is needed
 		maps.DeleteFunc(c.ahead, func(_ string, needed int) bool { return needed <= c.arrived })
 		return nil
 	}

@@ -8,7 +8,7 @@ import (
 	"leat/connectors/sources/postgres/slots"
 )
 
-// Drop implements cdc.Database. It leaves a publication that the user has named.
+// Drop implements cdc.Database. It does not drop a user's publication that the spec names.
 func (k *Kind) Drop(ctx context.Context, s cdc.Source) error {
 	c, err := k.dialer.OpenControl(ctx, s.Connection)
 	if err != nil {

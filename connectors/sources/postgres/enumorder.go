@@ -7,8 +7,8 @@ import (
 	"leat/queries/source/store"
 )
 
-// enums returns store.Table.Enums for the shape of a table. A column that the last observation does not show as an enum
-// keeps its stored labels, because the observation is ahead of the records.
+// enums returns the labels of the table's enum columns, for store.Table.Enums. If the catalogs no longer show a column
+// as an enum, its stored labels are used, because the records in the topic lag behind the catalogs.
 func (t *table) enums() map[string]store.Enum {
 	s, stored, enums := &t.detail.Shape, t.writer.Table().Enums, map[string]store.Enum{}
 	for _, c := range s.Columns {
@@ -24,8 +24,8 @@ func (t *table) enums() map[string]store.Enum {
 	return enums
 }
 
-// reviewEnums stores the observed enum labels, whose order queries use to compare values. Before its first copy, a
-// table has no shape, and keeps the labels that Check has found.
+// reviewEnums stores the enum labels last read from the catalogs, because queries compare enum values by the order of
+// the labels. Until its first copy begins, a table keeps the labels that Kind.Check has found.
 func (t *table) reviewEnums() {
 	same := func(a, b store.Enum) bool { return a.ID == b.ID && slices.Equal(a.Labels, b.Labels) }
 	if t.detail.Shape.OID != 0 && !maps.EqualFunc(t.enums(), t.writer.Table().Enums, same) {

@@ -15,7 +15,7 @@ import (
 	"leat/log"
 )
 
-// A table or a partition gets a new file for one of these reasons:
+// A table or a partition gets a new data file in Postgres for one of these reasons:
 //
 //   - VACUUM FULL, CLUSTER, SET TABLESPACE and SET ACCESS METHOD keep the values.
 //   - ALTER COLUMN TYPE and SET EXPRESSION compute other values, and write the column's row in pg_attribute.
@@ -41,12 +41,12 @@ func (p *partitions) note(oid uint32, m firstChange) {
 	p.FirstChanges[oid] = m
 }
 
-// examiner queries a table that has been altered, to find out which of its partitions may differ from the topic.
+// examiner queries an altered table to find out which of its partitions may have other rows than the table's topic.
 type examiner struct {
 	examinerEnv
 }
 
-// examinerEnv is what the examiner uses of the rest of the run.
+// examinerEnv holds the dependencies of the type examiner. They are set in wiring.go.
 type examinerEnv struct {
 	ctx     context.Context
 	control *pgsession.Control
@@ -55,8 +55,8 @@ type examinerEnv struct {
 	progress *progress
 }
 
-// findSuspectPartitions returns the partitions whose rows may differ from the topic, or else the reason for a full
-// copy. The stream must have passed o.
+// findSuspectPartitions returns the partitions of t whose rows may differ from the topic. If the whole table must be
+// copied instead, it returns the reason. All transactions that o sees must have arrived in the replication stream.
 func (ex *examiner) findSuspectPartitions(t *table, o catalog.Observed) (suspect region, reason string, err error) {
 	d := &t.detail
 	switch {
@@ -117,7 +117,7 @@ func (ex *examiner) findRegion(t *table, o catalog.Observed) (suspect region, er
 		unknown = append(unknown, oid)
 		if m, changed := parts.FirstChanges[oid]; changed {
 			suspect.since = min(suspect.since, m.Offset)
-		} else if f.Node != oid { // release 0.4 may have stored changes of it
+		} else if f.Node != oid { // release 0.4 may have stored its changes without noting them in FirstChanges
 			suspect.since = 0
 		}
 	}
@@ -136,8 +136,8 @@ func stayedAttached(was, now introspect.File) bool {
 	return was.Attached != "" && was.Attached == now.Attached
 }
 
-// keptRows reports whether the stream has delivered all changes of the table or partition oid, which exists both in the
-// stored shape and in o.
+// keptRows reports whether the table or partition oid still has the rows that the replication stream has delivered,
+// even if it has a new data file. oid must exist both in t.detail.Shape and in o.
 func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, error) {
 	d, storage := &t.detail, o.Storage[oid]
 	was, now := d.Shape.Versions.Files[oid], o.Versions.Files[oid]
@@ -145,7 +145,7 @@ func (ex *examiner) keptRows(t *table, o catalog.Observed, oid uint32) (bool, er
 		return true, nil
 	}
 	sameColumns := d.Shape.Versions.Columns == o.Versions.Columns
-	// ALTER TABLE has not changed values, and SET UNLOGGED has not hidden changes.
+	// If unaltered is true, ALTER TABLE has not changed any values, and SET UNLOGGED has not hidden any changes.
 	unaltered := was.Toast != 0 && was.Toast == now.Toast || storage.Logged && sameColumns
 	if d.Truncated == storage.Writer && (unaltered || was.Toast == now.Toast && sameColumns && storage.Truncated) {
 		return ex.wasLoadedOnce(t, oid, d.Truncated)
@@ -176,9 +176,9 @@ func (ex *examiner) wasStreamed(t *table, o catalog.Observed, oid uint32) (bool,
 	return ex.wasLoadedOnce(t, oid, o.Storage[oid].Creator)
 }
 
-// wasLoadedOnce reports whether the transaction xid, which created the file of the partition oid, has kept the rows
-// that it inserted. Such a transaction can truncate the file in place, without a trace in the catalogs. xid may be a
-// subtransaction.
+// wasLoadedOnce reports whether the rows that the transaction xid inserted into the partition oid survived that
+// transaction. xid created the partition's data file, so it could truncate the file in place, without a trace in the
+// catalogs. xid may be a subtransaction.
 func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 	m, changed := t.detail.Partitions.FirstChanges[oid]
 	switch {
@@ -190,8 +190,9 @@ func (ex *examiner) wasLoadedOnce(t *table, oid, xid uint32) (bool, error) {
 	return ex.hasRow(t, oid, fmt.Sprintf("xmin IN ('%d', '%d')", xid, m.Xid))
 }
 
-// hasRow reports whether one of the first rows of the table or partition oid meets condition, which may use xmin. A
-// partition is read through its root table, because the user may have no privileges on the partition itself.
+// hasRow reports whether one of the first maxSearchedRows rows of the table or partition oid meets condition, which may
+// use xmin. A partition is read through its root table, because the user may have no privileges on the partition
+// itself.
 func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, err error) {
 	bound := t.detail.Partitions.Bounds[oid]
 	if bound == "" && t.detail.Shape.Partitioned {
@@ -207,8 +208,8 @@ func (ex *examiner) hasRow(t *table, oid uint32, condition string) (found bool, 
 	return found, err
 }
 
-// probe runs sql and calls visit for each row. The stream is blocked meanwhile, so the query has a short timeout. ok is
-// false if it times out or Postgres rejects it.
+// probe runs sql and calls visit for each row. The replication stream is blocked meanwhile, so the query has a short
+// timeout. ok is false if it times out or Postgres rejects it.
 func (ex *examiner) probe(sql string, visit func(row [][]byte)) (ok bool, err error) {
 	const canceled = "57014"
 	err = ex.control.Use(ex.ctx, func(ctx context.Context, conn *pgconn.PgConn) error {

@@ -2,16 +2,19 @@ package postgres
 
 // Insert-only tables are in a second publication, see publications.Publication.
 //
-// Before Postgres 18, a stream fails if it subscribes to a publication that is newer than a change that it decodes. So
-// if the slot is older than the second publication, the first copy that needs it waits for all open transactions before
-// it writes its logical message. When that message arrives, the run reconnects and subscribes to both.
+// Before Postgres 18, streaming fails if a subscribed publication is newer than a change that is being decoded. So if
+// the slot is older than the second publication, the source cannot subscribe to it at once. The first copy of an
+// insert-only table waits for all open transactions, and then writes its logical message. When that message arrives,
+// the source reconnects and subscribes to both publications.
 
-// lacksInserts reports whether t is in the second publication, and the stream does not subscribe to that yet.
+// lacksInserts reports whether t belongs to the publication for insert-only tables, but the replication stream does not
+// subscribe to that publication yet.
 func (cp *copier) lacksInserts(t *table) bool {
 	return t.seen.InsertOnly && cp.progress.position.Origin.Inserts != cp.publications.Inserts().OID
 }
 
-// addInserts stores the position of the copy's logical message and reconnects, with both publications.
+// addInserts subscribes to the publication for insert-only tables. It stores the position just after the copy's logical
+// message, and makes the source reconnect.
 func (cp *copier) addInserts() error {
 	both := *cp.progress.position.Origin
 	both.Inserts = cp.publications.Inserts().OID

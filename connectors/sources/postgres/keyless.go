@@ -18,7 +18,7 @@ import (
 //     those are removed when the copy ends.
 //   - A new reader restarts at the first row, because it cannot get the snapshot of the previous one.
 
-// isKeyless reports whether the shape is that of a table without a key.
+// isKeyless reports whether s describes a table without a key.
 func (s shape) isKeyless() bool { return s.OID != 0 && len(s.Key) == 0 }
 
 // Some reasons for a copy of a table without a key.
@@ -27,7 +27,7 @@ const (
 	oldRowUnknown    = "the stream had an update or a deletion of a row that the topic did not have"
 )
 
-// changeKeyless applies the change in scratch to a table without a key.
+// changeKeyless applies the change that has been parsed into rw.scratch to a table without a key.
 func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	if t.state == store.Waiting {
 		return nil
@@ -39,7 +39,7 @@ func (rw *rowWriter) changeKeyless(t *table, kind pglogrepl.MessageType) error {
 	}
 	s := &rw.scratch
 	removes, adds := kind != pglogrepl.MessageTypeInsert, kind != pglogrepl.MessageTypeDelete
-	if removes && t.detail.Shape.InsertOnly { // its record keys may derive from earlier columns
+	if removes && t.detail.Shape.InsertOnly { // the row cannot be found: its key may be a digest of old columns
 		rw.tables.dropChange(t, t.modified())
 		return nil
 	}
@@ -76,7 +76,7 @@ func (rw *rowWriter) removeRow(t *table, d store.Digest) (ok bool, err error) {
 	return ok, err
 }
 
-// addRow adds a row, or else stops the table and returns false.
+// addRow writes a row of a table without a key. If the row is too large, it stops the table and returns false.
 func (rw *rowWriter) addRow(t *table, headers log.Headers, row []byte) bool {
 	if size := store.MaxGeneratedKey + len(row); size > rw.maxRecordBytes {
 		rw.tables.stop(t, rowTooLarge(row, size, rw.maxRecordBytes))
@@ -86,7 +86,7 @@ func (rw *rowWriter) addRow(t *table, headers log.Headers, row []byte) bool {
 	return true
 }
 
-// rowTooLarge is like pgtext.TooLarge for a row without a key.
+// rowTooLarge returns the message for a row without a key that exceeds the record size limit.
 func rowTooLarge(row []byte, size, limit int) string {
 	return fmt.Sprintf("the row that begins with %.100s has %d bytes, and --max-record-bytes is %d: make the row "+
 		"smaller or delete it, or raise the limit on all nodes", row, size, limit)

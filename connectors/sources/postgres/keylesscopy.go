@@ -11,7 +11,8 @@ import (
 
 // keylessCopy is the part of a tableCopy for a table without a key.
 type keylessCopy struct {
-	// snapshot is that of all chunks. Until it is valid, all changes are skipped, and skipped lists their transactions.
+	// snapshot is the one snapshot in which all chunks are read. Until it has been taken, all streamed changes of the
+	// table are skipped, and the field skipped lists their transactions.
 	snapshot pgsql.Snapshot
 	skipped  []uint32
 	removed  *store.DigestList
@@ -41,7 +42,7 @@ func (cp *copier) skipForCopy() (skip bool, err error) {
 }
 
 // rewindKeyless restarts the current copy at the first row, if its table has no key. The rows stored so far are deleted
-// at the end of the copy, like those from before it.
+// at the end of the copy, together with the rows from before the copy.
 func (cp *copier) rewindKeyless() {
 	c, t := cp.current, cp.current.table
 	if t.state != store.Copying || !c.shape.isKeyless() {
@@ -53,7 +54,7 @@ func (cp *copier) rewindKeyless() {
 	t.describe(func(d *store.Table) { d.Copied = 0 })
 }
 
-// storeKeyless is storePiece for a table without a key.
+// storeKeyless handles a piece from the reader goroutine for a table without a key.
 func (cp *copier) storeKeyless(p *chunks.Piece) error {
 	c, t, k := cp.current, cp.current.table, &cp.current.keyless
 	switch {

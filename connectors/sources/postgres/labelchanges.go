@@ -9,7 +9,7 @@ import (
 
 // enumLabels has the labels of the enums in the columns of a table.
 type enumLabels struct {
-	System  string                       `json:"system"`  // see origin
+	System  string                       `json:"system"`  // the server's system identifier
 	Columns map[string]map[uint32]string `json:"columns"` // label texts, by column name and label OID
 }
 
@@ -36,7 +36,8 @@ func (rv *reviewer) reviewLabels(t *table) {
 	})
 }
 
-// labelChanges returns the changes from was to now. earlier has the changes before was.
+// labelChanges returns the labels that were renamed, removed or restored between the states was and now. The parameter
+// earlier lists the changes recorded so far.
 //
 // A label counts as removed if its column has switched to another enum type that lacks it. Applications do that to
 // remove or rename a value within a transaction.

@@ -7,11 +7,12 @@ import (
 	"leat/queries/source/store"
 )
 
-// If an enum value is added and renamed between two observations, the catalogs look as if it had only been added. But
-// the changes in between have its first label. So the labels in each row are checked. A new label has to be older than
-// the row's transaction. It then becomes part of the shape, so that the reviewer notices a later rename.
+// If an enum value is added and then renamed between two reads of the catalogs, it looks as if it had only been added.
+// But the rows streamed in between have the original label. So the labels in each row are checked. A label that is not
+// known yet must be older than the row's transaction. It is then added to the table's shape, so that the reviewer
+// notices a later rename.
 
-// checkLabels queues a copy of t if scratch.after has a label that its enum no longer has.
+// checkLabels queues a copy of t if the new row, rw.scratch.after, has an enum label that no longer exists.
 func (rw *rowWriter) checkLabels(t *table) error {
 	if t.state == store.Waiting || rw.knowsLabels(t) {
 		return nil

@@ -28,15 +28,15 @@ import (
 //     between. The table takes the columns of each Relation message (see align), and finally the observed ones.
 //  3. The backfiller rewrites the records that have earlier columns. After that, no column is pending.
 
-// migration describes the change from the shape of a table to its last observed columns. It is not stored, because the
-// next run detects it again.
+// migration describes the change from a table's stored columns to those last read from the catalogs. It is not stored,
+// because the source detects it again after a restart.
 type migration struct {
 	columns   []introspect.Column
-	maxNumber int16 // see shape
+	maxNumber int16 // the highest attnum that the table has used
 	// known has every version of each column that has been observed, newest first.
 	known []introspect.Column
 	drops []drop // oldest first, judging by their transaction IDs
-	until lsn    // the changes after it have the observed columns
+	until lsn    // the changes after this WAL position have the new columns
 }
 
 // drop is a column that has been dropped.
@@ -45,12 +45,13 @@ type drop struct {
 	xid    uint32
 }
 
-// migrator follows the changes of columns that need no copy. It performs steps 1 and 2 above.
+// migrator handles the column changes that need no new copy of the table. It detects them, and switches the table to
+// the new columns (steps 1 and 2 above).
 type migrator struct {
 	migratorEnv
 }
 
-// migratorEnv is what the migrator uses of the rest of the run.
+// migratorEnv holds the dependencies of the type migrator. They are set in wiring.go.
 type migratorEnv struct {
 	ctx           context.Context
 	control       *pgsession.Control
@@ -65,8 +66,8 @@ type migratorEnv struct {
 	queueBackfill func(*table)
 }
 
-// trackColumns is called after t has been observed. If its columns have changed, it begins or updates a migration, or
-// else queues a copy.
+// trackColumns is called after t's definition has been read from the catalogs. If its columns have changed, it begins
+// or updates a migration, or else queues a copy.
 func (mg *migrator) trackColumns(t *table) error {
 	if t.state != store.Following || t.seen.Problem != "" || t.detail.Shape.OID != t.seen.OID {
 		return nil
@@ -86,7 +87,8 @@ func (mg *migrator) trackColumns(t *table) error {
 	return err
 }
 
-// canMigrate reports whether a table has the observed columns, or can get them without a copy.
+// canMigrate reports whether t already has the columns last read from the catalogs, or can switch to them without a
+// copy. In the second case it sets t.migration.
 func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	s, seen, m := &t.detail.Shape, &t.seen, t.migration
 	same := slices.EqualFunc(s.Columns, seen.Columns, sameColumn)
@@ -110,8 +112,8 @@ func (mg *migrator) canMigrate(t *table) (ok bool, err error) {
 	return mg.planMigration(t)
 }
 
-// observedShape returns the last observed shape. During a migration, its columns and key are those of the stored shape
-// instead.
+// observedShape returns the definition of t as last read from the catalogs. During a migration, the columns and the key
+// are taken from the stored definition instead.
 func (t *table) observedShape() shape {
 	s := shapeOf(t.seen)
 	present := &t.detail.Shape
@@ -125,8 +127,8 @@ func sameColumn(a, b introspect.Column) bool {
 	return a.Name == b.Name && a.Number == b.Number && a.TypeOID == b.TypeOID && a.Modifier == b.Modifier
 }
 
-// keepsText reports whether all values keep their text when ALTER TYPE changes the type a to b without a rewrite.
-// Modifiers, such as the length of a varchar or the precision of a numeric, only restrict the values.
+// keepsText reports whether all values keep their text format when a column's type changes from a to b without a
+// rewrite. Modifiers, such as the length of a varchar or the precision of a numeric, only restrict the values.
 func keepsText(a, b uint32) bool {
 	isText := func(oid uint32) bool { return oid == pgtype.TextOID || oid == pgtype.VarcharOID }
 	return a == b || isText(a) && isText(b)
@@ -152,7 +154,7 @@ func (s *shape) keepsKeys(columns []introspect.Column) bool {
 		(len(s.Key) > 0 || s.InsertOnly || changedNames(s.Columns, columns) == nil)
 }
 
-// addedColumns returns the observed columns that the stream has yet to reach.
+// addedColumns returns the columns that the catalogs show, but that have not appeared in the replication stream yet.
 func (t *table) addedColumns() []introspect.Column {
 	return slices.DeleteFunc(slices.Clone(t.seen.Columns), func(c introspect.Column) bool {
 		return c.Number <= t.detail.Shape.MaxNumber
@@ -187,14 +189,15 @@ func (mg *migrator) planMigration(t *table) (ok bool, err error) {
 		return false, err
 	}
 	for _, c := range s.Columns {
-		// A missing column that was not dropped has only been excluded from the stream. And if there is an unseen
-		// transaction, its stored changes may have had an added column in the place of a dropped one.
+		// The table needs a copy if a column is missing but was not dropped, because it is then only excluded from the
+		// stream. It also needs one if columns were both dropped and added while detail.Unseen is set, because that
+		// transaction's stored changes may have an added column in the place of a dropped one.
 		if indexOfNumber(m.columns, c.Number) < 0 && (!m.isDropped(c.Number) || t.detail.Unseen != 0 && len(missing) > 0) {
 			return false, nil
 		}
 	}
 	if slices.ContainsFunc(m.columns, func(c introspect.Column) bool { return m.isDropped(c.Number) }) {
-		m.until = math.MaxUint64 // a column has been dropped since; the next observation sets until
+		m.until = math.MaxUint64 // the catalogs have changed again; the next observation sets until
 	} else if m.until, err = mg.emit(""); err != nil {
 		return false, err
 	}
@@ -219,14 +222,16 @@ func (m *migration) isDropped(number int16) bool {
 	return slices.ContainsFunc(m.drops, func(d drop) bool { return d.number == number })
 }
 
-// missingSQL returns the value that the column $2 of the table $1 has in rows from before it was added: the distinct
-// attmissingval of the tables or partitions $3. That differs from the default if the default has been changed since.
+// missingSQL returns the value of the column $2 of the table $1 in rows that predate the column. It selects the
+// distinct attmissingval of the tables or partitions $3. The column's default is of no use, because it may have been
+// changed since.
 const missingSQL = `
 SELECT DISTINCT CASE WHEN p.atthasmissing THEN array_to_string(p.attmissingval, '') END
 FROM pg_attribute a JOIN pg_attribute p ON p.attname = a.attname AND p.attrelid = ANY ($3::oid[])
 WHERE a.attrelid = $1 AND a.attnum = $2`
 
-// readMissing returns backfill.Missing for the added columns. ok is false if the old rows have no common value.
+// readMissing returns, by attnum, the JSON value that each added column has in the rows that predate it. ok is false if
+// those rows do not all have the same value.
 func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, err error) {
 	s, added := &t.detail.Shape, t.addedColumns()
 	if len(added) == 0 {
@@ -262,7 +267,7 @@ func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, er
 		}
 		missing[c.Number] = string(pgtext.AppendValue(nil, c.Text, text))
 	}
-	// The values are newer than the observation, so a rewrite may have cleared them in between.
+	// A table rewrite since the last observation would have cleared attmissingval, so check that there was none.
 	later, err := mg.observer.Observe(mg.ctx, t.index)
 	if err != nil {
 		return nil, false, err
@@ -270,8 +275,8 @@ func (mg *migrator) readMissing(t *table) (missing map[int16]string, ok bool, er
 	return missing, later.Tables[0].OID == s.OID && sameFiles(s.Versions.Files, later.Tables[0].Versions.Files), nil
 }
 
-// watchLabel adds an enum label to the versions of the shape, so that the reviewer notices if it is renamed. It always
-// returns true, so that it can be passed to Enums.All.
+// watchLabel adds an enum label to s.Versions, so that the reviewer notices if it is renamed. It always returns true,
+// so that it can be passed to Enums.All.
 func (s *shape) watchLabel(l introspect.Label) bool {
 	v := *s.Versions
 	v.Types = map[uint32]uint32{l.OID: l.Version}
@@ -295,7 +300,8 @@ func (mg *migrator) readDrops(oid uint32, maxNumber int16) (drops []drop, err er
 }
 
 // awaitAlteration waits briefly for the current transaction to become visible, if it may have altered the columns of t.
-// Postgres streams a commit before it is visible, and t would need a copy if the catalogs did not explain rel yet.
+// Postgres streams a commit before it is visible, so the catalogs may not show the columns of rel yet, which would
+// cause a needless copy of t.
 func (mg *migrator) awaitAlteration(t *table, rel *relation) error {
 	if t.state != store.Following || t.migration == nil && rel.fits(t.detail.Shape) {
 		return nil
@@ -311,8 +317,8 @@ func (mg *migrator) awaitAlteration(t *table, rel *relation) error {
 	return nil
 }
 
-// migrateTo gives t the columns of the new relation rel, if t has a migration. It returns false if those columns cannot
-// be identified.
+// migrateTo switches t to the columns of the Relation message rel, if t has a migration. It returns false if those
+// columns cannot be identified.
 func (mg *migrator) migrateTo(t *table, rel *relation) bool {
 	xid := mg.tx.xid
 	seen := t.seen.Snapshot.Sees(xid)
@@ -331,7 +337,8 @@ func (mg *migrator) migrateTo(t *table, rel *relation) bool {
 	return ok
 }
 
-// endMigration gives a table the observed columns, if the stream has passed the observation.
+// endMigration switches t to the final columns of its migration, once the replication stream has reached
+// migration.until.
 func (mg *migrator) endMigration(t *table) {
 	if m := t.migration; m != nil && mg.progress.reached >= m.until {
 		t.migration = nil
@@ -339,8 +346,8 @@ func (mg *migrator) endMigration(t *table) {
 	}
 }
 
-// takeColumns makes t write further records with columns. maxNumber is the new shape.MaxNumber, or 0 if it is not
-// known.
+// takeColumns makes t write all further records with the given columns. maxNumber is the new shape.MaxNumber, or 0 if
+// it is not known.
 func (mg *migrator) takeColumns(t *table, columns []introspect.Column, maxNumber int16) {
 	s := t.detail.Shape
 	maxNumber = cmp.Or(maxNumber, max(s.MaxNumber, columns[len(columns)-1].Number))

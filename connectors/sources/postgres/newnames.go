@@ -8,8 +8,8 @@ import (
 	"leat/queries/source/store"
 )
 
-// newNames returns store.Table.NewNames, which maps former column names to present ones, for a table whose shape
-// becomes now. stored is its last stored description.
+// newNames returns a map from the former names of renamed columns to their present names, for store.Table.NewNames.
+// stored is the table's last stored description, and now is its new definition.
 func newNames(stored store.Table, now shape) map[string]string {
 	if slices.EqualFunc(stored.Columns, now.Columns, func(a store.Column, b introspect.Column) bool {
 		return a.Name == b.Name

@@ -15,16 +15,17 @@ import (
 // A Relation message has only the names of the columns, and a migration can give the name of a stored column to an
 // excluded one. So a message is accepted only if its names are in an order that has been observed in the catalogs.
 
-// maxOrders limits omission.orders. If the stream is more column changes behind the catalogs, the table is copied.
+// maxOrders is the number of column lists in omission.orders. If the replication stream lags behind the catalogs by
+// more column changes than that, the table is copied again.
 const maxOrders = 16
 
-// omission is the state with which a table removes its excluded columns.
+// omission holds what is needed to remove a table's excluded columns from its changes.
 type omission struct {
 	orders [][]sentColumn // the column lists observed since the copy began, oldest first
-	hidden []bool         // by column of the stream: it is excluded; nil if the spec excludes none
+	hidden []bool         // whether each streamed column is excluded; nil if the spec excludes none
 }
 
-// sentColumn is a column that the stream has.
+// sentColumn is a column that Postgres sends in the replication stream.
 type sentColumn struct {
 	name    string
 	number  int16
@@ -33,7 +34,7 @@ type sentColumn struct {
 
 func (t *table) selectsColumns() bool { return len(t.Columns)+len(t.Exclude) > 0 }
 
-// selection returns the columns and rows that the spec selects, with what the stored shape says about them.
+// selection returns which columns and rows of t are replicated, according to the spec and the stored definition.
 func (t *table) selection() introspect.Selection {
 	s := t.detail.Shape
 	return introspect.Selection{
@@ -58,8 +59,8 @@ func (o *omission) remember(s shape) {
 	}
 }
 
-// reviewOmitted stores the omitted columns of the last observation, after the rest of it has been reviewed. Adding,
-// renaming or dropping such a column needs no copy.
+// reviewOmitted stores which columns of t are excluded, as last read from the catalogs. It must be called after
+// reviewTable. Adding, renaming or dropping an excluded column needs no copy.
 func (t *table) reviewOmitted() {
 	if !t.selectsColumns() || t.seen.OID == 0 {
 		return
@@ -73,8 +74,8 @@ func (t *table) reviewOmitted() {
 	t.omission.remember(shapeOf(t.seen))
 }
 
-// hideOmitted removes the excluded columns of t from rel, and reports whether the changes of rel may be stored. They
-// may not while t is waiting for a copy, because they can then be from any earlier time.
+// hideOmitted removes the excluded columns of t from rel, and reports whether the changes of rel may be stored. If t
+// excludes columns and is waiting for a copy, they may not, because they can predate every remembered column list.
 func (ma *matcher) hideOmitted(rel *relation, t *table) bool {
 	if rel.sent == nil {
 		rel.sent = rel.Columns
@@ -98,9 +99,9 @@ func (ma *matcher) hideOmitted(rel *relation, t *table) bool {
 	return true
 }
 
-// orderOf returns the remembered order that matches the most columns of sent, or nil if none matches. Either list may
-// have further columns at its end, which is where Postgres adds them. The result is also nil if the same name at the
-// same position has belonged to both an omitted and a stored column.
+// orderOf returns the remembered column list that matches the longest prefix of sent, or nil if none matches. Either
+// list may be longer than the other, because Postgres adds columns at the end. The result is also nil if matching lists
+// disagree on whether a column is excluded.
 func (o *omission) orderOf(sent []*pglogrepl.RelationMessageColumn) (best []sentColumn) {
 	same := func(a sentColumn, b *pglogrepl.RelationMessageColumn) bool { return a.name == b.Name }
 	agree := func(a, b sentColumn) bool { return a.omitted == b.omitted }
@@ -119,7 +120,7 @@ func (o *omission) orderOf(sent []*pglogrepl.RelationMessageColumn) (best []sent
 	return best
 }
 
-// reviewRestriction stores the column list and the row filter that the publication has last had for a table.
+// reviewRestriction stores the publication's column list and row filter for t, as last read from the catalogs.
 func (t *table) reviewRestriction() {
 	if s := &t.detail.Shape; t.seen.OID != 0 && !s.Restriction.Equal(t.seen.Restriction) {
 		s.Restriction = t.seen.Restriction

@@ -14,11 +14,11 @@ func (t *table) hasQueuedCopy() bool { return len(t.detail.Partitions.Queued) > 
 // would leave the other rows with the old columns.
 func (t *table) isChangingColumns() bool { return t.migration != nil || t.detail.Backfill != nil }
 
-// isPartlyCopied reports whether the copy that is in progress has only some partitions.
+// isPartlyCopied reports whether a copy of only some partitions of t is in progress.
 func (t *table) isPartlyCopied() bool { return len(t.detail.Partitions.Copying) > 0 }
 
-// beginQueuedCopy begins the current copy, whose table is in the state Following. If it is a full copy, it replaces the
-// queued partial one.
+// beginQueuedCopy begins cp.current for a table that is in the state Following. It copies only the queued partitions,
+// unless the user has requested a full copy or their bounds are unusable.
 func (cp *copier) beginQueuedCopy() {
 	t := cp.current.table
 	if !t.isRequested() && t.isChangingColumns() { // the last observation has started a migration
@@ -57,8 +57,9 @@ func (cp *copier) deleteOldKeys(t *table) (ok bool, err error) {
 	return ok, err
 }
 
-// noteCopiedPartitions records the new partitions among oids, whose rows the copy is about to store. Otherwise a
-// partition could be attached, copied and detached again between two observations without being noticed.
+// noteCopiedPartitions is called before the copy stores rows from the partitions oids. It records those partitions that
+// are new. Otherwise a partition could be attached, copied and detached again between two reads of the catalogs without
+// being noticed.
 func (cp *copier) noteCopiedPartitions(t *table, oids []uint32) error {
 	isNew := func(oid uint32) bool {
 		_, changed := t.detail.Partitions.FirstChanges[oid]

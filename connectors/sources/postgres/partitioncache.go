@@ -11,28 +11,29 @@ import (
 // table. It caches that decision, and ATTACH and DETACH PARTITION do not invalidate it. So the stream omits the changes
 // of a table that was loaded and then attached, and keeps sending those of a detached one.
 //
-// Therefore the run reconnects once the stream has passed such a migration. Until then no suspicion is settled and no
-// copy begins, so it is the next run that compares or copies the partitions.
+// Therefore the source reconnects once the replication stream has passed an ATTACH or DETACH. Until then no suspicion
+// is settled and no copy begins, so the partitions are compared or copied only on the new connection.
 
 // attachVersion is the first version of Postgres whose stream follows ATTACH and DETACH PARTITION.
 const attachVersion = 15
 
-// partitionSets has the partitions of some tables, by the OIDs of the tables.
+// partitionSets maps the OID of a table to its partitions, by their OIDs.
 type partitionSets map[uint32]map[uint32]introspect.File
 
-// partitionCache detects when that cache of Postgres is stale, and then makes the run reconnect.
+// partitionCache detects when Postgres 14 streams changes based on outdated partition membership, and then makes the
+// source reconnect.
 type partitionCache struct {
 	partitionCacheEnv
-	// valid has the partitions for which the cache is known to be correct. The next run inherits it.
+	// valid has the partitions for which Postgres's cache is known to be correct. It is kept across reconnects.
 	valid partitionSets
 	stale bool
-	// The run reconnects when the stream has passed until, which is 0 before its logical message is written. After
-	// that, the cache is correct for the partitions in passed.
+	// until is the WAL position of a logical message, or 0 before that message is written. The source reconnects when
+	// the message has arrived. Postgres's cache is then correct for the partitions in the field passed.
 	until  lsn
 	passed partitionSets
 }
 
-// partitionCacheEnv is what the partitionCache uses of the rest of the run.
+// partitionCacheEnv holds the dependencies of the type partitionCache. They are set in wiring.go.
 type partitionCacheEnv struct {
 	serverVersion int
 
@@ -65,8 +66,8 @@ func (c *partitionCache) reviewAttachments(t *table) {
 	}
 }
 
-// reviewPartitionOf marks the cache as stale if a change of root comes from a table that is no longer one of its
-// partitions. part is the stream's description of that table, or nil.
+// reviewPartitionOf marks the cache as stale if a change that was streamed for the table root comes from a table that
+// is no longer one of its partitions. part is the Relation message of that former partition, or nil.
 func (c *partitionCache) reviewPartitionOf(t *table, root, part *relation) {
 	_, belongs := t.seen.Versions.Files[root.partition]
 	if c.serverVersion >= attachVersion || root.partition == 0 || belongs {
@@ -87,8 +88,8 @@ func (c *partitionCache) needsReconnect() bool { return c.stale }
 // progress.
 func (c *partitionCache) awaitsReconnect(t *table) bool { return c.stale && t.state != store.Copying }
 
-// reconnectIfStale returns errReconnect if the stream has passed the migrations that need a new connection. It is
-// called between two transactions.
+// reconnectIfStale returns errReconnect once the replication stream has passed the ATTACH or DETACH that made the cache
+// stale. It is called between two transactions.
 func (c *partitionCache) reconnectIfStale() (err error) {
 	switch {
 	case !c.stale:
@@ -100,7 +101,7 @@ func (c *partitionCache) reconnectIfStale() (err error) {
 		}
 		c.until, err = c.emit("")
 		return err
-	case c.progress.position.Last.LSN < c.until: // the next stream repeats the last transaction
+	case c.progress.position.Last.LSN < c.until: // not reached: a new stream restarts at the last transaction
 		return nil
 	}
 	maps.Copy(c.valid, c.passed)

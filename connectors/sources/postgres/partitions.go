@@ -8,8 +8,9 @@ import (
 	"leat/queries/source/store"
 )
 
-// If some partitions are suspect and have few rows, these rows are first compared with the topic. They are equal if,
-// for example, a partition was empty when it was attached or removed. The table then never leaves the cut.
+// If some partitions may differ from the topic and have few rows, these rows are first compared with the topic. They
+// are equal if, for example, a partition was empty when it was attached or removed. In that case the table needs no
+// copy, and stays in the cut.
 //
 // Otherwise the table gets a partial copy, which reads only the rows within the bounds of these partitions, and at its
 // end deletes only keys within these bounds. Postgres skips the other partitions, unless the table is partitioned by
@@ -18,7 +19,7 @@ import (
 // maxComparedRows is the greatest number of rows that are compared with the topic.
 const maxComparedRows = 10_000
 
-// partitions is the part of detail for a partitioned table.
+// partitions is the stored state that only a partitioned table has. It is part of the type detail.
 type partitions struct {
 	// Bounds has the known bounds of the partitions in Shape.Versions, by OID. Names has the names of the key columns
 	// that these bounds use.
@@ -37,13 +38,14 @@ type partitions struct {
 	Idle bool `json:"idle,omitempty"`
 }
 
-// comparison has the hashes of the rows that a region had in a snapshot.
+// comparison holds the hashes of the rows that some partitions had in one snapshot, for comparing them with the topic.
 type comparison struct {
 	region
 	rows map[string][sha256.Size]byte // by record key
 }
 
-// beginComparison reads the rows of g. It returns nil if there are too many, or if they cannot be read now.
+// beginComparison reads and hashes the rows of the partitions in g. It returns nil if there are more than
+// maxComparedRows, or if they cannot be read now.
 func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	c, l := &comparison{region: g, rows: map[string][sha256.Size]byte{}}, t.layout
 	var row []byte
@@ -52,7 +54,7 @@ func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 		anyOf(g.bounds), maxComparedRows+1), func(texts [][]byte) {
 		keyTexts, _ := l.KeyTexts(nil, texts)
 		if len(keyTexts) < l.KeyColumns() {
-			c.rows[""] = [sha256.Size]byte{} // no record has this key
+			c.rows[""] = [sha256.Size]byte{} // no record has an empty key, so the comparison fails
 			return
 		}
 		row = l.AppendRow(row[:0], texts, nil)
@@ -64,8 +66,9 @@ func (ex *examiner) beginComparison(t *table, g region) (*comparison, error) {
 	return c, nil
 }
 
-// finishComparison reports whether the topic has exactly the rows of c. The stream must have passed the snapshot of c.
-// A row that has changed since then counts as a difference.
+// finishComparison reports whether the topic has exactly the rows of c. All transactions that were visible to
+// beginComparison must have arrived in the replication stream. A row that has changed since then counts as a
+// difference.
 func (ex *examiner) finishComparison(t *table, c *comparison) (equal bool, err error) {
 	if t.state != store.Following {
 		return false, nil

@@ -10,19 +10,20 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// sample pairs a time of the database with a WAL position. All transactions committed by that time are before the
-// position.
+// sample pairs a reading of the database's clock with a WAL position. All transactions committed by that time are
+// before the position.
 type sample struct {
 	timeMs  int64
 	flushed lsn
 }
 
-// poller has the background loops that query the database at intervals. They send their results to the loop of the run.
+// poller has the background loops that query the database at intervals. They send their results to the main loop,
+// run.follow.
 type poller struct {
 	pollerEnv
 }
 
-// pollerEnv is what the poller uses of the rest of the run.
+// pollerEnv holds the dependencies of the type poller. They are set in wiring.go.
 type pollerEnv struct {
 	ctx          context.Context
 	control      *pgsession.Control
@@ -35,8 +36,8 @@ type pollerEnv struct {
 	every      func(interval time.Duration, work func() error) error
 }
 
-// sampleClock sends a sample at each tick, so that the cut's clock and the slot also advance while the tables do not
-// change.
+// sampleClock sends the database's time and WAL position at each tick. These samples let the cut's timestamp and the
+// slot advance even while the tables do not change.
 func (po *poller) sampleClock(samples chan<- sample) error {
 	const pageBytes = 8192
 	var last sample
@@ -63,9 +64,10 @@ func (po *poller) sampleClock(samples chan<- sample) error {
 const rolesSQL = `SELECT string_agg(concat(oid, rolsuper, rolbypassrls), ' ' ORDER BY oid)
 	FROM pg_roles WHERE pg_has_role(oid, 'USAGE')`
 
-// poll sends an observation when something may have changed that the catalog checks do not cover: the user's roles, the
-// problem of a stopped table, or the statistics of an insert-only table. It also sends one every pollsPerObservation
-// polls, which retries the rejected repairs of the publication.
+// poll reads the table definitions, and sends them to observations, whenever something may have changed that
+// catalog.Watch cannot detect: the user's roles, the problem of a stopped table, or the statistics of an insert-only
+// table. It also does so every pollsPerObservation polls, to retry repairs of the publication that Postgres has
+// rejected.
 func (po *poller) poll(observations chan<- catalog.Observation) error {
 	roles, polls := "", 0
 	return po.every(po.pollInterval, func() error {

@@ -16,19 +16,20 @@ type lsn = pglogrepl.LSN
 // position is the stored progress of a source. The zero value means that the source needs a new slot.
 type position struct {
 	Origin *origin `json:"origin,omitempty"`
-	// LSN may be confirmed to Postgres: all transactions whose commit records begin before it are stored.
+	// LSN is the WAL position that may be confirmed to Postgres. All transactions whose commit records begin before it
+	// are stored.
 	LSN lsn `json:"lsn"`
 	// Last is the last transaction with changes. If it arrives again after a restart, the database still has the same
 	// history.
 	Last commit `json:"last,omitzero"`
-	// Partial means that only part of Last is stored, and Changes is the number of its stored changes. It counts all
-	// changes that Postgres sends, including those of ignored tables, so it depends neither on the spec nor on the
+	// Partial means that only part of Last is stored, and Changes is the number of its stored changes. Changes counts
+	// all changes that Postgres sends, including those of ignored tables, so it depends neither on the spec nor on the
 	// states of the tables.
 	Partial bool   `json:"partial,omitempty"`
 	Changes uint64 `json:"changes,omitempty"`
-	// Unverified has the IDs of stored transactions that no catalog check has covered yet. The cut stays before them.
-	// They are stored here because the stream does not repeat them after a restart. Copies of a position share the
-	// elements, which must not be modified.
+	// Unverified has the IDs of the stored transactions that no check of the catalogs has seen yet. The cut excludes
+	// them. They are stored here because Postgres does not send them again after a restart. Copies of a position share
+	// the elements, which must not be modified.
 	Unverified []uint32 `json:"unverified,omitempty"`
 	// Publication is the OID of the publication that the source last used or created. It is needed until a new slot
 	// sets Origin.
@@ -50,7 +51,7 @@ type origin struct {
 	System      string `json:"system"`
 	Timeline    int32  `json:"timeline"`
 	Slot        string `json:"slot"`
-	Publication uint32 `json:"publication"` // its OID
+	Publication uint32 `json:"publication"` // OID of the main publication
 	// Inserts is the OID of the publication for insert-only tables, or 0 if the stream does not subscribe to it.
 	Inserts uint32 `json:"inserts,omitempty"`
 }

@@ -1,7 +1,8 @@
 // Package postgres is the kind of source that follows Postgres by logical replication.
 //
-// This package has the logic of a run: it applies the stream, copies tables, and decides when the cut may move. The
-// type run lists its parts, and wiring.go connects them. The packages below it talk to the database.
+// A run is one session of a source, from connecting until an error or a reconnect. It applies the replication stream,
+// copies tables, and decides when the cut may move. The type run lists its components, and wiring.go connects them. The
+// subpackages talk to the database.
 package postgres
 
 import (
@@ -17,16 +18,16 @@ import (
 	"leat/connectors/sources/postgres/slots"
 )
 
-// Config has what a Kind needs.
+// Config configures a Kind.
 type Config struct {
 	// Connect returns a copy of the settings of a connection, which the Kind may change.
 	Connect func(name string) (*pgx.ConnConfig, bool)
-	// Names are those of the connections, sorted.
+	// Names lists the names of the connections, sorted.
 	Names []string
 
 	// The other fields have defaults.
 
-	// Tick is how often the cut's clock and the slot advance while the tables do not change.
+	// Tick is how often the cut's timestamp and the slot advance while the tables do not change.
 	Tick time.Duration
 	// Poll is how often the source checks whether the user's roles have changed, and whether a stopped table can be
 	// followed again.
@@ -43,7 +44,7 @@ type Config struct {
 	neverMigrates bool
 }
 
-// Kind follows databases of Postgres. It is safe for concurrent use.
+// Kind implements cdc.Database for Postgres. It is safe for concurrent use.
 type Kind struct {
 	config  Config
 	dialer  *pgsession.Dialer

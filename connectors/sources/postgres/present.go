@@ -14,12 +14,14 @@ import (
 	"leat/connectors/sources/postgres/slots"
 )
 
-// presentSQL returns three results: a position that the stream reaches with its next transaction; the new
-// positionProbe.quietXmax, if it has written a logical message; and the time.
+// presentSQL finds a WAL position that a cut must reach to include everything committed so far. Normally it writes a
+// logical message, and returns that message's position. It also returns the new positionProbe.quietXmax, if it has
+// written a message, and the database's time.
 //
-// The end of the WAL would not do as that position. With synchronous_commit off it is not flushed, so Postgres does not
-// stream it. And if it concerns no followed table, the cut passes it only at the next tick. Committing a logical
-// message flushes the WAL, and the source verifies and stores that like any other transaction.
+// The end of the WAL would not do as that position. With synchronous_commit off, the end may not be flushed, so
+// Postgres does not stream it. And if the last WAL records concern no replicated table, the cut passes them only at the
+// next tick. Committing a logical message flushes the WAL, and the source verifies and stores the message like any
+// other transaction.
 //
 // No message is written if the WAL still ends at the cut and no transaction has ended since the last message. The
 // second condition is needed because a migration can commit before the cut, and become visible only after the source
@@ -39,14 +41,14 @@ const probeIdleTimeout = 10 * time.Second
 type positionProbe struct {
 	asked atomic.Uint64 // the number of the last query that has begun
 
-	lock     chan struct{}  // a mutex for the fields below, whose wait can be canceled
+	lock     chan struct{}  // guards the fields below; a channel, so that waiting can be canceled
 	conn     *pgconn.PgConn // nil if there is none
 	idle     *time.Timer    // closes conn
 	answered uint64         // the number of the query that answer and err belong to
 	answer   cdc.Point
 	err      error
-	// quietXmax is one more than the transaction ID of the last message that was written while no older transaction was
-	// open.
+	// quietXmax is the xmax that snapshots have as long as no transaction has ended since the probe's last logical
+	// message: that message's transaction ID plus one. It is updated only if no older transaction was open.
 	quietXmax int64
 }
 

@@ -9,19 +9,20 @@ import (
 // markBytes is how many bytes of a large transaction are stored at a time.
 const markBytes = 256 << 10
 
-// progress tracks how far the stream has been applied, and has the Writer store that position with the records.
+// progress tracks how far the replication stream has been applied. It passes that position to the store.Writer, which
+// stores it together with the records.
 type progress struct {
 	progressEnv
-	// position covers the changes that have been passed to the Writer.
+	// position is just after the last change that has been passed to the Writer.
 	position position
 	// reached is how far the stream has been read: all transactions whose commit records begin before it have arrived.
 	reached lsn
-	// resuming is true until the stream has reached the position that an earlier run has stored. expectsLast means that
-	// the transaction position.Last has yet to arrive again.
+	// resuming is true after a restart, until the replication stream has reached the stored position. expectsLast is
+	// true while Postgres has yet to resend the transaction position.Last.
 	resuming, expectsLast bool
 }
 
-// progressEnv is what progress uses of the rest of the run.
+// progressEnv holds the dependencies of the type progress. They are set in wiring.go.
 type progressEnv struct {
 	writer *store.Writer
 	tx     *transaction
@@ -32,7 +33,7 @@ type progressEnv struct {
 	reconnectIfStale   func() error
 }
 
-// reach records that all transactions before at have arrived.
+// reach records that all transactions before the WAL position at have arrived.
 func (pr *progress) reach(at lsn) error {
 	pr.reached = max(pr.reached, at)
 	if !pr.resuming {
@@ -48,8 +49,8 @@ func (pr *progress) reach(at lsn) error {
 	return nil
 }
 
-// save has the Writer store the changes so far. It also moves the cut, if the topics are known to show a state that the
-// database has had.
+// save tells the Writer to store the changes so far. It also advances the cut, if the topics are known to match a state
+// that the database has had.
 func (pr *progress) save() error {
 	if err := pr.advance(); err != nil {
 		return err
@@ -57,7 +58,8 @@ func (pr *progress) save() error {
 	return pr.mark()
 }
 
-// advance moves the position and the next cut up to reached. It does nothing inside a transaction, or while resuming.
+// advance moves the position up to pr.reached, and offers it as the next cut. It does nothing inside a transaction, or
+// while resuming.
 func (pr *progress) advance() error {
 	if pr.tx.open || pr.resuming {
 		return nil
@@ -69,7 +71,7 @@ func (pr *progress) advance() error {
 	return pr.reconnectIfStale()
 }
 
-// mark tells the Writer that the records so far belong to the position, so that it can store them.
+// mark passes the current position to the Writer, which may then store the records so far together with it.
 func (pr *progress) mark() error { return pr.writer.Mark(pr.position) }
 
 // markIfLarge calls mark if the records since the last mark have reached markBytes.

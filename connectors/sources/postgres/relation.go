@@ -18,7 +18,7 @@ type relation struct {
 	// partition is the OID of the partition whose change caused the message, or 0.
 	partition   uint32
 	redescribed bool   // it replaces an earlier description of the table
-	epoch       uint64 // tableSet.epoch when table was set; 0 before the first change
+	epoch       uint64 // tableSet.epoch when the field table was set; 0 before the first change
 	table       *table // where its changes are stored; nil if they are ignored
 
 	sent []*pglogrepl.RelationMessageColumn // Columns before hideOmitted; nil before the first change
@@ -30,7 +30,7 @@ type matcher struct {
 	relations map[uint32]*relation // by OID
 }
 
-// matcherEnv is what the matcher uses of the rest of the run.
+// matcherEnv holds the dependencies of the type matcher. They are set in wiring.go.
 type matcherEnv struct {
 	tx *transaction
 
@@ -68,7 +68,8 @@ func (ma *matcher) tableFor(oid uint32) (*table, error) {
 	return rel.table, nil
 }
 
-// match finds the table for rel. If rel differs from the stored shape of that table, it takes the table out of the cut.
+// match returns the table that stores the changes of rel, or nil. If rel differs from that table's stored definition,
+// match takes the table out of the cut until it has been copied again.
 func (ma *matcher) match(rel *relation) (*table, error) {
 	if rel.epoch == 0 && rel.partition != 0 {
 		ma.recopyFormerPartition(rel)
@@ -119,8 +120,9 @@ func (ma *matcher) match(rel *relation) (*table, error) {
 	return nil, nil
 }
 
-// recopyFormerPartition queues a copy of a followed table whose change has arrived as a change of root. The table was a
-// partition of root at that time, and may have been detached since.
+// recopyFormerPartition handles a change that was streamed under the table root, but comes from a partition that the
+// source replicates as a table of its own. That table has missed the change, so it is queued for a copy. It may have
+// been detached from root since.
 func (ma *matcher) recopyFormerPartition(root *relation) {
 	for _, t := range ma.tables.all {
 		if t.detail.Shape.OID == root.partition && t.storesAll() {
@@ -129,11 +131,11 @@ func (ma *matcher) recopyFormerPartition(root *relation) {
 	}
 }
 
-// hadKey reports whether the key of s was unique when rel was sent. It covers the cases that neither fits nor the
-// version of the key can detect.
+// hadKey reports whether the key columns of s were already unique when Postgres sent rel. It covers the cases that
+// relation.fits and a comparison of Versions.Key both miss.
 func (ma *matcher) hadKey(rel *relation, s shape) bool {
 	part := ma.relations[rel.partition]
-	if !s.Partitioned || part == nil { // with FULL, a unique index without a constraint may not have existed yet
+	if !s.Partitioned || part == nil { // with REPLICA IDENTITY FULL, a plain unique index may be newer than rel
 		return rel.ReplicaIdentity != 'f' || s.isKeyless() || s.Versions.Key != 0
 	}
 	inIdentity := func(c *pglogrepl.RelationMessageColumn) bool { return c.Flags&1 != 0 }
@@ -145,7 +147,7 @@ func (ma *matcher) hadKey(rel *relation, s shape) bool {
 	})
 }
 
-// findTable returns the table that has or had the OID of rel, or else its name. It returns nil if there is none.
+// findTable returns the source's table for rel, or nil. It matches by present or former OID first, and then by name.
 func (ma *matcher) findTable(rel *relation) *table {
 	unquoted := func(name string) string { return strings.ReplaceAll(name, `"`, "") }
 	name := unquoted(rel.Namespace + "." + rel.RelationName)
@@ -171,7 +173,7 @@ func (rel *relation) fits(s shape) bool {
 	if rel.RelationID != s.OID || !slices.EqualFunc(rel.Columns, s.Columns, same) {
 		return false
 	}
-	if s.Partitioned || rel.ReplicaIdentity == 'f' { // each partition has its own identity, and FULL covers any key
+	if s.Partitioned || rel.ReplicaIdentity == 'f' { // partitions have their own replica identities; FULL fits any key
 		return true
 	}
 	for i, c := range rel.Columns {
@@ -182,8 +184,8 @@ func (rel *relation) fits(s shape) bool {
 	return true
 }
 
-// noteFirstChange is called when the stream has described the partition oid for a change. It records that change if the
-// partition is new or has just been truncated.
+// noteFirstChange is called for a change that follows a Relation message for the partition oid. It records the change
+// in FirstChanges if the partition is new or has just been truncated.
 func (ma *matcher) noteFirstChange(t *table, oid uint32) {
 	x, parts := ma.tx, &t.detail.Partitions
 	m, changed := parts.FirstChanges[oid]

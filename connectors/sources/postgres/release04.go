@@ -13,8 +13,9 @@ import (
 // Release 0.4 compares shape.Identity and shape.Labels. It does not know shape.Versions, and drops that field when it
 // stores a shape.
 
-// upgradeShape adds Versions to a shape that release 0.4 has stored. It uses the observed versions, except where the
-// stored identity or labels differ from them. It returns the reason for a copy, or "".
+// upgradeShape fills in shape.Versions for a table that release 0.4 has stored. It takes the versions last read from
+// the catalogs, except where the stored Identity or Labels show an older state. If the table needs a copy, it returns
+// the reason, and otherwise "".
 func (t *table) upgradeShape() string {
 	s, o := &t.detail.Shape, &t.seen
 	gone := func(label string) bool {
@@ -45,7 +46,7 @@ func (t *table) upgradeShape() string {
 			f.Node = nodes[oid]
 			v.Files[oid] = f
 		}
-	} else if s.Identity.Files != o.Identity.Files { // the old file is not known, so only a TRUNCATE can explain it
+	} else if s.Identity.Files != o.Identity.Files { // a new data file; only a TRUNCATE can explain it
 		v.Files[s.OID] = introspect.File{Toast: v.Files[s.OID].Toast}
 	}
 	s.Versions = &v
@@ -53,9 +54,9 @@ func (t *table) upgradeShape() string {
 	return ""
 }
 
-// keepIdentity updates Identity and Labels in case a node with release 0.4 takes over, and reports whether they have
-// changed. That release would mistake a partial copy for a full one. So the identity is cleared during a partial copy,
-// which makes such a node start a full one.
+// keepIdentity updates shape.Identity and shape.Labels, which a node of release 0.4 needs if it takes over the source.
+// It reports whether they have changed. Release 0.4 would mistake a partial copy for a full copy. So Identity is
+// cleared during a partial copy, which makes such a node copy the whole table.
 func (t *table) keepIdentity(o catalog.Observed) (changed bool) {
 	s, identity := &t.detail.Shape, o.Identity
 	if t.hasQueuedCopy() || t.isPartlyCopied() {

@@ -11,12 +11,13 @@ import (
 	"leat/queries/source/store"
 )
 
-// reviewer compares observations with the stored shapes of the tables, and decides what each difference requires.
+// reviewer compares the table definitions in the catalogs with the stored ones. For each difference, it decides whether
+// the table needs a copy or a migration, or has to stop.
 type reviewer struct {
 	reviewerEnv
 }
 
-// reviewerEnv is what the reviewer uses of the rest of the run.
+// reviewerEnv holds the dependencies of the type reviewer. They are set in wiring.go.
 type reviewerEnv struct {
 	ctx      context.Context
 	observer *catalog.Observer
@@ -33,7 +34,7 @@ type reviewerEnv struct {
 	trackColumns       func(*table) error
 }
 
-// observeTable observes t now, and reviews the result.
+// observeTable reads the definition of t from the catalogs now, and acts on any change.
 func (rv *reviewer) observeTable(t *table) error {
 	seen, err := rv.observer.Observe(rv.ctx, t.index)
 	if err != nil {
@@ -42,8 +43,9 @@ func (rv *reviewer) observeTable(t *table) error {
 	return rv.review(seen)
 }
 
-// review updates the states of the tables in an observation. An observation is usually ahead of the stream. So a table
-// leaves the cut before the cut reaches the observed change, unless the cut has already passed it.
+// review updates the state of each table in seen according to its new definition. The catalogs are usually ahead of the
+// replication stream. So an altered table is taken out of the cut before the cut reaches the alteration, unless the cut
+// has already passed it.
 func (rv *reviewer) review(seen catalog.Observation) error {
 	if seen.Publications.OID != rv.progress.position.Origin.Publication || seen.Publications.InsertsDropped {
 		return rv.restartWithNewSlot("the publication has been dropped")
@@ -84,7 +86,7 @@ func (rv *reviewer) reviewTable(t *table) {
 		}
 	case t.state == store.Stopped:
 		rv.tables.recopy(t, "the table had stopped, and can be followed again")
-	case t.state == store.Waiting: // its copy will begin with the shape that was seen last
+	case t.state == store.Waiting: // its copy must begin with the latest definition
 		c := rv.copier.copyOf(t)
 		if c != nil && (c.shape.difference(now) != "" || !c.shape.Versions.Equal(*now.Versions)) {
 			rv.copier.endCopyOf(t)
@@ -114,7 +116,8 @@ func (rv *reviewer) reviewTable(t *table) {
 	}
 }
 
-// versionsDifference returns the reason for a copy if the versions alone show that one is needed, and otherwise "".
+// versionsDifference compares two sets of catalog row versions. If they prove that the table needs a copy, it returns
+// the reason, and otherwise "".
 func versionsDifference(was, now introspect.Versions) string {
 	switch {
 	case was.Membership != now.Membership:
@@ -130,7 +133,8 @@ func versionsDifference(was, now introspect.Versions) string {
 	return ""
 }
 
-// reviewVersions raises a suspicion if the versions of t have changed in a way that may be harmless.
+// reviewVersions checks whether the catalog row versions of t differ from the stored ones. Such a difference may be
+// harmless, so it only records a suspicion, which is examined later.
 func (rv *reviewer) reviewVersions(t *table) {
 	if t.suspicion != nil {
 		return
@@ -144,7 +148,7 @@ func (rv *reviewer) reviewVersions(t *table) {
 		rv.suspect(t)
 		return
 	}
-	// An older horizon stays valid, so store the new one only when the topic has doubled in length.
+	// An older Horizon stays valid. To save writes, store the new one only when the topic has doubled in length.
 	d.Horizon = t.seen.Horizon
 	if t.keepIdentity(t.seen) || t.writer.Next() > 2*t.horizonEnd {
 		t.horizonEnd = t.writer.Next()
@@ -186,7 +190,7 @@ func (rv *reviewer) reviewMoney(t *table) {
 	}
 }
 
-// reviewKeyless has the checks that apply only to a table without a key.
+// reviewKeyless runs the checks that apply only to a table without a key.
 func (rv *reviewer) reviewKeyless(t *table) {
 	switch o, s := &t.seen, &t.detail.Shape; {
 	case o.Problem != "" || len(o.Key) > 0:
@@ -198,7 +202,7 @@ func (rv *reviewer) reviewKeyless(t *table) {
 }
 
 // reviewModifications queues a copy of an insert-only table if rows have been updated or deleted since its last copy
-// began. It is not called during a copy, because frequent updates would restart that for ever.
+// began. It is not called during a copy, because frequent updates would restart the copy for ever.
 func (rv *reviewer) reviewModifications(t *table) {
 	switch was, now := &t.detail.Shape.Modifications, t.seen.Modifications; {
 	case now < *was: // the statistics have been reset, or a partition is gone

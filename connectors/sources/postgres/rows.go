@@ -19,7 +19,7 @@ type rowWriter struct {
 	scratch scratch
 }
 
-// rowWriterEnv is what the rowWriter uses of the rest of the run.
+// rowWriterEnv holds the dependencies of the type rowWriter. They are set in wiring.go.
 type rowWriterEnv struct {
 	maxRecordBytes int
 	tx             *transaction
@@ -40,7 +40,7 @@ type scratch struct {
 	oldRow           []byte
 
 	headers   log.Headers
-	operation string // the one in headers; "" if they belong to an earlier transaction
+	operation string // the operation that headers encodes; "" if they are from an earlier transaction
 }
 
 // changeRow applies an insert, update or delete.
@@ -76,7 +76,7 @@ func (rw *rowWriter) changeRow(kind pglogrepl.MessageType, message []byte) error
 		rw.tables.dropChange(t, "the stream had a change without the key of its row")
 		return nil
 	}
-	// an update that a row filter turned into an insert
+	// An insert lacks TOAST values only if a row filter has turned an update into it.
 	if kind == pglogrepl.MessageTypeInsert && len(s.after.Unchanged) > 0 {
 		rw.tables.dropChange(t,
 			"a row has entered the row filter by a change of its key, and the stream lacks its long values")

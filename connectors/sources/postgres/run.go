@@ -17,9 +17,9 @@ import (
 	"leat/connectors/sources/postgres/slots"
 )
 
-// run follows the database on one set of connections. Its own goroutine uses the Writer and owns all mutable state.
-// Other goroutines receive the stream, confirm positions, poll the database and read chunks. They deliver their results
-// through channels.
+// run is one session of a source, which replicates the database over one set of connections. Only its main goroutine
+// uses the Writer and the mutable state. Other goroutines receive the replication stream, confirm positions, poll the
+// database and read chunks. They deliver their results through channels.
 type run struct {
 	cdc.Run
 	config Config
@@ -109,7 +109,7 @@ func (r *run) prepare() (err error) {
 	if r.progress.position, err = decodePosition(r.Writer.Restored()); err != nil {
 		return err
 	}
-	if p, ok := r.Writer.Stored().(position); ok { // see errReconnect
+	if p, ok := r.Writer.Stored().(position); ok { // after a reconnect, this position is newer than the restored one
 		r.progress.position = p
 	}
 	if err := r.tables.loadTables(r.Tables, r.Writer.Tables()); err != nil {
@@ -166,7 +166,7 @@ func (r *run) startStream() error {
 	if err := r.stream.Start(ctx, r.slot, r.streamed(), last); err != nil {
 		return err
 	}
-	s, err := slots.Read(r.tasks.ctx, r.control, r.slot) // nobody else can move it now
+	s, err := slots.Read(r.tasks.ctx, r.control, r.slot) // the stream holds the slot, so its position is stable
 	if err != nil {
 		return err
 	}

@@ -15,12 +15,12 @@ import (
 	"leat/queries/source/store"
 )
 
-// slotKeeper checks that the slot continues at the stored position, and replaces the slot if it does not.
+// slotKeeper checks that the slot can resume streaming at the stored position, and replaces the slot if it cannot.
 type slotKeeper struct {
 	slotKeeperEnv
 }
 
-// slotKeeperEnv is what the slotKeeper uses of the rest of the run.
+// slotKeeperEnv holds the dependencies of the type slotKeeper. They are set in wiring.go.
 type slotKeeperEnv struct {
 	ctx          context.Context
 	control      *pgsession.Control
@@ -38,8 +38,8 @@ type slotKeeperEnv struct {
 	background func(work func() error)
 }
 
-// prepareSlot checks that the slot continues at the stored position. If it does not, prepareSlot creates a new slot,
-// and all tables are copied again.
+// prepareSlot checks that the slot can resume streaming at the stored position. If it cannot, prepareSlot creates a new
+// slot, and all tables are copied again.
 func (sk *slotKeeper) prepareSlot(publication uint32) error {
 	ctx, cancel := context.WithTimeout(sk.ctx, sk.timeout)
 	defer cancel()
@@ -68,7 +68,7 @@ func (sk *slotKeeper) prepareSlot(publication uint32) error {
 		return sk.createSlot(now)
 	}
 	for _, t := range sk.tables.all {
-		// Chunks are newer than the position, so they may contain rows that never reached the new primary.
+		// Copied rows can be newer than the stored position, so some may never have reached the new primary.
 		if t.state == store.Copying && now.Timeline != sk.progress.position.Origin.Timeline {
 			sk.tables.recopy(t, "the database has failed over during the copy")
 		}
@@ -92,8 +92,8 @@ func (sk *slotKeeper) noteSwitchover(now *origin) {
 // otherHistory is the reason for a copy if the database's WAL lacks changes that the source has stored.
 const otherHistory = "the database has been restored, or has failed over to a standby that was behind"
 
-// findGap returns the reason why the slot s does not continue at the stored position, or "" if it does. end is the end
-// of the WAL.
+// findGap returns the reason why the slot s cannot resume at the stored position, or "" if it can. end is the end of
+// the WAL.
 func (sk *slotKeeper) findGap(ctx context.Context, now *origin, end lsn, s slots.Slot) (reason string, err error) {
 	was := sk.progress.position.Origin
 	switch {
@@ -132,7 +132,7 @@ func (sk *slotKeeper) findGap(ctx context.Context, now *origin, end lsn, s slots
 
 const slotAhead = "the slot is ahead of the stored changes, so it has been used by someone else"
 
-// abandonSlot stores that the source needs a new slot, and that all tables have to be copied again.
+// abandonSlot durably resets the position, so that the source creates a new slot, and queues all tables for a new copy.
 func (sk *slotKeeper) abandonSlot(reason string) error {
 	sk.logger.Warn("the source needs a new slot and a new copy", "reason", reason)
 	for _, t := range sk.tables.all {

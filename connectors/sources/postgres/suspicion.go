@@ -10,9 +10,10 @@ import (
 	"leat/queries/source/store"
 )
 
-// suspicion means that the observed versions of a table differ from its shape, for a reason that may be harmless. The
-// cut is held until the stream has passed the observation, because the states in between may never have existed: the
-// name may have belonged to another table, or a partition may have had other rows. Then the suspicion is settled.
+// suspicion records that a table's catalog row versions differ from the stored ones, for a reason that may be harmless.
+// The cut does not advance until the replication stream has caught up with that read of the catalogs. A cut in between
+// could show a state that never existed: the name may have belonged to another table, or a partition may have had other
+// rows. Then suspicions.settle decides whether the table needs a copy.
 //
 // A suspicion is not stored. The shape keeps its old versions until it is settled, so the next run raises it again.
 type suspicion struct {
@@ -21,13 +22,14 @@ type suspicion struct {
 	comparison *comparison // rows to compare once the stream has passed a second message; may be nil
 }
 
-// suspicions keeps the open suspicions, and settles each one when the stream has passed it.
+// suspicions tracks the tables whose catalog changes may require a copy, and decides each case once the replication
+// stream has caught up with the change.
 type suspicions struct {
 	suspicionsEnv
-	suspects []*table // those with a suspicion
+	suspects []*table // the tables whose field suspicion is set
 }
 
-// suspicionsEnv is what suspicions uses of the rest of the run.
+// suspicionsEnv holds the dependencies of the type suspicions. They are set in wiring.go.
 type suspicionsEnv struct {
 	logger *slog.Logger
 
@@ -53,8 +55,8 @@ func (su *suspicions) clearSuspicion(t *table) {
 	su.suspects = slices.DeleteFunc(su.suspects, func(other *table) bool { return other == t })
 }
 
-// resolveSuspicions settles the suspicions that the stream has passed, and writes a logical message for the new ones.
-// It is called between two transactions. An error ends the run and leaves the suspicion in place.
+// resolveSuspicions settles each suspicion whose logical message has arrived, and writes a message for the suspicions
+// that have none yet. It is called between two transactions. An error ends the run and leaves the suspicion in place.
 func (su *suspicions) resolveSuspicions() {
 	if len(su.suspects) == 0 || su.needsReconnect() {
 		return
@@ -81,8 +83,8 @@ func (su *suspicions) resolveSuspicions() {
 	}
 }
 
-// settle resolves the suspicion of t. Either it queues a full copy, or it accepts the observed versions and queues a
-// partial copy of the partitions that may differ.
+// settle decides what the suspicious catalog change of t requires. Either it queues a full copy, or it stores the new
+// catalog row versions and queues a partial copy of the partitions that may differ from the topic.
 func (su *suspicions) settle(t *table) (err error) {
 	s := t.suspicion
 	var wrong region
@@ -113,11 +115,12 @@ func (su *suspicions) settle(t *table) (err error) {
 		return err
 	}
 	su.clearSuspicion(t)
-	su.reviewVersions(t) // there may have been further observations
+	su.reviewVersions(t) // the catalogs may have changed again meanwhile
 	return nil
 }
 
-// adopt stores the versions of o in the shape. The stream must have passed o, and the caller must call t.describe.
+// adopt makes the catalog row versions in o the stored versions of t. All transactions that o sees must have arrived in
+// the replication stream. The caller must call t.describe.
 func (t *table) adopt(o catalog.Observed) {
 	d, now := &t.detail, o.Versions
 	was := d.Shape.Versions
@@ -144,7 +147,7 @@ func (su *suspicions) queueCopy(t *table, bounds []string) {
 	su.logger.Info("some partitions will be copied", "table", t.Name, "bounds", len(bounds))
 	p := &t.detail.Partitions
 	p.Queued = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.Queued, bounds))))
-	t.detail.Shape.Identity = introspect.Identity{} // see keepIdentity
+	t.detail.Shape.Identity = introspect.Identity{} // makes a node of release 0.4 copy the whole table
 	su.tables.epoch++
 	if t.state == store.Following {
 		t.describe(func(d *store.Table) { d.Reason, d.Copied, d.Estimated = partitionsCopied, 0, 0 })

@@ -15,20 +15,21 @@ import (
 	"leat/queries/source/store"
 )
 
-// table is a table that the run follows.
+// table is the state of one replicated table.
 //
-// In the states Copying and Following, every change is stored, and a change that cannot be stored ends that state. In
-// the state Waiting, changes are stored where possible for the sake of consumers, and the next copy corrects the rest.
+// In the states Copying and Following, every change is stored. If a change cannot be stored, the table leaves that
+// state. In the state Waiting, changes are stored where possible for the sake of consumers, and the next copy corrects
+// the rest.
 type table struct {
 	cdc.Table // immutable
 	writer    *store.TableWriter
-	index     int // in the spec
+	index     int // position among the tables of the source's spec
 
 	state  store.State
 	detail detail
 	layout *pgtext.Layout // for detail.Shape; nil if the table has never had one
 
-	seen      catalog.Observed // the last observation in this run
+	seen      catalog.Observed // the definition last read from the catalogs
 	suspicion *suspicion       // nil if there is none
 	omission  omission
 	migration *migration // nil if there is none
@@ -39,10 +40,11 @@ type table struct {
 // detail is the state of a table that is stored as JSON in store.Table.Detail.
 type detail struct {
 	Shape shape `json:"shape"`
-	// Truncated is the ID of the last transaction that truncated the table. It is cleared once Shape has the new files.
+	// Truncated is the ID of the last transaction that truncated the table. It is cleared once Shape.Versions lists the
+	// table's new data files.
 	Truncated uint32 `json:"truncated,omitempty"`
-	// Horizon is the horizon of an observation that showed the files in Shape, or 0. Any later rewrite of the table has
-	// at least this transaction ID.
+	// Horizon is the xmin of a snapshot in which the table had the data files in Shape.Versions, or 0. Any later
+	// rewrite of the table has at least this transaction ID.
 	Horizon    uint64     `json:"horizon,omitempty"`
 	Partitions partitions `json:"parts,omitzero"`
 
@@ -54,37 +56,39 @@ type detail struct {
 
 	// Backfill is nil unless the table is in the state Following and has pending columns.
 	Backfill *backfill `json:"backfill,omitempty"`
-	// Unseen is the ID of a transaction that may have altered the table, and whose changes were stored before any
-	// observation could see it. It is 0 if there is none.
+	// Unseen is the ID of a transaction that may have altered the table, and whose changes were stored before it was
+	// visible in any read of the catalogs. It is 0 if there is none.
 	Unseen uint32 `json:"unseen,omitempty"`
 
-	// Enums is from the last observation. It is kept in every state.
+	// Enums has the enum labels as last read from the catalogs. It survives changes of the table's state.
 	Enums enumLabels `json:"enums,omitzero"`
 
-	// NeedsRequest means that the table has stopped for a reason that the catalogs do not show.
+	// NeedsRequest means that the table stays stopped until the user requests a copy, because the catalogs would not
+	// show that its problem is gone.
 	NeedsRequest bool `json:"needs_request,omitempty"`
 }
 
-// shape is the definition of the table with which its records were written.
+// shape is the table definition according to which the records in the topic were written.
 type shape struct {
 	OID         uint32              `json:"oid"`
 	Partitioned bool                `json:"parted,omitempty"`
 	Columns     []introspect.Column `json:"columns"`
 	Key         []int               `json:"key"`
 	Identity    introspect.Identity `json:"identity"`
-	Labels      []string            `json:"labels,omitempty"` // see catalog.Observed
+	Labels      []string            `json:"labels,omitempty"` // fingerprints of types, for release 0.4
 
 	Omitted     []introspect.Omitted   `json:"omitted,omitempty"`
 	Restriction introspect.Restriction `json:"restriction,omitzero"`
 
-	// These two fields have the values of introspect.Relation from when the copy began.
+	// InsertOnly, and the number of updated or deleted rows in the statistics, as they were when the copy began.
 	InsertOnly    bool  `json:"insert_only,omitempty"`
 	Modifications int64 `json:"modifications,omitempty"`
 
 	// MaxNumber is the highest attnum that the table has used so far, or 0 if release 0.4 stored the shape.
 	MaxNumber int16 `json:"numbers,omitempty"`
-	// Versions is nil if release 0.4 stored the shape. Versions, Identity and Labels are replaced only after a review
-	// has explained every difference. Code that changes the columns of a followed table must keep all three.
+	// Versions has the table's catalog row versions, or is nil if release 0.4 stored the shape. Versions, Identity and
+	// Labels are replaced only after the reviewer has accounted for every difference. Code that changes the columns of
+	// a replicated table must preserve all three.
 	Versions *introspect.Versions `json:"versions,omitempty"`
 }
 
@@ -104,8 +108,9 @@ func newLayout(s shape) *pgtext.Layout {
 	return pgtext.NewLayout(names, types, s.Key)
 }
 
-// difference returns the reason for a copy if other differs from s in a way that can change rows without changes in the
-// stream. Otherwise it returns "". It compares only the definitions; the reviewer compares the versions.
+// difference returns the reason for a copy if the table, its columns or its key differ between s and other, because
+// rows can then change without any streamed change. Otherwise it returns "". It does not compare Versions; the reviewer
+// does that.
 func (s shape) difference(other shape) string {
 	switch {
 	case s.OID != other.OID:
@@ -153,7 +158,8 @@ func (t *table) storesAll() bool { return t.state == store.Copying || t.state ==
 
 func (t *table) isRequested() bool { return t.Request > t.writer.Table().Request }
 
-// describe passes the state and the detail of the table to the Writer. If change is not nil, it may set further fields.
+// describe passes t.state and t.detail to the Writer, which stores them. If the callback change is not nil, it may set
+// further fields of the stored description.
 func (t *table) describe(change func(*store.Table)) {
 	d := t.writer.Table()
 	d.NewNames = newNames(d, t.detail.Shape)

@@ -12,12 +12,12 @@ import (
 type tableSet struct {
 	tableSetEnv
 	all []*table // in the order of the spec
-	// epoch is incremented whenever a table changes its state or its columns. That invalidates the cached matches of
-	// relations.
+	// epoch is a generation counter, unrelated to a job's epoch. It is incremented whenever a table changes its state
+	// or its columns, which invalidates every cached relation.table.
 	epoch uint64
 }
 
-// tableSetEnv is what the tableSet uses of the rest of the run.
+// tableSetEnv holds the dependencies of the type tableSet. They are set in wiring.go.
 type tableSetEnv struct {
 	logger *slog.Logger
 	source string
@@ -26,8 +26,8 @@ type tableSetEnv struct {
 	endCopyOf      func(*table)
 }
 
-// loadTables reads the stored states of the tables. If the user has requested a copy of a table that is not being
-// followed, it queues that copy. A followed table stays in the cut until its requested copy begins.
+// loadTables reads the stored states of the tables. If the user has requested a copy of a table that is not in the
+// state Following, it queues that copy. A followed table stays in the cut until its requested copy begins.
 func (ts *tableSet) loadTables(specs []cdc.Table, writers []*store.TableWriter) error {
 	for i, w := range writers {
 		t, err := loadTable(i, specs[i], w)
@@ -42,8 +42,8 @@ func (ts *tableSet) loadTables(specs []cdc.Table, writers []*store.TableWriter) 
 	return nil
 }
 
-// reshape makes t write further records with the shape s. A copy has to replace the earlier records. The caller must
-// call t.describe.
+// reshape makes t write further records with the definition s. The earlier records are not converted, so a copy has to
+// replace them. The caller must call t.describe.
 func (ts *tableSet) reshape(t *table, s shape) {
 	t.migration, t.detail.Backfill = nil, nil
 	t.detail.Shape, t.layout = s, newLayout(s)

@@ -17,7 +17,7 @@ type tasks struct {
 	running sync.WaitGroup
 }
 
-// tasksEnv is what tasks uses of the rest of the run.
+// tasksEnv holds the dependencies of the type tasks. They are set in wiring.go.
 type tasksEnv struct {
 	logger *slog.Logger
 	source string

@@ -17,8 +17,8 @@ import (
 // An update omits the TOAST values that it does not change. They are taken from the old row if the stream has it, and
 // otherwise from the previous record of the key. During a copy, they may have to be read from the table itself.
 
-// findUnchanged finds the omitted values of scratch.after. It either fills them in, or returns them as JSON for
-// Layout.AppendRow. ok is false if the row cannot be stored.
+// findUnchanged finds the unchanged TOAST values that Postgres has omitted from the new row, rw.scratch.after. It
+// either fills them in, or returns them as JSON for Layout.AppendRow. ok is false if the row cannot be stored.
 func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok bool, err error) {
 	s := &rw.scratch
 	key := s.key
@@ -26,10 +26,11 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 		key = s.oldKey
 	}
 	switch {
-	case t.state == store.Waiting: // the previous record may be from before a gap
+	case t.state == store.Waiting: // the previous record may be stale, because changes were missed
 		return nil, false, nil
-	// A copied record may be newer than this change. If the key stays the same, later changes correct the result. But
-	// they would not correct a new key, and the record may belong to another row that has since taken the old key.
+	// A copied record may be newer than this change. That is harmless if the key stays the same, because later changes
+	// correct the result. If the key changes, the table is queried instead: later changes would not correct the new
+	// key, and the record may belong to another row that has since taken the old key.
 	case t.state == store.Copying && moved && rw.copier.current.mayBeAhead(key):
 		ok, err = rw.copier.readUnchanged(t, s)
 		return nil, ok, err
@@ -39,7 +40,7 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 		return nil, false, err
 	}
 	if t.state == store.Copying && (len(previous.Row) == 0 || previous.Offset < t.detail.Start) {
-		// The copy has not stored the row yet, and the chunk that has it includes this change.
+		// The row has not been copied yet. Skip the change if a coming chunk is sure to include it.
 		if !moved && !t.detail.Read && !t.isPartlyCopied() && rw.copier.current.snapshot.Sees(rw.tx.xid) {
 			return nil, false, nil
 		}
@@ -58,8 +59,8 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 	return s.values, true, nil
 }
 
-// readUnchanged reads the omitted values of s.after from the table that is being copied. They may be newer than the
-// change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
+// readUnchanged reads the omitted TOAST values of s.after from the table that is being copied. They may be newer than
+// the change, so the copy ends only after the stream has caught up with this read. If the row is gone, a later change
 // deletes or moves it, and nothing has to be stored now.
 func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 	c := cp.current

@@ -14,9 +14,10 @@ import (
 	"leat/queries/source/store"
 )
 
-// The stream does not show changes of the catalogs. So a cut is published only after the catalogs have been reviewed in
-// a snapshot that sees all transactions of the cut. A catalog change that this snapshot does not see became visible
-// after all of them, so the database did have the state of the cut without it. The exception is catalog.State.Altering.
+// The replication stream does not show changes to the catalogs. So a cut is published only after the catalogs have been
+// checked in a snapshot that sees all transactions of the cut. A catalog change that this snapshot does not see became
+// visible after all of them, so the cut shows a state that the database really had before that change. The exception is
+// catalog.State.Altering.
 //
 // Usually a cheap check shows that the catalog rows are unchanged since the last observation. One check at a time runs
 // concurrently with the stream. Its snapshot also covers transactions that have not arrived yet, so a source that is
@@ -26,8 +27,9 @@ const (
 	// checkInterval is the minimum time between two checks, so that a constant load does not keep a server process
 	// busy.
 	checkInterval = time.Millisecond
-	// These apply while a committed transaction stays invisible. After storeDelay, its records are stored without a
-	// cut. After reportDelay, the source reports the wait. The time between checks grows up to maxCheckInterval.
+	// These limits apply while a streamed transaction is not yet visible to snapshots. After storeDelay, its records
+	// are stored without a cut. After reportDelay, the source reports the wait. The time between checks grows up to
+	// maxCheckInterval.
 	storeDelay       = 10 * time.Millisecond
 	reportDelay      = time.Second
 	maxCheckInterval = 250 * time.Millisecond
@@ -37,19 +39,19 @@ const (
 	pollsPerObservation = 12
 )
 
-// verifier decides when the cut moves. A cut is first noted, then proposed while a check runs, and approved once the
-// check has seen all of its transactions.
+// verifier decides when the cut advances. A cut goes through three stages. It is noted between two transactions,
+// proposed when a check of the catalogs starts, and approved once a check's snapshot sees all of its transactions.
 type verifier struct {
 	verifierEnv
-	watch *catalog.Watch // used only by the running check, while there is one
-	// reviewed is the newest snapshot in which the catalogs are known to match the last review.
+	watch *catalog.Watch // while a check runs, only its goroutine may use watch
+	// reviewed is the newest snapshot in which the catalogs are known to be as the reviewer last saw them.
 	reviewed pgsql.Snapshot
 	outdated bool    // the catalogs have changed; checks stop until the next observation
-	sample   *sample // the newest sample that no check has covered; nil if there is none
+	sample   *sample // the newest clock sample that has not been verified, or nil
 
-	// committed is the end of this run's last transaction with changes, or 0.
+	// committed is the WAL position after the last transaction with changes in this run, or 0.
 	committed      lsn
-	clockMs        int64   // for the next cut
+	clockMs        int64   // the timestamp of the next cut, by the database's clock
 	verifiedSample *sample // the oldest verified sample that the stream has not passed, or nil
 
 	checking bool
@@ -58,17 +60,17 @@ type verifier struct {
 
 	noted, proposed bool      // whether the Writer has a noted cut, and a proposed cut
 	awaited         []uint32  // the unverified transactions in the proposed cut
-	since           time.Time // when they were first checked
-	reported        bool      // the source has reported that it is waiting for them
+	since           time.Time // when the transactions in awaited were first checked
+	reported        bool      // the wait for them has been reported to the user
 
-	altering []int // see catalog.State
+	altering []int // indexes of the tables whose types or publication are being altered
 	backlog  backlog
 	oids     []uint32 // buffer
 
 	needsPolls atomic.Bool // some table has a problem or is insert-only; the poller reads it
 }
 
-// verifierEnv is what the verifier uses of the rest of the run.
+// verifierEnv holds the dependencies of the type verifier. They are set in wiring.go.
 type verifierEnv struct {
 	ctx          context.Context
 	observer     *catalog.Observer
@@ -87,16 +89,15 @@ type verifierEnv struct {
 	endMigrations     func()
 }
 
-// backlog identifies the transactions that committed before the first observation of a run. A partition that was
-// attached and detached again in that time has left no trace in the catalogs. So the cuts within the backlog must
+// backlog identifies the transactions that committed before the run first read the catalogs. A partition that was
+// attached and detached again during that time has left no trace in the catalogs. So the cuts within the backlog must
 // exclude partitioned tables.
 type backlog struct {
 	// snapshot sees the transactions of the backlog. It is the zero value once the stream has passed them, or if no
 	// table is partitioned.
 	snapshot pgsql.Snapshot
-	// entered is true once a backlog transaction has arrived that was not stored before. Until then no cut is noted: it
-	// is not known yet whether the stored position is within the backlog, and if it is not, the tables should stay in
-	// the cut.
+	// entered is true once a backlog transaction has arrived that was not stored before. Until then no cut is noted,
+	// because the backlog may turn out to be empty, and the partitioned tables should then stay in the cut.
 	entered bool
 }
 
@@ -105,8 +106,8 @@ type checkResult struct {
 	sample *sample // taken before the snapshot; may be nil
 }
 
-// observeAll observes all tables. It begins the watch first, so that the next check detects a change between the two.
-// The caller must review the observation, and then call acceptObservation.
+// observeAll reads the definitions of all tables. It calls Watch.Begin first, so that the next check detects any change
+// after that call. The caller must review the result, and then call acceptObservation.
 func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, err error) {
 	oids := make([]uint32, len(v.tables.all))
 	for i, t := range v.tables.all {
@@ -124,15 +125,15 @@ func (v *verifier) observeAll() (seen catalog.Observation, state catalog.State, 
 	return seen, state, err
 }
 
-// acceptObservation is called after a review of all tables. It discards the unapproved cuts, because the review may
-// have raised a suspicion about them.
+// acceptObservation is called after the definitions of all tables have been reviewed. It discards the cuts that are not
+// approved yet, because the review may have found a catalog change that invalidates them.
 func (v *verifier) acceptObservation(state catalog.State) {
 	v.outdated, v.noted, v.proposed = false, false, false
 	v.acceptSnapshot(checkResult{state, v.sample})
 }
 
-// acceptSnapshot records that the catalogs match the last review in the snapshot of result. That verifies the
-// transactions that the snapshot sees.
+// acceptSnapshot records that the catalogs were unchanged in result.Snapshot. The transactions that this snapshot sees
+// are then verified, and may be part of a cut.
 func (v *verifier) acceptSnapshot(result checkResult) {
 	unseen := func(xids []uint32) []uint32 { return slices.DeleteFunc(slices.Clone(xids), result.Snapshot.Sees) }
 	v.reviewed, v.altering = result.Snapshot, result.Altering
@@ -172,8 +173,8 @@ func (v *verifier) endBacklog() {
 	}
 }
 
-// noteCommit records the commit of the current transaction, which ends at end. The transaction stays out of the cut
-// until it is verified.
+// noteCommit records the commit of the current transaction, whose commit record ends at the WAL position end. The
+// transaction stays out of the cut until it is verified.
 func (v *verifier) noteCommit(end lsn) {
 	x := v.tx
 	v.committed, v.clockMs = end, max(v.clockMs, x.TimeUs/1000)
@@ -190,8 +191,8 @@ func (v *verifier) noteCommit(end lsn) {
 	}
 }
 
-// noteSample queues a sample for the next check. It has to be verified like a transaction, because the cut's clock
-// promises that no earlier change is missing.
+// noteSample queues a clock sample for the next check of the catalogs. A sample has to be verified like a transaction,
+// because a cut's timestamp guarantees that no earlier change is missing.
 func (v *verifier) noteSample(s sample) error {
 	v.sample = &s
 	needsPolls := func(t *table) bool { return t.seen.Problem != "" || t.seen.InsertOnly }
@@ -203,10 +204,10 @@ func (v *verifier) noteSample(s sample) error {
 }
 
 // offerCut offers the current position as a cut, and must be called between two transactions. The cut takes effect with
-// the next mark, or after a check.
+// the next progress.mark, or after a check of the catalogs.
 //
-// If the catalogs have changed, it observes the tables first. It does not do so while there is a suspicion, because
-// each further change would prolong that.
+// If the catalogs have changed, offerCut first reads all table definitions again. It postpones that while a suspicion
+// is open, because each further catalog change would hold the cut for longer.
 func (v *verifier) offerCut() error {
 	v.noteCut()
 	if !v.outdated || v.hasSuspects() {
@@ -229,7 +230,7 @@ func (v *verifier) noteCut() {
 		v.clockMs, v.verifiedSample = max(v.clockMs, v.verifiedSample.timeMs), nil
 		v.endBacklog()
 	}
-	v.endMigrations() // a client that awaits this cut expects the new columns
+	v.endMigrations() // clients that wait for this cut expect it to have the new columns
 	v.resolveSuspicions()
 	if b := &v.backlog; !v.hasSuspects() && (!b.snapshot.Valid() || b.entered) {
 		v.writer.NoteCut(v.clockMs, uint64(v.committed))
@@ -256,8 +257,8 @@ func (v *verifier) proposeCut() {
 	v.noted, v.proposed = false, true
 }
 
-// scheduleCheck starts a check if one is needed. If it is too early, it returns a timer after which to call it again.
-// Otherwise it returns nil.
+// scheduleCheck starts a check of the catalogs if one is needed. If it is too early for that, it returns a timer, and
+// should be called again when the timer fires. Otherwise it returns nil.
 func (v *verifier) scheduleCheck() <-chan time.Time {
 	if v.checking || v.outdated || len(v.progress.position.Unverified) == 0 && v.sample == nil {
 		return nil
@@ -285,7 +286,8 @@ func (v *verifier) scheduleCheck() <-chan time.Time {
 	return nil
 }
 
-// isBehind reports whether the stream has to wait for the result of a check.
+// isBehind reports whether so many transactions are unverified that the replication stream must pause until the running
+// check has finished.
 func (v *verifier) isBehind(p position) bool { return v.checking && len(p.Unverified) > maxUnverified }
 
 func (v *verifier) finishCheck(result checkResult) error {

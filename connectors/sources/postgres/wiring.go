@@ -9,10 +9,10 @@ import (
 	"leat/connectors/sources/postgres/publications"
 )
 
-// The parts of a run are its fields. Each has an environment that lists what it uses of the other parts and of the
-// database. Do not give a part a pointer to the run.
+// The components of a run are the fields of the type run. Each embeds an Env struct that lists its dependencies on the
+// other components and on the database. Do not give a component a pointer to the run.
 
-// connectParts is called once the connections are open. partitions becomes partitionCache.right.
+// connectParts wires the components together, once the connections are open. partitions becomes partitionCache.valid.
 func (r *run) connectParts(d *pgsession.Dialer, partitions partitionSets) {
 	r.publications = publications.New(r.control, r.Source, r.slot, r.Logger)
 	r.observer = catalog.NewObserver(d, r.control, r.Source, r.publications)
@@ -111,7 +111,7 @@ func (r *run) readerConfig(d *pgsession.Dialer) chunks.Config {
 	}
 }
 
-// emit writes a logical message of the source, see pgsession.Control.Emit.
+// emit writes a logical decoding message with the slot's name as its prefix, and returns its WAL position.
 func (r *run) emit(content string) (lsn, error) { return r.control.Emit(r.tasks.ctx, r.slot, content) }
 
 // hasInput reports whether a batch of the stream is waiting to be applied.

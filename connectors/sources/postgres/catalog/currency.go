@@ -26,11 +26,11 @@ type currency struct {
 
 	mu    sync.Mutex
 	used  bool // a money column has been observed
-	shift int8 // see pgtext.Type; it is valid if used is true
+	shift int8 // decimal places of money minus pgtext.MoneyPlaces; valid only if used is true
 }
 
-// readShift returns the MoneyShift of pgtext.Type. It opens a session with the lc_monetary that applications get: that
-// of the connection string, the role, the database or the server.
+// readShift returns the number of decimal places of money, minus pgtext.MoneyPlaces. It opens a session with the
+// lc_monetary that applications get, which comes from the connection string, the role, the database or the server.
 func (c *currency) readShift(ctx context.Context) (int8, error) {
 	const setting = "lc_monetary"
 	conn, err := c.dialer.Connect(ctx, c.connection, func(config *pgconn.Config) {
@@ -50,7 +50,7 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.dialer.Timeout)
 	defer cancel()
 	rows, err := pgsession.Query(ctx, conn, `SELECT scale(1::money::numeric)`)
-	if pgerror.IsStatementError(err) { // the encoding lacks the currency symbol, so applications cannot use this locale
+	if pgerror.IsStatementError(err) { // the locale is unusable: the encoding lacks its currency symbol
 		return 0, nil
 	} else if err != nil {
 		return 0, err

@@ -12,14 +12,16 @@ import (
 	"leat/connectors/sources/postgres/publications"
 )
 
-// modificationsSQL returns Relation.Modifications for each table in $1, in the same order.
+// modificationsSQL returns the number of updated and deleted rows of each table in $1, according to the statistics. The
+// results are in the order of $1.
 const modificationsSQL = `
 SELECT (WITH RECURSIVE tree AS (SELECT t.oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid)
 	SELECT sum(pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid)) FROM tree)
 FROM unnest($1::oid[]) WITH ORDINALITY t(oid, n) ORDER BY t.n`
 
-// readInserts checks the publication for insert-only tables, describes those tables again with regard to it, and sets
-// their Modifications. It must run in the transaction that has read relations.
+// readInserts returns the state of the publication for insert-only tables. It also updates the insert-only tables in
+// relations: it describes them again as members of that publication, and sets their Modifications. It must run in the
+// transaction that has read relations.
 func (ob *Observer) readInserts(
 	ctx context.Context, conn *pgconn.PgConn, relations []introspect.Relation, selections []introspect.Selection,
 ) (state publications.State, err error) {

@@ -9,8 +9,8 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 )
 
-// locate returns the tables to observe and their current names in the database, see cdc.Place. If one of the given
-// tables has been renamed or replaced, it returns all tables, because they may have swapped names.
+// locate returns the tables to describe and their current names in the database (see cdc.Place). If one of the given
+// tables has been renamed or replaced, it returns all tables of the source, because they may have swapped names.
 func (ob *Observer) locate(ctx context.Context, conn *pgconn.PgConn, tables []*table) ([]*table, []string, error) {
 	traces, names := make([]cdc.Trace, len(tables)), make([]string, len(tables))
 	for i, t := range tables {
@@ -23,9 +23,9 @@ func (ob *Observer) locate(ctx context.Context, conn *pgconn.PgConn, tables []*t
 	for i, t := range tables {
 		now := cdc.Trace{Name: t.name, ID: places[i].ID}
 		switch names[i] = places[i].Name; {
-		case names[i] == "" && places[i].Moved == "": // it has been dropped, and may be restored under its last name
+		case names[i] == "" && places[i].Moved == "": // t was dropped, and may be restored under its last name
 			names[i], now.Renamed = t.name, traces[i].Renamed
-		case names[i] == "": // it has taken the name of another table of the source
+		case names[i] == "": // t has taken the name of another table of the source
 			names[i] = t.name
 		case names[i] != t.name:
 			now.Renamed = names[i]

@@ -20,13 +20,13 @@ import (
 	"leat/internal/howto"
 )
 
-// Observer reads the definitions of the tables of a source, and keeps the source's own publications in step with them.
-// Once all tables have been added, it is safe for concurrent use.
+// Observer reads the definitions of the tables of a source, and updates the publications that the source has created to
+// match. Once all tables have been added, it is safe for concurrent use.
 type Observer struct {
 	control      *pgsession.Control
-	publications *publications.Set // mu guards its repairs
+	publications *publications.Set // mu is held while calling Repair
 	currency     *currency
-	source       string // its name
+	source       string // the name of the source
 	tables       []*table
 
 	mu     sync.Mutex // held during an observation
@@ -36,23 +36,24 @@ type Observer struct {
 // table is what an Observer remembers about a table. Observer.mu guards trace and selection.
 type table struct {
 	index     int
-	name      string // in the spec
+	name      string // the table's name in the source's spec
 	trace     cdc.Trace
 	selection introspect.Selection
 }
 
-// NewObserver returns an Observer without tables. It uses d only to ask a new session for the locale of money.
+// NewObserver returns an Observer without tables. It uses d only to open a session that reads the decimal places of the
+// type money.
 func NewObserver(d *pgsession.Dialer, c *pgsession.Control, s cdc.Source, p *publications.Set) *Observer {
 	return &Observer{control: c, publications: p, currency: &currency{dialer: d, connection: s.Connection}, source: s.Name}
 }
 
-// Add adds a table, whose index is the number of tables added before it. trace and selection have what the source
-// last knew about the table.
+// Add adds a table to observe. Tables get the indexes 0, 1, … in the order of the calls. trace and selection are the
+// table's identity and selected columns, as the source last stored them.
 func (ob *Observer) Add(trace cdc.Trace, selection introspect.Selection) {
 	ob.tables = append(ob.tables, &table{index: len(ob.tables), name: trace.Name, trace: trace, selection: selection})
 }
 
-// Observation is what the catalogs said about some tables at one moment.
+// Observation holds the definitions of some tables, as read from the Postgres catalogs in one snapshot.
 type Observation struct {
 	Tables       []Observed
 	Publications publications.State
@@ -61,15 +62,15 @@ type Observation struct {
 // Observed is the part of an observation for one table.
 type Observed struct {
 	introspect.Relation
-	Index    int       // see Observer.Add
-	Trace    cdc.Trace // as of this observation
-	Serial   uint64    // greater in a later observation
+	Index    int       // the table's position in the order of the calls of Observer.Add
+	Trace    cdc.Trace // the table's name and ID in this observation
+	Serial   uint64    // sequence number of the observation
 	Snapshot pgsql.Snapshot
 	Horizon  uint64 // the snapshot's xmin: all transactions with a lower ID had ended
 	// Labels has a sorted fingerprint for each enum value and each composite type that the columns use. Only release
 	// 0.4 compares them.
 	Labels  []string
-	Problem string // why it cannot be followed, with a remedy; "" if it can
+	Problem string // why the table cannot be replicated, with advice; "" if it can
 }
 
 // Observe describes the table with the given index. If that table has been renamed or replaced, it describes all
@@ -83,7 +84,8 @@ func (ob *Observer) ObserveAll(ctx context.Context) (Observation, error) {
 	return ob.observe(ctx, ob.tables)
 }
 
-// observe describes tables. If necessary, it repairs the source's own publications and reads the tables again.
+// observe reads the definitions of tables. If the publications that the source has created need a repair, it repairs
+// them and reads the definitions again.
 func (ob *Observer) observe(ctx context.Context, tables []*table) (seen Observation, err error) {
 	ob.mu.Lock()
 	defer ob.mu.Unlock()
@@ -211,8 +213,8 @@ func (ob *Observer) problemOf(r introspect.Relation) string {
 	return ""
 }
 
-// readFilters reads the expressions of the row filters that are not known yet. If a migration has locked a table, it
-// does not wait, and leaves that filter to a later observation.
+// readFilters reads the expressions of the row filters that are not known yet. If a migration has locked a table,
+// readFilters does not wait, and the next observation tries again.
 func (ob *Observer) readFilters(ctx context.Context, relations []introspect.Relation) error {
 	for i := range relations {
 		r := &relations[i]

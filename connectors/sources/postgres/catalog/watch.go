@@ -19,31 +19,32 @@ import (
 // Watch checks quickly whether the catalog rows that define some tables are unchanged. Any change of a definition
 // deletes a row, inserts one, or writes a new version with another xmin.
 //
-// Its statements lock none of the tables. It has its own connection, because statements on the control connection may
-// wait for such locks. If the database has no connection to spare, it shares the control connection, and a check may
-// then have to wait. Only one goroutine at a time may call Begin or Check.
+// A Watch locks none of the tables. It uses a dedicated connection, because statements on the control connection may
+// wait for table locks. If the database has no connection to spare, the Watch shares the control connection, and a
+// check may then have to wait. Only one goroutine at a time may call Begin or Check.
 type Watch struct {
-	shared  *pgsession.Control // the fallback for control
-	release func()             // see Dialer.AddSpare; nil if the watch has never had its own connection
+	shared  *pgsession.Control // used as control if there is no dedicated connection
+	release func()             // closes the dedicated connection; nil if there has never been one
 
 	mu       sync.Mutex // held while control is used, because any goroutine may call useShared
 	control  *pgsession.Control
 	prepared bool // digestStatement is prepared on control
 
 	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
-	vacated string   // the argument of Begin
-	digest  string   // of the catalog rows at the time of Begin
-	// dependents maps the OID of a type, a publication or a member of one to the indexes in tables that depend on it.
+	vacated string   // JSON array of the former names of renamed tables, as passed to Begin
+	digest  string   // hash of the catalog row versions at the time of Begin
+	// dependents maps the OID of a type, a publication or a publication member to the tables that depend on it, as
+	// indexes into the field tables.
 	dependents map[uint32][]int
 }
 
-// State is the state of the watched rows in a snapshot.
+// State is the result of checking the watched catalog rows in one snapshot.
 type State struct {
 	Snapshot pgsql.Snapshot
 	Changed  bool
-	// Altering has the indexes of the tables whose types or publication are being altered by a transaction that
-	// Snapshot does not see. Such a transaction does not block writers. It may already have committed, and Postgres has
-	// then decoded their changes with the new definitions.
+	// Altering lists, by index, the tables whose types or publication are being altered by a transaction that Snapshot
+	// does not see. Such a transaction does not block writes to the tables. If it has already committed, Postgres has
+	// decoded later writes with the new definitions.
 	Altering []int
 }
 
@@ -68,7 +69,7 @@ func OpenWatch(ctx context.Context, d *pgsession.Dialer, connection string, shar
 	return w, nil
 }
 
-// useShared closes the watch's own connection. The watch goes on with the shared one.
+// useShared closes the dedicated connection, and switches to the shared one.
 func (w *Watch) useShared() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -76,16 +77,16 @@ func (w *Watch) useShared() {
 	w.control, w.prepared = w.shared, false
 }
 
-// Close closes the watch's own connection, if it still has one.
+// Close closes the dedicated connection, if it is still open.
 func (w *Watch) Close() {
 	if w.release != nil {
 		w.release()
 	}
 }
 
-// locateSQL finds the catalog rows for the tables $1, the publications $2 and $3, and the vacated names $4. Its last
-// column has table:object pairs for Watch.dependents. The other columns are the arguments of rowSets. The OIDs of
-// user-defined types begin at 16384.
+// locateSQL finds the catalog rows to watch for the tables $1, the publications $2 and $3, and the former table names
+// $4. Its last column has table:object pairs for Watch.dependents. The other columns are the arrays that the queries of
+// rowSets take. The OIDs of user-defined types begin at 16384.
 const locateSQL = `
 WITH RECURSIVE below AS (
 	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
@@ -126,15 +127,15 @@ SELECT ARRAY(SELECT place FROM classes),
 type rowSet struct {
 	sql      string // %s stands for an array
 	argument int    // the column of locateSQL with that array
-	// locked means that changing one of these rows blocks the writers of the table, or does not affect the stream. The
-	// other sets also select the columns that State.Altering needs.
+	// locked is true if a change to these rows either blocks writes to the table or does not affect the replication
+	// stream. If it is false, sql also selects the columns from which State.Altering is computed.
 	locked bool
 }
 
-// rowSets returns the queries for all watched rows. Most fetch rows by ctid, which is faster than an index. The others
-// search by index, because rows can be added there without a change to any existing row.
+// rowSets returns the queries for all watched catalog rows. Some fetch rows by ctid, which is faster than an index
+// lookup. The others use an index, because they must also find newly inserted rows.
 func rowSets(version int) []rowSet {
-	const schemasVersion = 15 // publications can have schemas
+	const schemasVersion = 15 // first version in which a publication can include whole schemas
 	sets := []rowSet{
 		{"SELECT xmin FROM pg_class WHERE ctid = ANY (%s)", 0, true},
 		{"SELECT xmin FROM pg_attribute WHERE ctid = ANY (%s)", 1, true},
@@ -157,9 +158,9 @@ func rowSets(version int) []rowSet {
 	return sets
 }
 
-// digestSQL returns the snapshot, a digest of the row versions, and the objects for State.Altering. Its two arguments
-// are the unions of the locked and of the unlocked sets. The digest includes the file numbers of the catalogs that are
-// read by ctid, because VACUUM FULL moves their rows.
+// digestSQL returns the snapshot, a digest of the row versions, and the objects for State.Altering. The first %s is the
+// union of the rowSets that are locked, and the second is the union of the rest. The digest includes the file numbers
+// of the catalogs that are read by ctid, because VACUUM FULL moves their rows.
 //
 // A snapshot does not list subtransactions, so the status of xmax is looked up. Deleting a table's entry in a
 // publication does not count as altering if the table itself is being dropped, because that locks the table.
@@ -186,7 +187,7 @@ func (w *Watch) Begin(
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	start := "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL"
-	for name, value := range watchSettings() { // for a shared connection; the plan outlives the transaction
+	for name, value := range watchSettings() { // a shared connection lacks them; the prepared plan keeps their effect
 		start += "; SET LOCAL " + name + " = " + value
 	}
 	err = w.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
@@ -219,13 +220,13 @@ func (w *Watch) Covers(tables []uint32, vacated string) bool {
 }
 
 // statement returns digestSQL with the arrays as constants, so that Postgres parses and plans them only once. It omits
-// the sets with empty arrays, because each scan has a startup cost.
+// each rowSet whose array is empty, because each scan has a startup cost.
 func (w *Watch) statement(arrays []string) string {
 	var locked, unlocked []string
 	for i, set := range rowSets(w.control.Version) {
 		sql := fmt.Sprintf(set.sql, pgsql.QuoteText(arrays[set.argument]))
 		switch {
-		case arrays[set.argument] == "{}" && i > 0: // neither union may be empty; the array of publications never is
+		case arrays[set.argument] == "{}" && i > 0: // skip; set 0 and the publications keep both unions non-empty
 		case set.locked:
 			locked = append(locked, sql)
 		default:

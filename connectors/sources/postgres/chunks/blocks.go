@@ -20,7 +20,7 @@ const blockBytes = 8192
 // errRewind means that the snapshot cannot be used, so the copy has to restart at the first row.
 var errRewind = errors.New("the copy has to begin again")
 
-// readBlocks is readChunks for a table without a key. columns is the list for SELECT.
+// readBlocks reads a table without a key, by ranges of blocks. columns is the SELECT list.
 func (c *reader) readBlocks(conn *pgconn.PgConn, columns string) error {
 	err := c.takeSnapshot(conn)
 	if err == nil {
@@ -33,8 +33,9 @@ func (c *reader) readBlocks(conn *pgconn.PgConn, columns string) error {
 	return err
 }
 
-// takeSnapshot begins the transaction, and sends a piece with its snapshot. The snapshot must see all transactions that
-// the stream has skipped. That can take several attempts, because Postgres streams a commit before it makes it visible.
+// takeSnapshot begins the transaction, and sends a piece with its snapshot. The snapshot must see all transactions
+// whose changes the caller has skipped in the replication stream. That can take several attempts, because Postgres
+// streams a commit before it makes it visible.
 func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 	answer := make(chan []uint32, 1)
 	c.send(&Piece{Skipped: answer})
@@ -62,12 +63,12 @@ func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 			return err
 		}
 	}
-	return errRewind // the next call of Read waits for them, while the stream continues
+	return errRewind // the next Read waits for those transactions without blocking the replication stream
 }
 
-// filesSQL compares the table %[1]d as of the snapshot with its present state, which functions report. It returns three
-// values: whether the table still has the same files and partitions, the number of blocks in its largest file, and
-// whether the user may read ctid.
+// filesSQL compares the table %[1]d as of the snapshot with its present state, which it gets from functions that ignore
+// the snapshot. It returns three values: whether the table still has the same files and partitions, the number of
+// blocks in its largest file, and whether the user may read ctid.
 const filesSQL = `
 WITH RECURSIVE tree AS (
 	SELECT %[1]d::oid AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid AND NOT inhdetachpending
@@ -81,7 +82,7 @@ FROM files`
 func (c *reader) readRanges(conn *pgconn.PgConn, columns string) error {
 	lock := "SELECT FROM " + c.From + " LIMIT 0; " + fmt.Sprintf(filesSQL, c.OID) + "; " + c.definitionSQL()
 	chunkBytes := int64(c.ChunkBytes)
-	// The first chunk is small, because the rows may have long values, or the range may be in many partitions.
+	// Start with few blocks: rows may have large TOAST values, and a block range is read from every partition.
 	for from, blocks := int64(0), max(1, chunkBytes/blockBytes>>8); ; {
 		results, err := conn.Exec(c.ctx, lock).ReadAll()
 		if err != nil {

@@ -16,13 +16,14 @@ type KeyOrder []keyColumn
 
 type keyColumn struct {
 	name string // quoted
-	// base is the column's type with domains resolved, because some domains have no operators. operators is the schema
-	// of the index's operators. For a type from an extension, the operators on the search path may sort differently.
+	// base is the column's type with domains resolved, because some domains have no operators. The field operators
+	// names the schema of the index's comparison operators. It is needed because, for a type from an extension, the
+	// operators on the search path may sort differently.
 	base, operators string
 }
 
 // keyColumnSQL returns keyColumn.base and keyColumn.operators for column $2 of table $1, which has the type $3. It
-// considers only B-tree indexes, because others have no order, such as that of a key WITHOUT OVERLAPS.
+// considers only B-tree indexes, because other indexes, such as the one behind a WITHOUT OVERLAPS key, define no order.
 const keyColumnSQL = `
 WITH RECURSIVE types AS (
 	SELECT oid, typbasetype FROM pg_type WHERE oid = $3
@@ -56,7 +57,7 @@ func (c keyColumn) compare(operator string, text []byte) string {
 		operator, pgsql.QuoteText(string(text)))
 }
 
-// Equal returns a condition for the rows whose first key columns have the values texts.
+// Equal returns a SQL condition that the i-th key column equals texts[i], for each element of texts.
 func (o KeyOrder) Equal(texts [][]byte) string {
 	conditions := []string{"true"}
 	for i, text := range texts {
@@ -65,7 +66,8 @@ func (o KeyOrder) Equal(texts [][]byte) string {
 	return strings.Join(conditions, " AND ")
 }
 
-// selectAfter returns a query for up to limit rows that follow the key after, or for the first rows if after is nil.
+// selectAfter returns a query for the next limit rows in key order. The parameter after is the key of the last row
+// read, or nil to start at the first row.
 //
 // A row comparison would need the same operator for all columns. So the query has one index range per column instead:
 // the key (1, 5) is followed by the rows with a = 1 AND b > 5, and then by those with a > 1. UNION ALL keeps that order

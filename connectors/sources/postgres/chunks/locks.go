@@ -8,7 +8,8 @@ import (
 	"leat/connectors/sources/postgres/pgsession"
 )
 
-// Lock modes: those held by transactions that have written or altered a table, and those that block readers.
+// writerModes are the lock modes held by a transaction that has written or altered a table. exclusiveModes are the
+// modes that block readers.
 const (
 	writerModes    = "{RowExclusiveLock,AccessExclusiveLock}"
 	exclusiveModes = "{AccessExclusiveLock}"
@@ -32,7 +33,7 @@ func (c *reader) awaitLocks(modes string) error {
 		}
 		if attempt > 0 {
 			writers = slices.DeleteFunc(writers, func(w []string) bool {
-				prepared := w[1] == "0" // PREPARE TRANSACTION gives the locks another owner
+				prepared := w[1] == "0" // keep waiting: PREPARE TRANSACTION changes the owner of the locks
 				return !prepared && !slices.ContainsFunc(awaited, func(a []string) bool { return a[0] == w[0] })
 			})
 		}
@@ -54,7 +55,7 @@ func (c *reader) awaitLocks(modes string) error {
 	}
 }
 
-// awaitAll waits for all open transactions on the server that have written anything so far.
+// awaitAll waits until all transactions on the server that have already written anything have ended.
 func (c *reader) awaitAll() error {
 	const older = `(SELECT coalesce(pid, 0) FROM pg_locks
 		WHERE locktype = 'transactionid' AND granted AND age(transactionid) > age(xid($1::xid8)))`

@@ -6,22 +6,24 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Piece has some rows of a chunk, converted to records.
+// Piece is a batch of copied rows, converted to records. A chunk, which is the result of one COPY statement, is
+// delivered as one or more pieces.
 type Piece struct {
 	bytes []byte
 	ends  []recordEnd
-	After [][]byte // the texts of the key of the last row so far
+	After [][]byte // the key columns of the last row read so far, in text format
 
 	First      bool           // it is the first piece of its chunk
-	Snapshot   pgsql.Snapshot // in a first piece: at most as new as the snapshot of the chunk
-	Partitions []uint32       // in a first piece: the OIDs of the partitions that the chunk reads
+	Snapshot   pgsql.Snapshot // if First: a snapshot that is no newer than the chunk's
+	Partitions []uint32       // if First: the OIDs of the partitions that the chunk reads
 	Last       bool           // it is the last piece of the table
 	Problem    string         // why the table cannot be read, with a remedy; no other field is set then
 
 	// Skipped and Rewind occur only for a table without a key. If one is set, no other field is.
 	//
-	// With Skipped, Read asks for the IDs of the transactions that the stream has skipped, which its snapshot must see.
-	// Rewind means that Read has ended, and that the copy has to restart at the first row.
+	// Skipped is a request from Read. The receiver must reply with the IDs of the transactions that it has skipped in
+	// the replication stream, so that Read can take a snapshot that sees them. Rewind means that Read has ended, and
+	// that the copy has to restart at the first row.
 	Skipped chan<- []uint32
 	Rewind  bool
 

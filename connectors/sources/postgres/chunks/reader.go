@@ -24,25 +24,27 @@ import (
 )
 
 const (
-	// pieceBytes is the size at which a piece is sent. A change in the stream waits for at most one piece to be stored.
+	// pieceBytes is the size at which a piece is sent. Storing a piece delays the replication stream, so pieces are
+	// small.
 	pieceBytes = 256 << 10
 	// readBufferBytes is the size of the buffer for the socket.
 	readBufferBytes = 64 << 10
 )
 
-// Config has what all copies of a run share.
+// Config holds the settings and connections that all table copies of a running source share.
 type Config struct {
 	Dialer     *pgsession.Dialer
 	Connection string
 	Control    *pgsession.Control
-	// RunCtx is the context for Control. It outlasts a copy, because canceling a statement would close that connection.
+	// RunCtx is the context for statements on Control. It is not canceled with the copy, because canceling a statement
+	// would close that shared connection.
 	RunCtx context.Context
-	Slot   string // the prefix of the source's logical messages
+	Slot   string // the slot's name, used as the prefix of logical decoding messages
 
 	ChunkBytes     int // roughly the size of a chunk
 	MaxRecordBytes int // limit for the key and the row together
 
-	Report func(waiting string)    // see cdc.Run
+	Report func(waiting string)    // tells the user what the copy is waiting for; "" clears it
 	Go     func(work func() error) // runs work in a goroutine; an error ends the run
 }
 
@@ -52,16 +54,16 @@ type Table struct {
 	OID     uint32
 	Columns []introspect.Column
 	From    string         // the table in a FROM clause
-	Within  string         // the condition for the rows of a partial copy, or ""
+	Within  string         // SQL condition that limits the copy to some partitions, or ""
 	Order   KeyOrder       // empty if the table has no key
-	After   [][]byte       // the texts of the key after which to continue; nil to begin with the first row
-	Filter  uint32         // see introspect.Relation
-	Layout  *pgtext.Layout // nil if Read only has to wait for the writers of the table
+	After   [][]byte       // the key after which to continue, in text format; nil to start over
+	Filter  uint32         // OID of the pg_publication_rel row with the row filter, or 0
+	Layout  *pgtext.Layout // converts rows to records; if nil, Read only waits for the table's writers
 
 	AwaitsAll bool // Read also has to wait for the writers of all other tables
 }
 
-// reader is one call of Read. It advances Table.After with each row.
+// reader holds the state of one call of Read. It advances Table.After with each row.
 type reader struct {
 	Config
 	Table
@@ -76,21 +78,23 @@ type reader struct {
 	unescaped       []byte
 }
 
-// rowError is a problem that stops the table, but not the run. Its text is shown to the user.
+// rowError is a problem that stops the replication of one table, but not the whole source. Its text is shown to the
+// user.
 type rowError string
 
 func (e rowError) Error() string { return string(e) }
 
 // Read sends the rows of t to pieces, until the table or ctx ends. It sends a problem with the table as Piece.Problem,
-// and returns only errors that must end the whole run.
+// and returns only errors that must stop the whole source.
 func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) error {
 	c := &reader{Config: config, Table: t, ctx: ctx, pieces: pieces, spare: make(chan *Piece, 2)}
 	c.After = slices.Clone(c.After)
 	for i := range c.After {
 		c.After[i] = bytes.Clone(c.After[i])
 	}
-	// Wait for the current writers. They may have written before the table was published. Or the stream may already
-	// have delivered their changes, because Postgres streams a commit before it makes it visible.
+	// Wait for the transactions that are writing to the table, so that the copy sees their rows. The replication stream
+	// may not deliver these rows later: they may predate the table's publication, or may have been delivered already,
+	// because Postgres streams a commit before it makes it visible.
 	err := c.awaitLocks(writerModes)
 	if err == nil && c.AwaitsAll {
 		err = c.awaitAll()
@@ -120,11 +124,11 @@ func (c *reader) readChunks() error {
 		if err == nil || !yielded && pgerror.SQLState(err) != pgerror.LockNotAvailable {
 			return err
 		}
-		if len(c.Order) == 0 { // its snapshot has ended with the connection
+		if len(c.Order) == 0 { // a table without a key needs one snapshot, which is lost with the connection
 			c.send(&Piece{Rewind: true})
 			return nil
 		}
-		if c.piece != nil { // c.After includes its rows
+		if c.piece != nil { // c.After is already past the rows of this piece, so send them
 			if err := c.sendPiece(); err != nil {
 				return err
 			}
@@ -139,8 +143,8 @@ func (c *reader) readChunks() error {
 	}
 }
 
-// readOnConnection reads chunks until the table ends or there is an error. yielded means that the source has terminated
-// the connection because it was blocking another transaction.
+// readOnConnection opens a connection, and reads chunks until the table ends or there is an error. yielded means that
+// the source has terminated the connection because it was blocking another transaction.
 func (c *reader) readOnConnection() (yielded bool, err error) {
 	conn, err := c.Dialer.Connect(c.ctx, c.Connection, func(config *pgconn.Config) {
 		// Force an index scan without parallel workers, see selectAfter.
@@ -215,9 +219,9 @@ func ColumnList(columns []introspect.Column) string {
 	return strings.Join(names, ", ")
 }
 
-// definitionSQL returns a query for three things that may have changed since the copy began: the OID behind the table's
-// name, whether the columns still have their names, and the row filter. The table must be locked. The query uses
-// functions that read the current catalogs, even in a transaction with an older snapshot.
+// definitionSQL returns a query for three things that may have changed since the copy began: the OID that the table's
+// name resolves to, whether the columns still have their names, and the row filter. The table must be locked. The query
+// uses functions that read the current catalogs, even in a transaction with an older snapshot.
 func (c *reader) definitionSQL() string {
 	var numbers, names []string
 	for _, column := range c.Columns {
@@ -335,8 +339,8 @@ func (c *reader) newPiece() {
 func (c *reader) sendPiece() error {
 	p := c.piece
 	c.piece = nil
-	// Make the transactions that the chunk has seen durable. If a crash of Postgres undid one, the stream would not
-	// report that.
+	// Flush the WAL, so that every transaction that the chunk has seen is durable. Otherwise a crash of Postgres could
+	// undo rows that were copied, and the replication stream would never report that.
 	if p.First {
 		if err := c.Control.FlushWAL(c.RunCtx, c.Slot); err != nil {
 			return err

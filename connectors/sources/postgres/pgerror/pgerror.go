@@ -24,8 +24,8 @@ func SQLState(err error) string {
 	return ""
 }
 
-// IsStatementError reports whether Postgres has rejected a statement for a reason that lies in that statement. Other
-// errors concern the connection or the server, and may be temporary.
+// IsStatementError reports whether Postgres has rejected a statement because of the statement itself. Other errors
+// concern the connection or the server, and may be temporary.
 func IsStatementError(err error) bool {
 	e, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok || e.SeverityUnlocalized != "ERROR" || len(e.Code) < 2 {

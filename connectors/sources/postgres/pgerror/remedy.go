@@ -19,8 +19,8 @@ func (e advised) Unwrap() error { return e.error }
 // Advised marks an error whose text already has a remedy, so that Advise leaves it alone.
 func Advised(err error) error { return advised{err} }
 
-// Advise appends a remedy to an error of the database or the connection, unless it already has one. It leaves faults
-// unchanged: they come from Leat's own log, and are explained there.
+// Advise appends a remedy to a database or connection error, unless the error already has one. It does not change
+// errors that have a fault.Kind, because those come from Leat's own log and are already explained.
 func Advise(err error) error {
 	if _, has := errors.AsType[advised](err); has || err == nil || fault.As(err) != nil ||
 		errors.Is(err, context.Canceled) {

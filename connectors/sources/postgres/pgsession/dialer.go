@@ -28,7 +28,7 @@ type Dialer struct {
 	// Timeout limits each attempt to connect, and each use of a Control.
 	Timeout time.Duration
 
-	spares sync.Map // the name of the connection for each *spare
+	spares sync.Map // maps each *spare to the name of its connection
 }
 
 // spare is an open connection that may be closed to make room for another one.
@@ -85,8 +85,8 @@ func isPrimary(_ context.Context, conn *pgconn.PgConn) error {
 
 // Connect opens a connection. If adjust is not nil, it may change the configuration first.
 //
-// If the database has reached its connection limit, Connect closes the spare connections and retries for a moment,
-// because a closed connection counts until its server process has ended.
+// If the database has reached its connection limit, Connect closes the spare connections and retries briefly, because a
+// closed connection counts until its server process has ended.
 func (d *Dialer) Connect(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
 	const retries = 9 // half a second
 	for attempt := 0; ; attempt++ {

@@ -15,7 +15,8 @@ const (
 	// BriefLockWait is the lock_timeout of statements that can be retried later. Other transactions that need the lock
 	// queue behind such a statement for that long.
 	BriefLockWait = 100 * time.Millisecond
-	// controlLockWait is the lock_timeout of a Control. The replication stream may be waiting for its statements.
+	// controlLockWait is the lock_timeout of a Control. It is short because the processing of the replication stream
+	// may be blocked while such a statement runs.
 	controlLockWait = 2 * time.Second
 )
 
@@ -33,8 +34,8 @@ func LimitLockWaitsSQL(limit time.Duration) string {
 	return "SELECT pg_backend_pid(), set_config('lock_timeout', " + LockTimeoutSQL(limit) + ", false)"
 }
 
-// ShortWaitAttempts is the number of calls of Backoff that add up to a quarter of a second. A longer wait is reported
-// to the user, or abandoned.
+// ShortWaitAttempts is the number of Backoff calls whose sleeps add up to a quarter of a second. After that many
+// attempts, callers report the wait to the user or give up.
 const ShortWaitAttempts = 8
 
 // Backoff sleeps before a retry: one millisecond after attempt 0, and then twice as long each time, up to a quarter of
@@ -48,9 +49,9 @@ func Backoff(ctx context.Context, attempt int) error {
 	}
 }
 
-// ReportBlockers reports the oldest transaction that the source is waiting for. purpose says why it waits, as in "to
-// create its slot". processes is a FROM item with the process IDs of those transactions, in which $1 is argument. A
-// prepared transaction has the process ID 0.
+// ReportBlockers passes to report a message about the oldest transaction that the source is waiting for. purpose
+// completes the message, as in "to create its slot". processes is a SQL FROM item that yields the process IDs of the
+// blocking transactions, with 0 for a prepared transaction. The parameter argument is bound to $1 in it.
 func (c *Control) ReportBlockers(
 	ctx context.Context, report func(string), purpose, processes, argument string,
 ) error {
@@ -67,7 +68,7 @@ func (c *Control) ReportBlockers(
 			"ROLLBACK PREPARED %s", purpose, pgsql.QuoteText(prepared)))
 		return nil
 	}
-	if began != "" { // Postgres shows it only to some users
+	if began != "" { // the start time is visible only to privileged users
 		began = ", open since " + began
 	}
 	report(fmt.Sprintf("the source waits for the transaction of process %s (user %s, database %s%s) %s: let it "+

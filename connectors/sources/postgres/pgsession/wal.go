@@ -29,7 +29,7 @@ func (c *Control) CurrentSnapshot(ctx context.Context) (pgsql.Snapshot, error) {
 }
 
 // FlushWAL makes all visible transactions durable, including those with synchronous_commit off. If necessary, it
-// commits an empty logical message with prefix.
+// commits an empty logical message that has the given prefix.
 func (c *Control) FlushWAL(ctx context.Context, prefix string) error {
 	err := c.Exec(ctx, `SELECT pg_logical_emit_message(true, $1, '')
 		WHERE pg_current_wal_flush_lsn() < pg_current_wal_insert_lsn()`, prefix)

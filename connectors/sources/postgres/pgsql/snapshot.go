@@ -7,7 +7,7 @@ import (
 )
 
 // Snapshot says which transactions were visible to a statement. Postgres streams a commit before it makes it visible,
-// and a synchronous standby can delay that for any time. The zero value sees no transaction.
+// and a synchronous standby can delay visibility indefinitely. The zero value sees no transaction.
 //
 // Transaction IDs have 32 bits, as in the replication stream. They wrap around, so only recent ones can be compared.
 type Snapshot struct {

@@ -9,7 +9,8 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Drop drops the publications of the source s that belong to slot. It keeps a publication that the spec names.
+// Drop drops the publications that the source s has created for slot. It never drops a user's publication that the spec
+// names.
 func Drop(ctx context.Context, c *pgsession.Control, s cdc.Source, slot string) error {
 	return dropWhere(ctx, c, OwnSQL(slot, s.Options[Option]))
 }

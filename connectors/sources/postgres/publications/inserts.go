@@ -20,9 +20,9 @@ type Publication struct {
 	OID  uint32
 }
 
-// PrepareInserts finds the publication for insert-only tables. If there is none and needed is true, it creates it. Its
-// name matches OwnSQL and contains the OID of the main publication. So both are replaced together, and no name is used
-// twice.
+// PrepareInserts finds the publication for insert-only tables, or creates it if it is missing and needed is true. Its
+// name matches OwnSQL, and contains the OID of the main publication. So a new main publication also gets a new
+// insert-only publication, and no name is used twice.
 func (p *Set) PrepareInserts(ctx context.Context, needed bool) error {
 	if p.named {
 		return nil

@@ -19,18 +19,17 @@ import (
 //   - It never reuses a name. Its first publication is named like its slot, and later ones get random names.
 //   - It removes the tables from a publication that a restore has created, but keeps the publication itself, because
 //     the next restore of the same dump expects to drop it.
-//
-// Release 0.4 knows only the first name. While the cluster has such a node, the source keeps that name, and takes over
-// a publication of that name that a restore has created.
 
-// successorPrefix returns the name prefix of all but the first publication of the source with this slot.
+// successorPrefix returns the name prefix of the publications that the source with this slot creates after its first
+// one.
 func successorPrefix(slot string) string {
 	const start, maxBytes = len("leat_"), 44 // keep the unique end of the slot name, within 63 bytes
 	return slot[:start] + slot[max(start, len(slot)-maxBytes):] + "__"
 }
 
 // OwnSQL returns a condition on pg_publication. It matches the publications that the source with this slot has created,
-// and their copies from a restore. It excludes named, which is the publication that the spec names, or "".
+// and their copies from a restore. The parameter named is the user's publication from the spec, or "". It never
+// matches.
 func OwnSQL(slot, named string) string {
 	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", pgsql.QuoteText(slot),
 		pgsql.QuoteText(successorPrefix(slot)))
@@ -40,8 +39,9 @@ func OwnSQL(slot, named string) string {
 	return condition
 }
 
-// Prepare checks that the user's publication exists, or finds or creates the source's own. known is the stored OID of
-// the publication that the source last used or created, or 0. Prepare returns the OID that the caller has to store now.
+// Prepare sets up the main publication. If the spec names one, Prepare only checks that it exists. Otherwise it finds
+// or creates the source's own. known is the stored OID of the publication that the source last used or created, or 0.
+// Prepare returns the OID that the caller has to store now.
 func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
 	if p.named {
 		return known, p.prepareNamed(ctx)
@@ -65,8 +65,8 @@ func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
 	return p.own, nil
 }
 
-// prepareNamed checks that the user's publication exists. It also drops the publications that the source created while
-// the spec named none.
+// prepareNamed checks that the user's publication exists. It also drops the publications that the source created before
+// the spec named one.
 func (p *Set) prepareNamed(ctx context.Context) error {
 	if err := dropWhere(ctx, p.control, p.isOwn); err != nil {
 		return err

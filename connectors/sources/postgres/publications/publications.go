@@ -30,13 +30,13 @@ type Set struct {
 	logger  *slog.Logger
 	slot    string
 	tables  int    // number of tables of the source
-	named   bool   // the spec names the publication
-	isOwn   string // see OwnSQL
+	named   bool   // the spec names an existing publication of the user
+	isOwn   string // SQL condition for the publications that the source has created
 
 	publication string // the name of the main publication
-	own         uint32 // its OID, unless it is named
+	own         uint32 // the OID of the main publication; 0 if named is true
 	inserts     Publication
-	former      []member // as Repair has last read them
+	former      []member // the tables in the publications at the previous Repair
 }
 
 // New returns the Set for the source s, whose slot has the given name. It does not access the database.
@@ -48,7 +48,8 @@ func New(c *pgsession.Control, s cdc.Source, slot string, logger *slog.Logger) *
 	}
 }
 
-// FirstName returns the publication that the spec names, or else the name of the source's first own publication.
+// FirstName returns the publication that the spec names, or else the name of the first publication that the source
+// creates.
 func FirstName(s cdc.Source, slot string) string { return cmp.Or(s.Options[Option], slot) }
 
 // Name returns the name of the main publication.

@@ -10,13 +10,13 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// member is a table in one of the publications that OwnSQL matches.
+// member is a table in one of the publications that the source has created (see OwnSQL).
 type member struct {
 	publication string
 	oid         uint32
 	name        string // quoted
-	schema      uint32 // its OID
-	allOwn      string // an array of the OIDs of all those publications, including the empty ones
+	schema      uint32 // the OID of the table's schema
+	allOwn      string // SQL array of the OIDs of all the source's publications, even empty ones
 }
 
 func (p *Set) members(ctx context.Context) (members []member, err error) {
@@ -45,12 +45,13 @@ type State struct {
 // Table is a table as read from the catalogs, in the same snapshot as the State.
 type Table struct {
 	introspect.Relation
-	Followable bool // it has no problem, except perhaps that it is not published
+	Followable bool // the table can be replicated once it is published
 }
 
-// Repair adds the followable ones among tables to the source's own publications, and removes the others, because
-// Postgres refuses to update a published table that has lost its key. If tables has all tables of the source, Repair
-// also removes any further ones. It records rejected statements in refusals, by the OID of the table.
+// Repair updates the publications that the source has created. It adds each table that is Followable and removes the
+// others, because Postgres refuses to update a published table that has lost its key. If tables covers the whole
+// source, Repair also removes members that are not in it. It records rejected statements in refusals, by the OID of the
+// table.
 //
 // The publications never have a column list, because Postgres refuses to drop a listed column or to change its type.
 func (p *Set) Repair(
@@ -101,11 +102,12 @@ type alterations struct {
 	*Set
 	refusals map[uint32]error // rejected statements on the current publications, by table OID
 	changed  bool
-	waited   bool  // a lock timed out; a migration may hold all tables, so later statements do not wait
+	waited   bool  // a lock wait timed out; later statements do not wait, as all tables may be locked
 	err      error // the first error that is not in refusals or ignored
 }
 
-// vacuumedSQL reports whether autovacuum has locked the table $1. Its processes have no user.
+// vacuumedSQL reports whether autovacuum has locked the table $1. An autovacuum process is recognized by having no
+// user.
 const vacuumedSQL = `
 SELECT EXISTS (SELECT FROM pg_locks l JOIN pg_stat_activity a USING (pid)
 	WHERE l.relation = $1 AND l.database = a.datid AND a.datname = current_database() AND a.usesysid IS NULL

@@ -26,8 +26,8 @@ func (s *Stream) IdentifySystem(ctx context.Context) (pglogrepl.IdentifySystemRe
 	return system, nil
 }
 
-// TimelineEnd returns the position at which the timeline earlier ended, according to the history of the timeline
-// current. It returns 0 if that history lacks earlier, or if the server cannot supply it.
+// TimelineEnd returns the WAL position at which an earlier timeline ended, according to the history of the current
+// timeline. It returns 0 if the earlier timeline is not in that history, or if the server cannot supply the history.
 func (s *Stream) TimelineEnd(ctx context.Context, current, earlier int32) (pglogrepl.LSN, error) {
 	history, err := pglogrepl.TimelineHistory(ctx, s.conn, current)
 	if err != nil && !pgerror.IsStatementError(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {

@@ -10,7 +10,7 @@ import (
 // Message sizes in the replication protocol, including the type byte.
 const (
 	keepaliveBytes  = 18
-	dataHeaderBytes = 25 // before a message of pgoutput
+	dataHeaderBytes = 25 // the XLogData header, which precedes each pgoutput message
 )
 
 // postgresEpochUs is the epoch of Postgres timestamps, 2000-01-01, as Unix time in microseconds.
@@ -44,8 +44,8 @@ func Next(batch []byte) (m Message, rest []byte, err error) {
 
 // Begin is the message with which a transaction begins.
 type Begin struct {
-	CommitLSN pglogrepl.LSN // where its commit record begins
-	TimeUs    int64         // of the commit, as Unix time
+	CommitLSN pglogrepl.LSN // where the transaction's commit record begins
+	TimeUs    int64         // commit time, in microseconds since the Unix epoch
 	Xid       uint32
 }
 
@@ -81,7 +81,7 @@ func RelationID(data []byte) uint32 {
 // have is left empty.
 func ParseRows(data []byte, before, after *Tuple) error {
 	d := decoder{rest: data[1:]}
-	d.bytes(4) // see RelationID
+	d.bytes(4) // skip the table's OID, which RelationID returns
 	before.reset()
 	after.reset()
 	for len(d.rest) > 0 {

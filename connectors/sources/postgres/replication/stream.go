@@ -42,7 +42,7 @@ type Stream struct {
 	// A batch is a sequence of protocol messages, each preceded by its length in four bytes. Batches circulate from
 	// free to received, and Recycle returns them to free.
 	received, free chan []byte
-	asked          chan struct{} // Postgres wants a reply
+	asked          chan struct{} // signals that Postgres has requested a status update
 	// confirming is false until the caller has verified that the stream continues at the stored position.
 	confirming atomic.Bool
 }
@@ -51,7 +51,7 @@ type Stream struct {
 // deadline for each read.
 type socketReader struct {
 	from  io.Reader
-	steps atomic.Uint64 // odd during a read
+	steps atomic.Uint64 // incremented before and after each read, so it is odd during one
 }
 
 func (s *socketReader) Read(p []byte) (int, error) {
@@ -82,7 +82,7 @@ func Open(ctx context.Context, d *pgsession.Dialer, connection string) (_ *Strea
 	s := newStream()
 	s.conn, err = d.Connect(ctx, connection, func(c *pgconn.Config) {
 		c.RuntimeParams["replication"] = "database"
-		// While Postgres decodes changes that it does not send, it replies only at half of this timeout.
+		// While Postgres decodes changes that it filters out, it answers only once per half of this timeout.
 		c.RuntimeParams["wal_sender_timeout"] = strconv.FormatInt(d.Timeout.Milliseconds(), 10)
 		c.BuildFrontend = s.buildFrontend
 	})
@@ -101,11 +101,11 @@ func (s *Stream) Batches() <-chan []byte { return s.received }
 // Recycle gives the memory of a batch back. It has to be called once for each batch.
 func (s *Stream) Recycle(batch []byte) { s.free <- batch }
 
-// EnableConfirming lets Confirm send the stored position from now on.
+// EnableConfirming allows Confirm to report the caller's stored position to Postgres. Until then, Confirm reports none.
 func (s *Stream) EnableConfirming() { s.confirming.Store(true) }
 
-// Start begins streaming with the transactions whose commit records begin at from or later. If the slot's confirmed
-// position is later than from, Postgres silently starts there instead.
+// Start begins streaming at the WAL position from: Postgres sends the transactions whose commit records begin at or
+// after it. If the slot's confirmed position is later, Postgres silently starts there instead.
 func (s *Stream) Start(ctx context.Context, slot string, publications []string, from pglogrepl.LSN) error {
 	names := make([]string, len(publications))
 	for i, name := range publications {
@@ -183,13 +183,14 @@ func (s *Stream) inspect(message []byte) (flush bool) {
 	return len(message) > dataHeaderBytes && pglogrepl.MessageType(message[dataHeaderBytes]) == pglogrepl.MessageTypeCommit
 }
 
-// Confirm sends the position that stored returns to Postgres, until ctx ends or there is an error. Once per tick it
-// also requests a keepalive. So if a read gets no data for timeout, the connection is dead, and Confirm fails.
+// Confirm periodically calls stored, and reports the resulting WAL position to Postgres, until ctx ends or there is an
+// error. It also requests a keepalive once per tick. So if nothing arrives for the duration of timeout, the connection
+// is dead, and Confirm fails.
 func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, stored func() (pglogrepl.LSN, bool)) error {
 	ticker := time.NewTicker(min(confirmInterval, tick))
 	defer ticker.Stop()
 	var (
-		sent          pglogrepl.LSN // Postgres ignores 0
+		sent          pglogrepl.LSN // the last position sent; initially 0, which Postgres ignores
 		steps         uint64
 		heard, pinged time.Time
 	)

@@ -12,8 +12,8 @@ type Tuple struct {
 
 func (t *Tuple) reset() { t.Texts, t.Unchanged = t.Texts[:0], t.Unchanged[:0] }
 
-// FillFrom copies unchanged values from the old row, if it has them. The old row has all columns if the replica
-// identity is FULL, and otherwise only the key.
+// FillFrom fills in the Unchanged columns of t from before, the old row, where possible. The old row has all columns if
+// the replica identity is FULL, and otherwise only the key.
 func (t *Tuple) FillFrom(before *Tuple) {
 	t.Unchanged = slices.DeleteFunc(t.Unchanged, func(i int) bool {
 		t.Texts[i] = before.Texts[i]
@@ -21,8 +21,8 @@ func (t *Tuple) FillFrom(before *Tuple) {
 	})
 }
 
-// Hide removes each column i for which hidden[i] is true. It does nothing if the row has another number of columns, as
-// an empty row does.
+// Hide removes each column i for which hidden[i] is true. It does nothing unless the row has len(hidden) columns, so an
+// empty row stays empty.
 func (t *Tuple) Hide(hidden []bool) {
 	if len(t.Texts) != len(hidden) {
 		return

@@ -86,7 +86,8 @@ func (m Monitor) Measure(ctx context.Context, s cdc.Source, p Progress) (h sourc
 	return h, nil
 }
 
-// standbysSQL returns the physical slots that the failover slot $1 has to wait for, and whether each has a standby.
+// standbysSQL returns the physical slots that the failover slot $1 has to wait for, and whether a standby is connected
+// to each.
 const standbysSQL = `
 SELECT name, EXISTS (SELECT FROM pg_replication_slots WHERE slot_name = name AND slot_type = 'physical' AND active)
 FROM regexp_split_to_table(lower(current_setting('synchronized_standby_slots')), '[\s,"]+') name

@@ -17,10 +17,10 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// BaseName returns the common prefix of a source's slot names, in the original cluster and in clusters restored from
-// its backups.
+// BaseName returns the prefix of a source's slot name. It is the same in the original Leat cluster and in clusters
+// restored from its backups.
 func BaseName(s cdc.Source) string {
-	const maxBytes = 24 // of the source's name; an identifier in Postgres has at most 63
+	const maxBytes = 24 // limit for the source's name, because a Postgres identifier has at most 63 bytes
 	name := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
 			return r

@@ -22,8 +22,8 @@ import (
 // that slot any more, so it retains WAL until the disk is full. The new primary knows nothing of it.
 
 const (
-	// SwitchoverReminder is how long the status warns about an old primary that the source cannot reach or does not
-	// know.
+	// SwitchoverReminder is how long after a switchover the source's status warns about the old primary's slot, if the
+	// source cannot check that server itself.
 	SwitchoverReminder = 24 * time.Hour
 	// standbyTimeout limits how long an unreachable server delays Measure.
 	standbyTimeout = 2 * time.Second
@@ -35,9 +35,9 @@ type Switchover struct {
 	LSN    pglogrepl.LSN `json:"lsn"`     // the stored position at that time; the old primary's slot is not past it
 }
 
-// SwitchoverWarnings returns a warning for each server of the connection that still has the slot from before the
-// switchover last. If the old primary may be a server that could not be checked, it returns a general reminder instead,
-// until SwitchoverReminder has passed.
+// SwitchoverWarnings returns a warning for each server of the connection that still has the slot from before the given
+// switchover. If not all servers could be checked, or the connection lists only one, it returns a general reminder
+// instead, until SwitchoverReminder has passed.
 func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Switchover) (warnings []string) {
 	if last.TimeMs == 0 {
 		return nil
@@ -66,7 +66,7 @@ func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Swit
 		at.UTC().Format(time.RFC3339), name, DropSQL(name))}
 }
 
-// serversOf returns host:port of each server in the address of a connection, or nil if that has only one.
+// serversOf returns host:port for each server that a connection lists. It returns nil if there is only one.
 func (m Monitor) serversOf(connection string) []string {
 	config, err := m.Dialer.Settings(connection)
 	if err != nil { // Measure reports the same error
