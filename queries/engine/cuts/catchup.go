@@ -36,14 +36,14 @@ import (
 // CatchUp tracks the passes of a job, and says when the job may emit changes.
 type CatchUp struct {
 	topics  input.Topics
-	readers []*input.Reader // of all source partitions
-	cuts    *Follower       // nil if the job follows none
+	readers []*input.Reader // one reader for each source partition
+	cuts    *Follower       // nil if the job follows no cuts
 
 	checkpoint.CatchUp
 	active    bool         // the checkpoint has to say that the job is catching up
 	reading   bool         // a pass is in progress, or the last pass ended at inconsistent offsets
 	starting  bool         // the job is still in the passes over its initial backlog
-	unaligned bool         // see IsBetweenCuts
+	unaligned bool         // records have been read since the job was last consistent
 	ends      []log.Offset // by source partition: where the current pass ends
 	backlog   int64        // the number of unread records when the pass began; used only while starting
 }
@@ -86,10 +86,11 @@ func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint
 	return c, nil
 }
 
-// SetReaders passes in the readers of all source partitions, once they exist.
+// SetReaders gives c the readers of all source partitions. The job calls it after it has created them.
 func (c *CatchUp) SetReaders(readers []*input.Reader) { c.readers = readers }
 
-// Follow makes every pass end at a cut, and restarts the first pass accordingly. hasRound is Checkpoint.HasRound.
+// Follow makes every pass end at a cut, and restarts the first pass accordingly. hasRound says whether the query has
+// ever finished a round.
 func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
@@ -104,8 +105,8 @@ func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) err
 }
 
 // TakeNewerCuts begins a pass to the next cut, unless a pass is in progress or there is no newer cut. It reports
-// whether it began one. A pinned moment gets a pass even if it has no new records. A stream with more than largeBacklog
-// unread records reads on without stopping at cuts.
+// whether it began a pass. A pinned moment gets a pass even if it has no new records. If the job's result is a stream
+// and more than largeBacklog records are unread, the job reads on without stopping at cuts.
 func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bool, err error) {
 	if c.cuts.takeBacklog(c.ends, largeBacklog) {
 		began, c.reading = !c.reading, true
@@ -150,8 +151,8 @@ func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	return false, nil
 }
 
-// takeEnds sets c.ends to the current ends of the partitions. It reports whether a backlog remains that is smaller than
-// the previous one.
+// takeEnds sets c.ends to the current end offsets of the partitions. It reports whether the backlog has shrunk since
+// the previous pass but is not yet empty.
 func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	before := c.backlog
 	c.backlog = 0
@@ -200,8 +201,8 @@ func (c *CatchUp) HoldsBack(reader int) bool {
 	return m != nil && m.Next >= m.Limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
-// CutChanges tells a job with nothing to read how to wait for the next cut. It should wait until a channel in list is
-// closed, but no longer than most, unless that is 0. If outdated is true, there may be a newer cut already.
+// CutChanges tells a job with nothing to read how to wait for the next cut. The job should wait until a channel in list
+// is closed. If the duration most is not 0, it limits the wait. If outdated is true, there may be a newer cut already.
 func (c *CatchUp) CutChanges(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, _ error) {
 	if c.cuts == nil || c.inPass() {
 		return nil, 0, false, nil
@@ -223,7 +224,7 @@ func (c *CatchUp) Saved() *checkpoint.CatchUp {
 	return new(c.CatchUp)
 }
 
-// EndedAfter reports whether the job has caught up, but the checkpoint last does not say so yet.
+// EndedAfter reports whether the job has caught up since the given checkpoint was written.
 func (c *CatchUp) EndedAfter(last *checkpoint.Checkpoint) bool {
 	return !c.active && last.CatchUp != nil
 }

@@ -21,8 +21,8 @@ import (
 const (
 	// pinTimeout is how long a job waits for the cut of a pinned moment before it abandons that moment.
 	pinTimeout = 3 * time.Second
-	// A job whose result is a stream waits for a cut for streamTimeout. It then reads without cuts, and tries again after
-	// streamRetry.
+	// A job whose result is a stream waits at most streamTimeout for a cut. It then reads without cuts, and tries again
+	// after streamRetry.
 	streamTimeout, streamRetry = time.Second, 10 * time.Second
 	// reportWaitAfter is how long a job waits for a cut before its status shows the reason.
 	reportWaitAfter = time.Second
@@ -34,11 +34,11 @@ type chooser struct {
 	// aligns is false if the inputs need no common moment, and the newest round of each is enough. That is the case for a
 	// job that reads only the results of one query.
 	aligns bool
-	stream bool           // see Scope.Stream
-	pinned func() []int64 // returns the job's pinned moments in ascending order; nil if it stops at none
+	stream bool           // the job's result is a stream, not a table
+	pinned func() []int64 // returns the pinned moments in ascending order; nil if the job ignores pins
 
 	doneMs   int64        // the last pinned moment that has been taken or abandoned
-	last     *moments.Cut // the result of the last search
+	last     *moments.Cut // the cut that the latest call of next found
 	unusable *moments.Cut // equal to last if the job could not take that cut, and otherwise nil
 }
 
@@ -84,7 +84,7 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	switch {
 	case !c.aligns:
 		return finder.Newest(c.seeker.Topics)
-	case c.hasTimedOut(): // the job reads on without a cut, and would pass a moment that it pinned itself
+	case c.hasTimedOut(): // the job reads on without a cut, so it would overrun the moment that it has pinned
 		c.seeker.Unpin()
 		return finder.At(ctx, c.seeker.Topics, 0)
 	}
@@ -111,14 +111,15 @@ func (c *chooser) pinnedBefore(
 			c.doneMs = ms
 		case c.aligns:
 			return cut, nil
-		default: // the query that the job reads has the same pin, but has not reached it yet
+		default: // the upstream query has the same pin, but has not reached that moment yet
 			return newest, nil
 		}
 	}
 	return newest, nil
 }
 
-// hasTimedOut reports whether a stream has waited long enough for a cut, and should read on without one.
+// hasTimedOut reports whether a job whose result is a stream has waited too long for a cut, and should read on without
+// one.
 func (c *chooser) hasTimedOut() bool {
 	if !c.stream || c.unusable == nil || c.seeker.Waited() < streamTimeout {
 		return false
@@ -126,7 +127,8 @@ func (c *chooser) hasTimedOut() bool {
 	return c.unusable.Ms == 0 || !slices.Contains(c.pending(), c.unusable.Ms)
 }
 
-// await returns how to wait for a newer cut. CatchUp.CutChanges explains the results.
+// await returns the channels and the timeout with which to wait for a newer cut. The results are those of
+// CatchUp.CutChanges.
 func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	switch {
 	case c.unusable != nil && (c.aligns || c.stream):
@@ -139,7 +141,8 @@ func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.
 	return list, CheckInterval, outdated, err
 }
 
-// wait returns the query or the shard that the next cut is waiting for, once it has waited for reportWaitAfter.
+// wait returns the upstream query or the shard that delays the next cut. The result is zero until the delay has lasted
+// for reportWaitAfter.
 func (c *chooser) wait() (w activity.CutWait) {
 	switch cut := c.unusable; {
 	case c.stream || c.seeker.Waited() < reportWaitAfter:

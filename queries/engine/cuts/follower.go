@@ -32,8 +32,8 @@ import (
 //  2. The cut counts as reached only if it is complete, and each reader is exactly at its offset in the cut.
 //  3. The database time of a cut is used only while that cut is reached.
 
-// CheckInterval is the longest time that a job waits for the document with a cut to change. It then looks again,
-// because the document may have moved to another shard.
+// CheckInterval is the longest time that a job waits for a change of the document that stores a cut. The job then
+// reloads the document, which may have moved to another shard.
 const CheckInterval = time.Second
 
 // Follower holds the cut that a job has taken, and stops the job's readers there. A nil *Follower follows no cuts.
@@ -41,12 +41,12 @@ type Follower struct {
 	topics   input.Topics
 	docs     moments.Documents
 	chooser  chooser
-	stream   bool // see Scope.Stream
+	stream   bool // the job's result is a stream, not a table
 	members  []*cutMember
 	byReader []*cutMember // nil for the readers that follow no cuts
 	sources  []*sourceCut
 
-	taken *moments.Cut // nil before the first cut, and while a stream reads without a cut
+	taken *moments.Cut // the current cut; nil before the first, and while a stream job reads without cuts
 }
 
 // cutMember is a reader that follows cuts. Several of them may read the same topic.
@@ -54,7 +54,7 @@ type cutMember struct {
 	*input.Reader
 	number  int // its index in input.Sources.Readers
 	topicID uint64
-	of      *sourceCut // nil unless it reads the table of a source
+	of      *sourceCut // the database source whose table it reads; nil for other inputs
 	table   describedTable
 }
 
@@ -78,11 +78,12 @@ type FollowerConfig struct {
 	Docs   moments.Documents
 	Finder *moments.Finder
 	Clock  moments.Clock
-	// Pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job stops at none.
+	// Pinned returns the moments that are pinned for the job, in ascending order. It is nil if the job ignores pins.
 	Pinned func() []int64
 }
 
-// NewFollower makes the readers in scope follow cuts. from is the checkpoint from which the readers were created.
+// NewFollower makes the readers that scope selects follow cuts. The readers must have been created from the given
+// checkpoint.
 func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *checkpoint.Checkpoint) *Follower {
 	all := &Follower{topics: c.Topics, docs: c.Docs, stream: scope.Stream, byReader: make([]*cutMember, len(readers))}
 	all.chooser = chooser{seeker: moments.Seeker{Finder: c.Finder, Clock: c.Clock}, stream: scope.Stream, pinned: c.Pinned}
@@ -124,9 +125,9 @@ func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 	return err
 }
 
-// takeBacklog moves the limits of a stream's readers to the ends of their partitions, so that a partition with a
-// backlog does not delay the others. It does so only if more than most records are unread and no moment is pinned, and
-// reports whether it did.
+// takeBacklog lets a job whose result is a stream skip cuts, so that a partition with a backlog does not delay the
+// others. If the number of unread records exceeds most and no moment is pinned, it moves the readers' limits to the
+// ends of their partitions and returns true.
 func (c *Follower) takeBacklog(ends []log.Offset, most int) bool {
 	if c == nil || !c.stream {
 		return false
@@ -163,8 +164,9 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 	return 0, false
 }
 
-// canTake reports whether the job can use a cut. A stream refuses the newest cut if it is already there while a query
-// that it reads has written more. It would otherwise wait indefinitely for that query to finish a round.
+// canTake reports whether the job can use a cut. A job whose result is a stream refuses the newest cut if it has
+// already reached that cut and an upstream query has written further results. Otherwise the job could wait indefinitely
+// for the upstream query to finish a round.
 func (c *Follower) canTake(cut *moments.Cut) bool {
 	if !c.canReach(cut) {
 		return false
@@ -220,7 +222,8 @@ func (c *Follower) moveToEnds() {
 	}
 }
 
-// checkGaps clears Gap for each reader whose skipped offsets cannot have been caused by compaction beyond the cut.
+// checkGaps clears Reader.Gap for each reader whose partition has not been compacted beyond the cut. The offsets that
+// such a reader has skipped do not invalidate the cut.
 func (c *Follower) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
 		if m := c.members[i]; m.Gap && m.of == nil {
@@ -232,9 +235,8 @@ func (c *Follower) checkGaps() error {
 	return nil
 }
 
-// checkCompaction sets m.Gap to whether compaction has passed the reader's limit, so that later records may have
-// replaced records in the cut. If it has not, skipped offsets are harmless: they were aborted, or replaced before the
-// cut.
+// checkCompaction sets m.Gap if compaction has passed the reader's limit, because later records may then have replaced
+// records in the cut. Otherwise it clears m.Gap: any skipped records were aborted, or replaced before the cut.
 func (c *Follower) checkCompaction(m *cutMember) error {
 	p, err := c.topics.Partition(m.Topic, m.Partition)
 	if err != nil {
@@ -271,7 +273,7 @@ func (c *Follower) MomentMs() int64 {
 // HasNextMoment reports whether the job has taken the cut of a pinned moment, and another pinned moment is waiting.
 func (c *Follower) HasNextMoment() bool { return c.MomentMs() != 0 && c.chooser.pending() != nil }
 
-// endBounded ends the sources with "until": "end" at the cut, which must have been reached.
+// endBounded stops the readers of inputs with "until": "end" at the current cut. The job must have reached that cut.
 func (c *Follower) endBounded() {
 	if c == nil {
 		return
@@ -283,8 +285,8 @@ func (c *Follower) endBounded() {
 	}
 }
 
-// holdsBack reports whether reader m has unread records beyond its limit that only a newer cut can release, and no
-// further record will arrive to announce that cut.
+// holdsBack reports whether reader m must wait for a newer cut, rather than for a new record. Its partition then
+// already has records beyond the limit, and no further record will signal the next cut.
 func (c *Follower) holdsBack(m *cutMember) bool {
 	switch {
 	case m.Next < m.Limit || m.End <= m.Next:
@@ -304,9 +306,9 @@ func (c *Follower) wantsCut() bool {
 	})
 }
 
-// changes returns how to wait for a newer cut that no new record announces. CatchUp.CutChanges explains the results.
-// The list is empty while all partitions end at a complete cut, so that the documents of other queries do not wake an
-// idle job.
+// changes returns the channels and the timeout with which to wait for a newer cut that arrives without new records. The
+// results are those of CatchUp.CutChanges. The list is empty while all partitions end at a complete cut, so that writes
+// to the documents of other queries do not wake an idle job.
 func (c *Follower) changes(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
 	if !c.wantsCut() {
 		c.chooser.seeker.Done()
@@ -339,8 +341,8 @@ func (c *Follower) Wait() (partial activity.CutWait) {
 	return partial
 }
 
-// ClockOf returns the database's time at the cut that a source of the plan has reached. It returns 0 if the source has
-// not reached the cut, or does not come from a database.
+// ClockOf returns the database's time at the current cut for one input of the plan. It returns 0 if the input has not
+// been read up to the cut, or does not come from a database.
 func (c *Follower) ClockOf(from *plan.Source) (ms int64) {
 	if c == nil || c.taken == nil || !from.Cuts {
 		return 0
@@ -356,7 +358,7 @@ func (c *Follower) ClockOf(from *plan.Source) (ms int64) {
 	return ms
 }
 
-// ClockOfAll returns the lowest ClockOf among the sources.
+// ClockOfAll returns the earliest database time among the given inputs, as reported by ClockOf.
 func (c *Follower) ClockOfAll(sources []plan.Source) dataflow.Time {
 	clock := dataflow.MaxTime
 	for i := range sources {

@@ -8,8 +8,8 @@ import (
 	"leat/queries/plan"
 )
 
-// NewestEnds returns, by topic, the offsets at which the tables of sources in a plan end at their newest cuts. It does
-// not wait. The topics of tables that are still being copied have no such end, and are listed in incomplete.
+// NewestEnds returns, for each topic that plan p reads from a database source, its end offset in the newest cut. It
+// does not wait. Topics whose tables are still being copied have no such offset, and are listed in incomplete.
 func NewestEnds(
 	p *plan.Plan, topics input.Topics, docs moments.Documents,
 ) (ends map[string]log.Offset, incomplete []string, err error) {

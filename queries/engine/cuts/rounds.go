@@ -14,18 +14,18 @@ import (
 //
 // Invariants:
 //
-//  1. Whole never decreases, and never exceeds the end of the results in its checkpoint.
+//  1. Checkpoint.Whole never decreases, and never exceeds the end of the results at that checkpoint.
 //  2. Whole moves only while the operators have no unemitted changes, and are not in the middle of emitting. That is
 //     always so at the end of a bounded run.
 //  3. WholeMs never decreases. It and WholeTables change only at the end of a round.
-//  4. While a moment is pinned, every checkpoint that has read beyond it records where it ends in the results.
+//  4. While a moment is pinned, every checkpoint past that moment records the offset at which the moment's results end.
 
 // RoundsEnv is what Rounds needs to know about its job.
 type RoundsEnv struct {
 	Results  func() int           // number of results in the current epoch
 	Draining func() bool          // the operators have emitted only a part of what is due
-	Held     func() bool          // the operators hold back changes, or a stream is between two cuts
-	Pinned   func() []int64       // see FollowerConfig.Pinned
+	Held     func() bool          // the operators hold back changes, or a stream job is between two cuts
+	Pinned   func() []int64       // returns the pinned moments; nil if the job ignores pins
 	Clock    func() dataflow.Time // the database time up to which the job has read; 0 or less if unknown
 	Tables   string               // identifies the schemas of the plan's tables, see Checkpoint.WholeTables
 }
@@ -34,16 +34,16 @@ type RoundsEnv struct {
 type Rounds struct {
 	env     RoundsEnv
 	first   log.Offset // the offset of the first result of the current epoch
-	whole   log.Offset // Checkpoint.Whole; it may be within the current epoch
-	clockMs int64      // Checkpoint.WholeMs
-	tables  string     // Checkpoint.WholeTables
+	whole   log.Offset // where the last complete round ends; may be within the current epoch
+	clockMs int64      // the database time at the end of that round
+	tables  string     // identifies the table schemas that the round used
 
-	wholeFrom log.Offset // Checkpoint.WholeFrom
-	partial   bool       // an epoch has been committed with results beyond whole
+	wholeFrom log.Offset // from this offset up to whole, every epoch has ended with a complete round
+	partial   bool       // an epoch has been committed in the middle of the current round
 	moments   []checkpoint.MomentEnd
 }
 
-// NewRounds continues the rounds of the checkpoint saved. end is the end offset of the results.
+// NewRounds returns a Rounds that continues from the saved checkpoint. end is the end offset of the query's results.
 func NewRounds(env RoundsEnv, saved *checkpoint.Checkpoint, end log.Offset) *Rounds {
 	return &Rounds{
 		env: env, first: end, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
@@ -61,7 +61,7 @@ func (r *Rounds) End() {
 }
 
 // noteWhole moves r.whole to the current end of the results, unless the operators have more to emit. Rows released by a
-// watermark can therefore move it between rounds, as long as no other changes are held back.
+// watermark can therefore advance r.whole between rounds, as long as no other changes are held back.
 func (r *Rounds) noteWhole(completed bool) {
 	if completed || !r.env.Draining() && !r.env.Held() {
 		r.whole = r.first + log.Offset(r.env.Results())
@@ -83,8 +83,8 @@ func (r *Rounds) NoteMoment(momentMs int64) {
 	}
 }
 
-// Describe stores the ends of the pinned moments in next, and forgets moments that are no longer pinned. Unlike Commit,
-// it may be called for an epoch that is not committed.
+// Describe stores in next the offsets at which the results of the pinned moments end, and forgets moments that are no
+// longer pinned. Unlike Commit, it may be called for an epoch that is not committed.
 func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	if r == nil || len(r.moments) == 0 {
 		return
@@ -96,7 +96,7 @@ func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	next.Moments = r.moments
 }
 
-// EndedAfter reports whether a round has ended that the checkpoint last does not record.
+// EndedAfter reports whether a round has ended since the given checkpoint was made.
 func (r *Rounds) EndedAfter(last *checkpoint.Checkpoint) bool {
 	if r == nil {
 		return false

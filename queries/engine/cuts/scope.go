@@ -21,10 +21,11 @@ type Scope struct {
 	Stream bool // the result is a stream, so the job writes its rows without waiting for a cut
 }
 
-// has reports whether a source of the plan follows cuts. It is meaningful only if Some is true.
+// has reports whether the given input of the plan follows cuts. It is meaningful only if s.Some is true.
 func (s Scope) has(source *plan.Source) bool { return source.Cuts || s.others && !source.UntilEnd }
 
-// ScopeOf returns which inputs of a plan follow cuts. Unless mayAlign is true, it does not look for moments.
+// ScopeOf returns which inputs of a plan follow cuts. If mayAlign is false, the inputs are never aligned at a common
+// moment.
 func ScopeOf(ctx context.Context, p *plan.Plan, finder *moments.Finder, mayAlign bool) (s Scope) {
 	if !p.FollowsCuts() && !p.FollowsSource() {
 		return s

@@ -22,13 +22,13 @@ type sourceCut struct {
 	name    string
 	members []*cutMember
 
-	shard, version uint64 // of the document with the cut; version is 0 if there is no such document
+	shard, version uint64 // locate the document that stores the cut; version is 0 if there is none
 	cut            bus.Cut
 	wait           activity.CutWait // why the cut is incomplete; zero if it is complete
 	mustReload     bool             // a table's description did not match the cut, so both must be reloaded
 }
 
-// sourceOf returns the source that owns a topic, and adds it if it is new.
+// sourceOf returns the sourceCut for the database source that writes topic, creating it if necessary.
 func (c *Follower) sourceOf(topic string) *sourceCut {
 	name := (&bus.Topic{Name: topic, Owned: true}).Source()
 	for _, s := range c.sources {
@@ -40,7 +40,7 @@ func (c *Follower) sourceOf(topic string) *sourceCut {
 	return c.sources[len(c.sources)-1]
 }
 
-// load replaces the cut of source s by next, and checks its tables.
+// load makes next the current cut of source s, and checks that the source's tables are complete and fit the plan.
 func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	if next.Version == s.version && next.Shard == s.shard && next.Version > 0 && !s.mustReload {
 		return nil
@@ -56,8 +56,8 @@ func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	return c.checkTables(s)
 }
 
-// leaveOutPendingColumns marks a table as incomplete in the job's cut if the job reads one of its pending columns, see
-// bus.TopicCut.
+// leaveOutPendingColumns marks a table as incomplete in the job's cut if the job reads a pending column of that table.
+// A column is pending if it has been added, dropped or renamed, and some rows do not reflect that yet.
 func (s *sourceCut) leaveOutPendingColumns() {
 	for _, m := range s.members {
 		if at := s.cut.Topics[m.topicID]; m.Source.ReadsAny(at.PendingColumns) {
@@ -68,8 +68,8 @@ func (s *sourceCut) leaveOutPendingColumns() {
 	}
 }
 
-// findWait sets s.wait to an incomplete table, if there is one. It prefers a stopped table, which needs the user's
-// help.
+// findWait records in s.wait a table that is incomplete at the cut, if there is one. It prefers a table whose
+// replication has stopped, because that needs action by the user.
 func (c *Follower) findWait(s *sourceCut) error {
 	for _, m := range s.members {
 		if m.Finished() || s.cut.Topics[m.topicID].Whole {
@@ -80,7 +80,7 @@ func (c *Follower) findWait(s *sourceCut) error {
 			return fmt.Errorf("read the state of the table of %s: %w", m, err)
 		}
 		pending := strings.Join(s.cut.Topics[m.topicID].PendingColumns, ", ")
-		if table.State != tablestore.Stopped && pending == "" { // this includes a copied table that is about to join the cut
+		if table.State != tablestore.Stopped && pending == "" { // also a fully copied table that is not in the cut yet
 			table.State = tablestore.Copying
 		}
 		if s.wait.Source == "" || table.State == tablestore.Stopped && s.wait.State != tablestore.Stopped {
@@ -99,7 +99,7 @@ func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	case m.table.held:
 		return m.Next
 	case !at.Whole && s.version > 0:
-		return m.End // the partition had these records before the cut was loaded
+		return m.End // safe, because End was fetched before the cut was loaded
 	default:
 		return at.End
 	}
@@ -108,7 +108,7 @@ func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 // isWhole reports whether the table of reader m is complete at the cut, and fits the plan.
 func (s *sourceCut) isWhole(m *cutMember) bool { return s.cut.Topics[m.topicID].Whole && !m.table.held }
 
-// partWait returns the status for a reader whose topic ends in the middle of a database transaction.
+// partWait returns the wait reason to report when the topic of reader m ends in the middle of a database transaction.
 func (s *sourceCut) partWait(m *cutMember) activity.CutWait {
 	return activity.CutWait{Source: s.name, Topic: m.Topic, State: tablestore.Following, End: m.Limit}
 }

@@ -17,12 +17,12 @@ import (
 
 // describedTable is what a job knows about the table of a cutMember.
 type describedTable struct {
-	version       uint64 // of the document that describes the table
-	schemaVersion uint64 // see bus.TopicCut.SchemaVersion
+	version       uint64 // version of the document that describes the table
+	schemaVersion uint64 // counts the changes of the table's columns and key
 	stopped       bool
-	changed       bool // the current description, present, does not fit the plan
+	changed       bool // the table's current definition does not fit the plan
 	present       *spec.SourceTable
-	// held means that the table does not fit the plan at the job's cut, or that it is unknown whether it does.
+	// held stops the reader. It is set if the table does not fit the plan at the job's cut, or might not.
 	held bool
 }
 
@@ -38,7 +38,7 @@ func (c *Follower) checkTables(s *sourceCut) error {
 		if err := c.describe(s, m); err != nil {
 			return fmt.Errorf("read the columns of the table of %s: %w", m, err)
 		}
-		// The description may be newer than the cut, or older if another replica has answered.
+		// The table's description may be newer than the cut, or older if it was read from a lagging replica.
 		at := s.cut.Topics[m.topicID]
 		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
 		m.table.held, s.mustReload = unsure || m.table.changed, unsure || s.mustReload
@@ -50,8 +50,8 @@ func (c *Follower) checkTables(s *sourceCut) error {
 	return nil
 }
 
-// describe reloads m.table if its document has changed. A table that does not fit is compared again at every call,
-// because the cause may be the sink of a query that reads this one, and that query can be deleted.
+// describe reloads m.table if its document has changed. A table that does not fit the plan is compared again at every
+// call: the mismatch may be caused by the sink of a downstream query, which may have been deleted since.
 func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {

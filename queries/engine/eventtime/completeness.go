@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// The bounds of the interval at which the sources are polled while rows wait. The upper bound guards against clocks
-	// that jump.
+	// The bounds of the interval at which the inputs are polled while rows wait for time to advance. The upper bound
+	// guards against clocks that jump.
 	minTimeCheck = 50 * time.Millisecond
 	MaxTimeCheck = 5 * time.Second
-	// sourceTimeout is the timeout for asking the sources, and also the pause after a failed attempt.
+	// sourceTimeout is the timeout for polling the inputs for their time, and also the pause after a failed poll.
 	sourceTimeout = time.Second
 )
 
@@ -34,14 +34,15 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 	case ctx.Err() != nil:
 		return false, context.Cause(ctx)
 	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
-		// NotFound is no error here. The job notices elsewhere if one of its own topics is gone, and a missing topic of a
-		// query that it reads only holds the time back.
+		// NotFound is not an error here. The job detects elsewhere if one of its input topics is gone, and a missing
+		// input of an upstream query only keeps the time from advancing.
 		return false, nil
 	}
 	return err == nil, err
 }
 
-// nextTimeCheck returns how long to wait before polling again for the time due. clock is the sources' current time.
+// nextTimeCheck returns how long to wait before polling the inputs again. due is the time that a row waits for, and
+// clock is the inputs' current time.
 func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	switch {
 	case clock > due.Plus(sourceTimeout.Milliseconds()): // the time has come, but a source lags behind
@@ -54,13 +55,13 @@ func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 
 // timeSource tells how far in time one source of a query has been read.
 type timeSource interface {
-	// completeUpTo returns the time up to which a query has all changes of the source, given that it has read the
-	// partitions up to the positions at. If finding that out costs the source a write, it may skip the write until its
-	// clock has reached wanted. Errors are faults.
+	// completeUpTo returns the time up to which a query has seen all changes of the source. at holds the query's read
+	// position in each partition. If answering requires a write to the log, the source may skip that write until its
+	// clock has reached the time wanted. Errors have a fault.Kind.
 	completeUpTo(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (completeness, error)
 }
 
-// completeness says how far a source has been read.
+// completeness says up to which time a source has been read.
 type completeness struct {
 	time  dataflow.Time // the query has all changes made before this time; MinTime if unknown
 	clock dataflow.Time // the source's estimated current time, used to schedule the next poll
@@ -85,11 +86,11 @@ type timeSourceEnv struct {
 	finder   *moments.Finder
 	clock    Clock
 	mirrors  *mirrors.Reader
-	writers  Writers                       // nil if there are none
-	cutClock func(*plan.Source) (ms int64) // see Config.CutClock
+	writers  Writers                       // finds upstream queries; nil if there are none
+	cutClock func(*plan.Source) (ms int64) // returns the database's time at the current cut
 }
 
-// open returns a timeSource for each of the sources, which belong to the job's own plan or to a query that it reads.
+// open returns a timeSource for each of the given inputs, which belong to the job's plan or to an upstream query.
 func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 	for i := range sources {
 		s := &sources[i]
@@ -136,7 +137,7 @@ func (list timeSources) completeUpTo(
 type topicTime struct {
 	topics  Topics
 	topic   string
-	bounded bool // the run ignores partitions that are added to the topic
+	bounded bool // the run is bounded, so it ignores partitions that are added to the topic
 	buf     []byte
 }
 
@@ -171,7 +172,7 @@ func (t *topicTime) logTimes(ctx context.Context, wanted dataflow.Time) ([]bus.P
 	return times, nil
 }
 
-// appendTime returns the append time of the first record at or after offset from, or MinTime if that is unknown.
+// appendTime returns the append time of the first record with an offset >= from, or MinTime if that is unknown.
 func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time, error) {
 	frames, err := t.topics.Read(t.topic, partition, from, 1, t.buf)
 	if fault.KindOf(err) == fault.OutOfRange { // the partition's reader reports this error
@@ -188,27 +189,27 @@ func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time,
 	return dataflow.MinTime, nil
 }
 
-// queryTime is the timeSource for the results of another query, the writer. The append times of the results are
-// useless, because the writer may be behind. Instead, the writer's Frontier says how far it had read its own sources,
-// and queryTime asks those. Their answer is valid once the job has read the results up to that frontier. The writer is
-// not involved, and may be idle.
+// queryTime is the timeSource for the results of an upstream query, called the writer. The append times of the results
+// are useless, because the writer may be behind. Instead, the writer's Frontier says how far it had read its inputs,
+// and queryTime asks those inputs for their time. Their answer is valid once the job has read the results up to that
+// frontier. The writer itself does no work for this, and may be idle.
 //
 // Invariants:
 //
-//  1. An answer is used only when the job has read to the end offset that the results had after the answer was given.
+//  1. An answer is used only once the job has read all results that existed just after the answer was given.
 //  2. The oldest answer that cannot be used yet is kept, so the time advances even if the results keep growing.
 type queryTime struct {
 	results topicTime
 	writers Writers
 	writer  *spec.Writer
 	open    func([]plan.Source) timeSources
-	sources timeSources // the writer's sources; nil before the first call
+	sources timeSources // the upstream query's inputs; nil before the first call
 
 	ofWatermark bool // the times are watermarks of the results, rather than values of now()
 
-	cutClock func() (ms int64) // see Config.CutClock
+	cutClock func() (ms int64) // returns the database's time at the current cut
 	reached  dataflow.Time
-	promised *promise // the oldest answer whose results have not been read; nil if there is none
+	promised *promise // the oldest answer that is not valid yet; nil if there is none
 }
 
 func (q *queryTime) completeUpTo(
@@ -236,7 +237,7 @@ func (q *queryTime) completeUpTo(
 	return completeness{q.reached, c.clock}, nil
 }
 
-// ofWriter returns the time up to which the writer's results are complete at its current frontier.
+// ofWriter returns the time up to which the results of the upstream query are complete, as of its current frontier.
 func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (completeness, error) {
 	sources, f, err := q.writers.Progress(ctx, q.writer)
 	switch {

@@ -49,7 +49,8 @@ type idleDetector struct {
 	allIdle   bool // all partitions were idle at the last call of newMarkers
 }
 
-// mayIdle reports whether a partition can become idle. In a bounded run none can, because all are read to their ends.
+// mayIdle reports whether partition r can become idle. No partition of a bounded run can, because each is read to its
+// end.
 func (d *idleDetector) mayIdle(r *timedPartition) bool {
 	return r.Source.IdleTimeout > 0 && r.Stop < 0 && d.stateful && !r.Source.Apart
 }
@@ -98,7 +99,8 @@ func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
 	return p.End() == r.Next, nil
 }
 
-// newMarkers returns the markers of the idle partitions, in the form that Tracker.NewMarkers describes.
+// newMarkers returns the new idle markers, indexed by reader. An element is nil if that partition has no new marker,
+// and the slice is nil if none has.
 func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	if !slices.ContainsFunc(d.timed, d.mayIdle) {
 		return nil, nil

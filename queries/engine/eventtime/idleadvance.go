@@ -13,14 +13,14 @@ import (
 
 // idleAdvance implements "idle_advance": while all partitions are idle, event time advances with the log time. It
 // applies only if all sources have that option. The idle markers record the advance, so a restarted job sees the same
-// times. The time moves in steps of the idle timeout, and only while something waits for the watermark.
+// times. The time advances by at least one idle timeout at a time, and only while something waits for the watermark.
 type idleAdvance struct {
 	holds func() bool
-	ms    int64     // for how long all partitions are known to have had no new record
+	ms    int64     // how long all partitions are known to have been without new records
 	next  time.Time // when to measure again
 }
 
-// reset is called when a partition is not idle.
+// reset restarts the measurement of idle time. It is called when any partition is active.
 func (s *idleAdvance) reset() { s.ms, s.next = 0, time.Time{} }
 
 // applies reports whether "idle_advance" is in effect for the job.

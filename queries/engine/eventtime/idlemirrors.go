@@ -11,18 +11,19 @@ import (
 // idle only while the broker keeps confirming that there are no new records, and a mirrors.Gate delays its markers
 // until they are confirmed.
 
-// minGateCheck is the shortest interval at which confirmations are polled while a marker waits for one. The interval
-// grows during an outage.
+// minGateCheck is the shortest interval at which the job polls for the Kafka broker's confirmation of an idle marker.
+// The interval grows during an outage.
 const minGateCheck = 50 * time.Millisecond
 
-// confirmedIdle is the state of an idle partition that needs confirmations. It is zero for all other partitions.
+// confirmedIdle tracks the Kafka broker's confirmations that an idle mirror partition has no new records. It is zero
+// for all other partitions.
 type confirmedIdle struct {
 	atMs int64 // the time of the last confirmation
 	gate mirrors.Gate
 }
 
-// reconfirm makes an idle partition active again if its confirmations were interrupted, or if it has records that this
-// node has not seen yet.
+// reconfirm makes an idle mirror partition active again if the Kafka broker has stopped confirming that it is idle, or
+// if it has records that this node has not seen yet.
 func (d *idleDetector) reconfirm(r *timedPartition) {
 	if r.idleAt == r.Next {
 		c, needed := d.mirrors.Confirmed(r.Topic, r.Partition)
@@ -36,7 +37,8 @@ func (d *idleDetector) reconfirm(r *timedPartition) {
 	r.confirmed = confirmedIdle{}
 }
 
-// limit returns the highest marker, at most w, that the confirmations allow. asOfMs comes from idleDetector.asOfMs.
+// limit caps the watermark w of an idle marker at the value that the Kafka broker's confirmations allow. asOfMs comes
+// from idleDetector.asOfMs.
 func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	if c.atMs == 0 {
 		return w
@@ -44,7 +46,7 @@ func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	return c.gate.Pass(w, asOfMs, c.atMs)
 }
 
-// asOfMs returns a time by which all records that have moved the watermarks had been appended.
+// asOfMs returns an upper bound for the append times of the records that produced the current watermarks.
 func (d *idleDetector) asOfMs() int64 {
 	ms := d.openedMs
 	for _, r := range d.timed {
@@ -59,8 +61,8 @@ func (d *idleDetector) asOfMs() int64 {
 	return min(ms, d.clock.Now().UnixMilli())
 }
 
-// untilGateCheck returns how long to wait before polling the confirmations again. ok is false if no marker waits for
-// one.
+// untilGateCheck returns how long to wait before polling the Kafka broker's confirmations again. ok is false if no idle
+// marker is waiting for a confirmation.
 func (d *idleDetector) untilGateCheck() (wait time.Duration, ok bool) {
 	var newestMs int64
 	for _, r := range d.timed {

@@ -21,8 +21,8 @@ import (
 //     effect before it is durable.
 //  2. The job polls only while a row waits for the watermark, and no other source holds that row back.
 //  3. A marker is set only if it lets the watermark reach a waiting row, so a job without such a row writes nothing.
-//  4. A partition keeps its promise until it has been read up to the promised offset. It therefore gets markers even if
-//     it keeps growing.
+//  4. A partition's promise is not replaced until the partition has been read up to promise.from. The partition
+//     therefore gets markers even if it keeps growing.
 
 // logTimeFollower advances the watermarks of partitions with the log time. The zero value does nothing.
 type logTimeFollower struct {
@@ -32,19 +32,19 @@ type logTimeFollower struct {
 	operators waitingOperators
 	stateful  bool
 	inputs    []watermarkSource // by source of the plan; nil for those that cannot follow the log time
-	promises  []promise         // by reader
+	promises  []promise         // future watermark of each partition, by reader
 
-	due     dataflow.Time // the watermark for which the sources were last asked
-	asked   time.Time     // when they were last asked
-	next    time.Time     // when to ask again; zero if no row waits for the log time
-	backoff time.Duration // the pause after the last poll if that failed, and otherwise 0
+	due     dataflow.Time // the watermark that the last poll was waiting for
+	asked   time.Time     // when the inputs were last polled
+	next    time.Time     // when to poll again; zero if no row waits for the log time
+	backoff time.Duration // the pause after a failed poll; 0 if the last poll succeeded
 	blocked bool          // another source holds back the first waiting row
 }
 
 // watermarkSource is a source whose watermark follows the log time.
 type watermarkSource interface {
-	// promises returns a promise for each partition, or nil if none is known. The arguments are those of
-	// timeSource.completeUpTo, and clock is completeness.clock.
+	// promises returns, for each partition, a watermark and the offset from which it holds. The list is nil if they are
+	// unknown. clock is the source's estimated current time. The arguments are those of timeSource.completeUpTo.
 	promises(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
 		list []promise, clock dataflow.Time, err error)
 }
@@ -67,8 +67,8 @@ func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators,
 	return f
 }
 
-// follow sets the markers that release the first waiting row, once the log time has reached that row. It reports
-// whether it set any.
+// follow sets idle markers that release the earliest row waiting for the watermark, once the log time has reached that
+// row's time. It reports whether it set any marker.
 func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	if f.inputs == nil || !f.stateful {
 		return false, nil
@@ -110,11 +110,11 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	return max(due, s.Watermark().Plus(1)), err
 }
 
-// ceiling returns the highest marker that the other sources, which do not follow the log time, allow. It returns
-// MinTime if they keep the watermark below due anyway.
+// ceiling returns the highest watermark that an idle marker may have, given the inputs that do not follow the log time.
+// It returns MinTime if those inputs keep the watermark below due anyway.
 //
-// Their idle partitions inherit the watermarks of all other partitions. A marker beyond their own event times would
-// therefore make their next rows late. That is accepted only for idle sources with "idle_advance".
+// An idle partition of such an input inherits the watermarks of all other partitions. A marker beyond the input's event
+// times would therefore make its next rows late. That is accepted only for idle inputs with "idle_advance".
 func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
@@ -142,7 +142,8 @@ func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
 	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < due
 }
 
-// askIfDue polls the sources for new promises if the current ones do not reach due, and schedules the next poll.
+// askIfDue polls the inputs whose promised watermarks are below due, if it is time for a poll, and schedules the next
+// one.
 func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
 	var lacking []int // indexes in Plan.Sources
 	for i, r := range f.sources.timed {
@@ -184,7 +185,8 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	return err
 }
 
-// keep stores the promises in list for the partitions of a source. A current promise that reaches due is not replaced.
+// keep stores list as the promises of the partitions of the given input. A stored promise whose watermark is already >=
+// due is not replaced.
 func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
 	for i, r := range f.sources.timed {
 		if r.Input == input && list != nil && f.promises[i].watermark < due {

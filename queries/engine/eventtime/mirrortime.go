@@ -16,7 +16,7 @@ type mirrorTime struct {
 	mirrors *mirrors.Reader
 	clock   Clock
 	topic   string
-	bounded bool // the run ignores partitions that are added to the topic
+	bounded bool // the run is bounded, so it ignores partitions that are added to the topic
 }
 
 func (m *mirrorTime) completeUpTo(_ context.Context, at []checkpoint.Position, _ dataflow.Time) (completeness, error) {

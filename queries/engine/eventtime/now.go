@@ -25,9 +25,9 @@ import (
 // timeEnv is what a NowKeeper needs from its job.
 type timeEnv struct {
 	operators timedOperators                 // nil if the query does not use now()
-	sources   timeSources                    // nil if the time does not move, or is not used
+	sources   timeSources                    // nil if now() is fixed or unused
 	positions func() [][]checkpoint.Position // returns how far the job has read each source
-	noteDue   func()                         // called when the operators have changes because rows are due
+	noteDue   func()                         // called when now() has reached the time that a row waits for
 	clock     Clock
 }
 
@@ -42,11 +42,11 @@ type NowKeeper struct {
 	dataflow.Now
 	env    timeEnv
 	paused time.Time     // after a failed poll, Follow does not ask the sources before this time
-	wait   time.Duration // the delay of Timer; 0 if no row waits
+	wait   time.Duration // how long Timer waits; 0 if no row waits for now() to advance
 }
 
-// NewNowKeeper returns the NowKeeper for operators that use now(), and gives them the saved time, which may be nil.
-// The keeper calls noteDue when the operators have changes because rows have become due.
+// NewNowKeeper returns a NowKeeper for operators that use now(), and sets their time from saved, which may be nil. The
+// keeper calls noteDue when now() reaches the time that a row waits for, so that the operators have changes to emit.
 func (t *Tracker) NewNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) NowKeeper {
 	c := &t.config
 	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.Clock, noteDue: noteDue}
@@ -69,8 +69,8 @@ func hasFixedTime(p *plan.Plan, transient bool) bool {
 	return transient || !slices.ContainsFunc(p.Sources, func(s plan.Source) bool { return !s.UntilEnd })
 }
 
-// ask advances now() to the time up to which all sources are complete. It returns their estimated current time, or
-// MinTime if a source has not answered.
+// ask advances now() to the time up to which all inputs are complete. It returns the inputs' estimated current time, or
+// MinTime if an input has not answered.
 func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock dataflow.Time, err error) {
 	var all completeness
 	answered, err := askSources(ctx, func(ctx context.Context) (err error) {
@@ -97,8 +97,8 @@ func (k *NowKeeper) Follow(ctx context.Context) error {
 	return err
 }
 
-// pass gives now() to the operators, and calls noteDue if rows have become due. It returns the time at which the first
-// row is due.
+// pass gives the value of now() to the operators, and returns the earliest time that any of their rows waits for. If
+// now() has reached that time, it calls noteDue.
 func (k *NowKeeper) pass() (due dataflow.Time, err error) {
 	k.env.operators.SetNow(k.Now)
 	if due, err = k.env.operators.Due(); err == nil && due <= k.Time {
@@ -124,8 +124,8 @@ func (k *NowKeeper) Limit() dataflow.Time {
 	return k.Time
 }
 
-// Await is called when the job has nothing to read. It polls the sources if a row waits, and reports whether that row
-// is due. If it is not, Await sets the delay of Timer.
+// Await is called when the job has nothing to read. If a row waits for now() to advance, Await polls the inputs and
+// reports whether the row's time has come. If not, it sets the delay of Timer.
 func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	k.wait = 0
 	if k.env.sources == nil {
@@ -197,7 +197,8 @@ func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error)
 	return &checkpoint.NowProgress{Time: now, Settled: now}, err
 }
 
-// limitToCuts lowers now to the time of the newest cut of each database source that the run reads, where that is known.
+// limitToCuts caps the time now at the newest cut of each database source that the run reads. Cuts with an unknown time
+// are ignored.
 func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
 	for _, name := range c.Plan.Topics() {
 		topic, _ := c.Topics.Topic(name)

@@ -16,7 +16,7 @@ import (
 	"leat/log/bus"
 )
 
-// Topics is the part of the replicated log that knows about time, see engine.Topics.
+// Topics is the subset of engine.Topics that this package needs to read records and log times.
 type Topics interface {
 	Topic(name string) (bus.Topic, bool)
 	Partition(topic string, p int32) (bus.Partition, error)

@@ -21,7 +21,7 @@ type sourceTime struct {
 	finder   *moments.Finder
 	clock    Clock
 	topic    bus.Topic
-	cutClock func() (ms int64) // see Config.CutClock; the job's cut may not be the newest
+	cutClock func() (ms int64) // the database's time at the job's cut, which may not be the newest cut
 	buf      []byte
 }
 
@@ -53,8 +53,8 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 	return c, nil
 }
 
-// commitTime returns the commit time of the record at offset. It is 0 if the record is gone, or comes from a table
-// copy.
+// commitTime returns the time at which the database committed the record at offset. It returns 0 if the record is gone,
+// or comes from the initial copy of a table.
 func (s *sourceTime) commitTime(offset log.Offset) (ms int64, err error) {
 	frames, err := s.topics.Read(s.topic.Name, 0, offset, 1, s.buf)
 	if fault.KindOf(err) == fault.OutOfRange { // the partition's reader reports this error

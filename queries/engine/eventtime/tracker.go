@@ -19,12 +19,12 @@ type Config struct {
 	Topics    Topics
 	Clock     Clock
 	Finder    *moments.Finder
-	Writers   Writers // nil if there are none
+	Writers   Writers // finds upstream queries; nil if there are none
 	Mirrors   *mirrors.Reader
 	Transient bool // no job continues from the checkpoints of this one
 
 	HasReader       func() bool  // another query reads the results
-	ReaderWaits     func() bool  // such a query needs the watermark of the job to move
+	ReaderWaits     func() bool  // a downstream query waits for the job's watermark
 	ReleasableBytes func() int64 // size of the state that waits for the watermark
 	// CutClock returns the database's time at the cut that a source has reached, or 0 if that is unknown.
 	CutClock func(*plan.Source) (ms int64)
@@ -49,7 +49,7 @@ type timedSources struct {
 type timedPartition struct {
 	*input.Reader
 	idleAt    log.Offset // the end offset at which the partition was found idle, or notIdle
-	promise   *promise   // from the query that writes the topic; nil if there is none
+	promise   *promise   // the upstream query's bound on future event times; nil if there is none
 	confirmed confirmedIdle
 }
 
@@ -80,7 +80,8 @@ func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
 	}
 }
 
-// NoteReader is called when the results get their first reader. From then on even a stateless job needs a watermark.
+// NoteReader is called when another query first reads the job's results. From then on even a stateless job needs a
+// watermark.
 func (t *Tracker) NoteReader() { t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources) }
 
 // NewMarkers returns the idle markers to commit with the next epoch, indexed by reader. An element is nil if that
@@ -99,7 +100,8 @@ func (t *Tracker) CheckWriters(ctx context.Context, isLarge func() bool) {
 	t.upstream.check(ctx, isLarge)
 }
 
-// FollowLogTime advances watermarks to the log time if a row waits for that, and reports whether any has moved.
+// FollowLogTime advances watermarks to the log time if that releases a waiting row. It reports whether any watermark
+// moved.
 func (t *Tracker) FollowLogTime(ctx context.Context) (moved bool, err error) {
 	if moved, err = t.logTime.follow(ctx); moved {
 		t.StopLogTimer()
@@ -113,10 +115,11 @@ func (t *Tracker) StopLogTimer() { t.logTime.next = time.Time{} }
 // IsLogTimeBlocked reports whether the last call of FollowLogTime found that another source holds the watermark back.
 func (t *Tracker) IsLogTimeBlocked() bool { return t.logTime.blocked }
 
-// LogTimeProgress returns Checkpoint.LogTime for a job whose results are read by other queries.
+// LogTimeProgress returns the value for Checkpoint.LogTime, which tells downstream queries how the watermark of the
+// results follows the log time.
 func (t *Tracker) LogTimeProgress() (checkpoint.LogTimeProgress, error) { return t.logTime.progress() }
 
-// Timers returns the channels that have to wake a job with nothing to read. Each is nil if it is not needed.
+// Timers returns the timers that must wake a job that has nothing to read. A timer that is not needed is nil.
 func (t *Tracker) Timers() (idle, logTime, writers <-chan time.Time) {
 	return t.idle.timer(), t.logTime.timer(), t.upstream.timer()
 }

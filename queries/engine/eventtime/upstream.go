@@ -31,13 +31,13 @@ import (
 //
 //  1. The three steps happen in this order, and with the same writer. Every row that is older than a marker therefore
 //     lies before the marker's offset.
-//  2. A reader keeps its promise until it has reached the promised offset. It therefore gets markers even if the
-//     partition keeps growing.
+//  2. A reader's promise is not replaced until the reader has reached promise.from. The reader therefore gets markers
+//     even if the partition keeps growing.
 
 // Writers finds the queries that write the topics of a job.
 type Writers interface {
-	// Writer returns the only query that writes the topic of a source, or nil if there is none. It returns the same value
-	// as long as that query is unchanged.
+	// Writer returns the upstream query that writes the topic of the given input, or nil unless there is exactly one.
+	// It returns the same value as long as that query is unchanged.
 	Writer(ctx context.Context, source int) (Writer, error)
 	// Progress returns the sources and the frontier of a query whose results the job reads, directly or indirectly. The
 	// results up to that frontier are visible to local reads.
@@ -48,52 +48,53 @@ type Writers interface {
 type Writer interface {
 	// Unordered reports whether the rows may be out of order in event time, see plan.Upstream.
 	Unordered() bool
-	// Earliest returns, for each partition, a lower bound for the event times of the rows that the writer has not computed
-	// yet. It returns nil if it knows none. No bound exceeds seen, the highest watermark of the rows in the topic.
+	// Earliest returns, for each partition, a lower bound for the event times of the rows that the query has yet to
+	// compute, or nil if no bound is known. The bounds are capped at seen, the highest watermark of the rows in the
+	// topic.
 	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
 	// Computed returns a row count that includes all rows computed before the call.
 	Computed(ctx context.Context) (log.Offset, error)
-	// Written reports whether the first rows rows are in the topic, and visible to local reads.
+	// Written reports whether the sink has written the given number of rows to the topic, and local reads can see them.
 	Written(ctx context.Context, rows log.Offset) (bool, error)
 }
 
-// The bounds of the interval at which a writer is polled. The interval grows while the answers change nothing.
+// The bounds of the interval at which an upstream query is polled. The interval grows while the answers change nothing.
 const (
 	minWriterCheck = 200 * time.Millisecond
 	maxWriterCheck = 2 * time.Second
 )
 
-// upstream follows the writers of the sources of a job.
+// upstream derives idle markers from the progress of the queries that write the job's input topics.
 type upstream struct {
 	*timedSources
-	writers Writers // nil if no writers are followed
+	writers Writers // finds the upstream queries; may be nil
 	topics  Topics
 	clock   Clock
 	links   []link
 
 	read     log.Offset // sum of the offsets of all readers at the last check
-	waiting  bool       // a writer may make progress even if no record arrives
+	waiting  bool       // an upstream query may make progress even if no record arrives
 	interval time.Duration
 	next     time.Time
 }
 
-// link connects the partitions of a source to their writer.
+// link connects the partitions of one input to the upstream query that writes them.
 type link struct {
 	source   int // its index in Plan.Sources
-	from, to int // the range of its readers
+	from, to int // its readers are timed[from:to]
 	writer   Writer
-	bounds   []dataflow.Time // the result of step 1, by partition; nil before that step
-	rows     log.Offset      // how many rows must be written before bounds are valid
+	bounds   []dataflow.Time // the result of Writer.Earliest, by partition; nil before that call
+	rows     log.Offset      // how many rows the sink must write before bounds is valid
 }
 
-// promise says that no row of a partition at or after the offset from is older than watermark.
+// A promise guarantees that no row of a partition with an offset >= from has an event time below watermark.
 type promise struct {
 	from      log.Offset
 	watermark dataflow.Time
 }
 
-// follows reports whether a source gets its markers from a writer. It does not if the user has set "idle_timeout". A
-// grouping without windows needs no watermark itself, but a query that reads its topic does.
+// follows reports whether the given input gets its idle markers from an upstream query. A topic with "idle_timeout"
+// does not. A grouping without windows needs no watermark itself, but a query that reads its output topic does.
 func (c *Config) follows(source int) bool {
 	waits, _ := c.Plan.Waits()
 	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
@@ -102,15 +103,16 @@ func (c *Config) follows(source int) bool {
 	return c.Writers != nil && (from.Writer != nil || needsWriter)
 }
 
-// Guide marks the guided sources in the first checkpoint of a query. A source with "max_out_of_orderness" or
-// "allowed_lateness" is never guided, because the user has stated how far its rows are out of order.
+// Guide marks, in the first checkpoint of a query, the inputs that are guided: only their upstream query moves their
+// watermark, because their rows are not in event-time order. An input with "max_out_of_orderness" or "allowed_lateness"
+// is never guided, because the user has stated how far its rows are out of order.
 func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	c := &t.config
 	for i := range first.Sources {
 		if !c.follows(i) || c.Plan.Sources[i].WatermarkDelay() > 0 {
 			continue
 		}
-		w, _ := c.Writers.Writer(ctx, i) // the query starts even if the shard of the writer is down
+		w, _ := c.Writers.Writer(ctx, i) // safe to ignore: start even if the upstream query's shard is down
 		for p := range first.Sources[i].Partitions {
 			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
 		}
@@ -132,7 +134,7 @@ func (c *Config) newUpstream(of *timedSources) upstream {
 	return u
 }
 
-// release ends the guidance of a source, so that its own rows move its watermark.
+// release makes the watermark of input l follow the event times of its rows, instead of only the upstream query.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
 		u.timed[i].Guided = false
@@ -147,8 +149,9 @@ func (u *upstream) position() (sum log.Offset) {
 	return sum
 }
 
-// check polls the writers of all sources, if that is due. If large returns true, the state should not grow any more,
-// and guidance ends. After an error, a source behaves as if it had no writer until the next check.
+// check polls the upstream queries, if it is time to. If large returns true, the state should not grow any more, so
+// guided inputs switch to watermarks computed from their rows. After an error, an input behaves as if it had no
+// upstream query until the next check.
 func (u *upstream) check(ctx context.Context, large func() bool) {
 	if u.links == nil {
 		return
@@ -175,14 +178,14 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 	u.next = u.clock.Now().Add(u.interval)
 }
 
-// follow asks the writer of a source for its bounds, and turns them into promises once the rows are written. These are
-// steps 1 and 2 of the protocol above.
+// follow asks the upstream query of l for lower bounds on future event times. Once the query's sink has written the
+// rows computed so far, it stores the bounds as promises. These are steps 1 and 2 at the top of this file.
 func (u *upstream) follow(ctx context.Context, l *link) error {
 	seen := dataflow.MinTime
 	for i := l.from; i < l.to; i++ {
 		seen = max(seen, u.Times[i].Reached(i))
 	}
-	if u.timed[l.from].Source.Writer != nil { // query results have the query's watermark, regardless of the rows seen
+	if u.timed[l.from].Source.Writer != nil { // an upstream query's watermark is not capped by the rows seen
 		seen = dataflow.MaxTime
 	}
 	if !u.raisesWatermark(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
@@ -200,7 +203,7 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 		return nil
 	}
 	u.waiting = true
-	ctx, stop := context.WithTimeout(ctx, maxWriterCheck) // the shard of the writer may have no leader
+	ctx, stop := context.WithTimeout(ctx, maxWriterCheck) // the upstream query's shard may have no leader
 	defer stop()
 	if l.bounds == nil {
 		bounds, err := w.Earliest(ctx, l.to-l.from, seen)
@@ -231,8 +234,8 @@ func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	return false
 }
 
-// noteEnds gives each partition a promise at its current end offset (step 2). It does not replace a promise that the
-// reader has yet to reach, or the reader of a growing partition would never reach one.
+// noteEnds records that each partition's bound holds from its current end offset on (step 2). It does not replace a
+// promise whose offset the reader has yet to reach; otherwise the reader of a growing partition would never reach one.
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
 		r := u.timed[l.from+p]
@@ -243,14 +246,15 @@ func (u *upstream) noteEnds(l *link) error {
 		if err != nil {
 			return err
 		}
-		r.promise = &promise{from: at.End(), watermark: bound} // the writer's rows may be behind an open transaction
+		r.promise = &promise{from: at.End(), watermark: bound} // End includes rows withheld by an open transaction
 	}
 	l.bounds = nil
 	return nil
 }
 
-// addMarkers adds a marker to markers for each reader that has reached its promise (step 3). An unguided partition with
-// unread records gets none, because a worker may already have checked those records against the previous marker.
+// addMarkers adds an idle marker to markers for each reader that has reached the offset of its promise (step 3). A
+// partition that is not guided gets no marker while it has unread records, because a worker may already have checked
+// those records against the previous marker.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.timed {
 		if r.promise == nil || r.Next < r.promise.from || r.promise.watermark <= u.Times[i].Watermark(i) {

@@ -9,14 +9,14 @@ import (
 	"leat/queries/plan"
 )
 
-// watermarkTime is the timeSource and watermarkSource of a source whose watermark follows the log time. It returns
-// watermarks: the time of the topic or of the writer, minus the source's watermark delay.
+// watermarkTime is the timeSource and watermarkSource of an input whose watermark follows the log time. It returns
+// watermarks: the time of the topic or of the upstream query, minus the input's watermark delay.
 type watermarkTime struct {
 	of      timeSource
 	delayMs int64
 }
 
-// watermarkOf returns the watermarkTime of s, which is a source of the job's own plan or of a query that it reads.
+// watermarkOf returns the watermarkTime of s, which is an input of the job's plan or of an upstream query.
 func (e *timeSourceEnv) watermarkOf(s *plan.Source) watermarkTime {
 	own := topicTime{topics: e.topics, topic: s.Topic}
 	if s.Writer == nil {
@@ -44,8 +44,8 @@ func (w watermarkTime) completeUpTo(
 	return c.minus(w.delayMs), err
 }
 
-// promises gives each partition of a topic its own promise, so that an empty partition does not wait for the backlog of
-// another.
+// promises implements watermarkSource. It computes a separate watermark for each partition of a topic, so that an empty
+// partition does not wait for the backlog of another.
 func (w watermarkTime) promises(
 	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
 ) (list []promise, clock dataflow.Time, err error) {
@@ -66,8 +66,8 @@ func (w watermarkTime) promises(
 	return list, clock, nil
 }
 
-// watermarkAt returns the watermark that the results at frontier f would have if their writer caught up with the log
-// time now. The writer itself does that only when one of its own rows is due.
+// watermarkAt returns the watermark that the upstream query's results would have if that query, at frontier f, caught
+// up with the log time now. The upstream query itself catches up only when one of its rows is due.
 func (q *queryTime) watermarkAt(
 	ctx context.Context, f *checkpoint.Frontier, wanted dataflow.Time,
 ) (completeness, error) {

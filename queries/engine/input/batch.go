@@ -49,8 +49,8 @@ func (b *Batch) ForOperators(source, maxRows int) *dataflow.Batch {
 	return rows
 }
 
-// CopyPart fills b with the records of another batch, starting at index from. It takes at most rows records and at most
-// bytes bytes, but always at least one record.
+// CopyPart fills b with the records of another batch, starting at index from. The parameters rows and bytes limit the
+// number and the total size of the records, but at least one record is copied.
 func (b *Batch) CopyPart(of *Batch, from, rows, bytes int) {
 	b.Reset()
 	to := from

@@ -58,7 +58,7 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 	return true
 }
 
-// isShared reports whether other queries need the same records, so that it is cheaper to decode them once for all.
+// isShared reports whether other queries need the same records, so that it is cheaper to decode them once in the feed.
 func (r *Reader) isShared() bool { return r.feed != nil && r.feed.Shared() }
 
 // UsesFeed reports whether the reader holds a shared chunk, or other queries need the same records.
@@ -71,7 +71,8 @@ func (r *Reader) ReportPosition() {
 	}
 }
 
-// InSlot calls process. If the current batch is from a shared chunk, it first waits for a slot, see package feeds.
+// InSlot calls process. If the current batch is from a shared chunk, it first waits for one of the feed's processing
+// slots, which limit concurrency.
 func (r *Reader) InSlot(ctx context.Context, process func() error) error {
 	if r.chunk != nil {
 		r.feed.AcquireSlot(ctx, r.chunk)
@@ -103,7 +104,8 @@ type Sharing struct {
 	Logger     *slog.Logger
 }
 
-// JoinFeeds lets the readers share decoded chunks with other queries. saved is the checkpoint that they were made from.
+// JoinFeeds lets the readers share decoded chunks with other queries. saved is the checkpoint from which the readers
+// were created.
 func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Sharing) {
 	if o.Feeds == nil {
 		return

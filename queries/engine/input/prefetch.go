@@ -17,14 +17,14 @@ func (r *Reader) Prefetch() *Prefetcher {
 	return p
 }
 
-// Resume takes back the buffer of a prefetcher, after r has advanced past all of its batches.
+// Resume returns the buffer of p to r. Call it after r has advanced past all batches that p has read.
 func (r *Reader) Resume(p *Prefetcher) { r.cursor, r.buf = p.reader.cursor, p.reader.buf }
 
 // Read fills b with the next records, within the same limits as Reader.Read, and moves past them. Earlier batches still
 // point into the current buffer, so Read gets another one from newBuffer before it reads from the log.
 //
-// It returns false at the end, after an error, and if other queries now share the records. Neither that nor a panic
-// skips a record.
+// It returns false at the end, after an error, and if other queries now share the records. No record is skipped when it
+// returns false or panics.
 func (p *Prefetcher) Read(
 	b *Batch, topics Topics, readBytes, rows, bytes int, newBuffer func() []byte,
 ) (ok bool) {

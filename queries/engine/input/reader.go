@@ -15,7 +15,8 @@ import (
 )
 
 // Reader reads one source partition. Only one goroutine may use it at a time. Package cuts sets Limit and Gap, package
-// eventtime sets Marker and Guided, and the job sets Until and NeedsOwnStep. Other packages only read the rest.
+// eventtime sets Marker and Guided, and the job sets Until and NeedsOwnStep. All other fields are read-only outside
+// this package.
 type Reader struct {
 	Source     *plan.Source
 	Input      int // index of Source in Plan.Sources
@@ -27,7 +28,7 @@ type Reader struct {
 	Until      *log.Offset // the offset at which a recomputation ends; nil if there is none
 	Compacted  bool        // the partition was compacted, as of the last Refresh
 	Withheld   bool        // an open transaction withheld records at the last Refresh
-	Gap        bool        // it may have skipped offsets without records since Limit was set
+	Gap        bool        // offsets may have been skipped since Limit was set
 	First      log.Offset  // first offset of the partition at the last Refresh
 	End        log.Offset  // end offset of the partition at the last Refresh
 	cursor     log.Cursor  // the records from Next on that have been read but not processed
@@ -36,11 +37,11 @@ type Reader struct {
 	buf        []byte
 	chunk      *feeds.Chunk  // the shared chunk that is being processed; nil for none
 	feed       *feeds.Reader // nil if nothing is shared
-	sharesFrom int           // Sharing.MinBacklog
+	sharesFrom int           // minimum backlog at which the feed is used
 	Misfits    []string      // schema mismatches found by the decoders of feeds and of read-ahead
 
-	// These are for UnreadBytes: the size of the partition at the last Refresh, its growth since the Refresh before, and
-	// the average record size in the last batch.
+	// UnreadBytes bases its estimate on these fields: the size of the partition at the last Refresh, its growth since
+	// the Refresh before, and the average record size in the last batch.
 	size, grown, recordBytes int64
 
 	// What the next checkpoint will store: the offset after the last record in the epoch, and the state of
@@ -50,7 +51,7 @@ type Reader struct {
 	aheadSince dataflow.Time
 
 	RereadUntil log.Offset // the offset up to which a table is being reread, see PlanRereads; 0 if it is not
-	deletions   log.Offset // bus.Partition.Deletions at the last call of checkDeletions
+	deletions   log.Offset // how far compaction had removed tombstone records at the last check
 
 	Marker *checkpoint.IdleMarker // the latest idle marker; nil if there is none
 	Guided bool                   // only idle markers move the watermark, not the event times of records
@@ -59,13 +60,13 @@ type Reader struct {
 
 	// For the scheduler.
 	Ready        bool // the partition has unread records
-	HeldBack     bool // it is ready, but too far ahead in event time, see Scheduler.Pick
-	chosen       bool // it has been picked for the next step
+	HeldBack     bool // has unread records, but is too far ahead in event time
+	chosen       bool // picked for the job's next step
 	NeedsOwnStep bool // the next record is too large for a step shared with other partitions
-	skipped      int  // consecutive steps in which it was ready but not picked
+	skipped      int  // consecutive calls of Pick that passed it over although it was ready
 }
 
-// NewReader returns a reader that begins at offset from, and has no end.
+// NewReader returns an unbounded reader that starts at the given offset.
 func NewReader(source *plan.Source, partition int32, from log.Offset) *Reader {
 	return &Reader{
 		Source: source, Topic: source.Topic, Partition: partition, Next: from, processed: from, Stop: -1, Limit: -1,
@@ -147,8 +148,9 @@ func (r *Reader) Refresh(topics Topics) (bool, error) {
 	return r.Backlog() > 0, nil
 }
 
-// Read fills b with at most rows records and at most bytes bytes, but at least one record if there is any. If its
-// buffer is exhausted, it reads up to readBytes from the log. The caller then calls Advance or Unread.
+// Read fills b with the next records. rows and bytes limit their number and total size, but b gets at least one record
+// if there is any. If the reader's buffer is exhausted, Read fetches up to readBytes from the log. The caller then
+// calls Advance or Unread.
 func (r *Reader) Read(b *Batch, topics Topics, readBytes, rows, bytes int) error {
 	b.Reset()
 	if err := r.fill(b, rows, bytes); err != nil || len(b.Values) > 0 || r.Next >= r.Bound() {

@@ -20,9 +20,9 @@ type table interface {
 	EndReadAgain(source int, until int64)
 }
 
-// PlanRereads rewinds the table partitions in c that have to be reread: those whose deletions may have been compacted
-// away unread, and those whose reread the previous job did not finish. It returns bus.Partition.Deletions for every
-// source partition.
+// PlanRereads rewinds the table partitions in c that have to be reread. A partition is reread if compaction may have
+// removed deletions that the query has not read, or if the previous job did not finish a reread. The result holds
+// bus.Partition.Deletions for every source partition.
 func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
@@ -80,8 +80,8 @@ func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
 	return nil
 }
 
-// EndReread ends the reread of a source if it has reached the offset where it was before, and reports whether it did.
-// The table then drops the rows that were not read again.
+// EndReread ends the reread of a partition if its reader is back at the offset from which it was rewound, and reports
+// whether it did. The table then drops the rows that were not read again.
 func (s *Sources) EndReread(source int) (ended bool, err error) {
 	r := s.Readers[source]
 	if r.RereadUntil == 0 || r.Next < r.RereadUntil {

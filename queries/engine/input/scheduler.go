@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// MaxSkipped is the number of steps after which a waiting partition is read, whatever its watermark.
+// MaxSkipped is how often in a row the scheduler may pass over a partition with unread records. The partition is then
+// read, whatever its watermark.
 const MaxSkipped = 64
 
 // Scheduler chooses the partitions to read next. It prefers those with the lowest watermarks, which keeps the state
@@ -18,19 +19,20 @@ type Scheduler struct {
 	picked                []int
 	// Waiting is true if the last Pick left out a source that has records to read.
 	Waiting bool
-	// behind is true if the last Pick found more than a batch of rows. The next one then refreshes without counting first.
+	// behind is true if the last Pick found more than a batch of unread rows. The next Pick then always refreshes the
+	// partitions' end offsets.
 	behind bool
 }
 
-// NewScheduler returns a scheduler for some sources. If random is not nil, it picks at random. batchRows is the size of
-// a batch, and sharedRows the backlog from which a step may have several partitions.
+// NewScheduler returns a scheduler for the given sources. If random is not nil, it picks at random. batchRows is the
+// size of a batch. While fewer than sharedRows rows are unread, it picks one partition at a time.
 func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, sharedRows int) Scheduler {
 	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
 }
 
-// Pick returns the sources for the next step in ascending order, and no more than most of them. The list is empty if
-// there is nothing to read. If onlyLowest is true, sources ahead of the query's watermark are held back, because their
-// rows would add to the state without closing a window.
+// Pick returns the partitions to read in the job's next step, in ascending order; the parameter most limits their
+// number. The list is empty if there is nothing to read. If onlyLowest is true, partitions ahead of the query's
+// watermark are held back, because their rows would add to the state without closing a window.
 func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
 	// Live traffic leaves a few records in each of many partitions. Refreshing all partitions before each step would take
 	// quadratic time, so a small backlog is read first.
@@ -123,7 +125,7 @@ func (s *Scheduler) best() int {
 	return best
 }
 
-// before reports whether to read source a before source b.
+// before reports whether partition a should be read before partition b.
 func (s *Scheduler) before(a, b int) bool {
 	waited, other := s.sources.Readers[a].skipped >= MaxSkipped, s.sources.Readers[b].skipped >= MaxSkipped
 	if waited != other {

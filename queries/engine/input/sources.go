@@ -14,8 +14,8 @@ import (
 type Sources struct {
 	Readers    []*Reader
 	Times      []*operators.EventTime // by reader
-	Partitions []plan.Partitions      // by source of the plan
-	tables     []table                // by reader; only those with plan.Source.Table have one
+	Partitions []plan.Partitions      // partition counts, indexed like Plan.Sources
+	tables     []table                // table operators, by reader; nil for streams
 }
 
 // NewSources makes the readers of a plan from a checkpoint.
@@ -60,8 +60,8 @@ func (s *Sources) SetTimes(source int, at *checkpoint.PartitionProgress) {
 	}
 }
 
-// Watermark returns the lowest watermark of the unfinished partitions. It ignores sources with plan.Source.Apart, which
-// have a watermark of their own.
+// Watermark returns the lowest watermark of the unfinished partitions. It ignores inputs marked plan.Source.Apart,
+// whose watermark is tracked separately because no operator waits for it.
 func (s *Sources) Watermark() dataflow.Time { return s.lowest(false) }
 
 func (s *Sources) lowest(apart bool) dataflow.Time {
@@ -85,9 +85,9 @@ func (s *Sources) LowestByEvents() dataflow.Time {
 	return w
 }
 
-// WatermarkApart returns the watermark of the sources with plan.Source.Apart. MaxTime makes tables emit their final
-// rows, so it is returned only when all sources have ended. If only the other sources are still running, the result is
-// MinTime.
+// WatermarkApart returns the separate watermark of the inputs marked plan.Source.Apart. MaxTime makes tables emit their
+// final rows, so it is returned only when all inputs have ended. If the marked inputs have ended and others have not,
+// the result is MinTime.
 func (s *Sources) WatermarkApart() dataflow.Time {
 	if w := s.lowest(true); w < dataflow.MaxTime || s.Finished() {
 		return w
@@ -115,7 +115,7 @@ func (s *Sources) MarkProcessed(source int) (moved bool) {
 	return moved
 }
 
-// Record stores the progress of the sources in next, which is a copy of the previous checkpoint. held means that the
+// Record stores the progress of the sources in next, which is a copy of the previous checkpoint. held says whether the
 // operators have changes that they have not emitted yet.
 func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) error {
 	next.Sources = slices.Clone(next.Sources)
@@ -190,8 +190,9 @@ func (s *Sources) HasUnread() bool {
 	return slices.ContainsFunc(s.Readers, func(r *Reader) bool { return r.Backlog() > 0 })
 }
 
-// Steps returns the steps of a graph with the watermarks to report. A source step gets the minimum over its partitions.
-// No step gets more than the highest source step, although the operators are at MaxTime when a bounded run ends.
+// Steps returns the plan steps of a graph, with the watermarks to show in the query's status. A step that reads an
+// input gets the minimum over the input's partitions. All watermarks are capped at the highest of those, because the
+// operators jump to MaxTime when a bounded run ends.
 func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
 	steps := of.Steps()
 	isSource := make([]bool, len(steps))

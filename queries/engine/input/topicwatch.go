@@ -46,7 +46,7 @@ func (g *TopicWatch) HasNewPartitions() bool {
 // WithNewPartitions returns a copy of Saved.Sources that includes the new partitions.
 func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	all := slices.Clone(g.Saved.Sources)
-	if g.Saved.Deferred != nil { // they are added later, once the deferred state has been saved
+	if g.Saved.Deferred != nil { // new partitions are added only after the deferred state has been saved
 		return all, nil
 	}
 	for i := range all {
@@ -68,7 +68,8 @@ func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	return all, nil
 }
 
-// watermarkAt returns the lowest watermark at checkpoint c among the sources whose plan.Source.Apart equals apart.
+// watermarkAt returns the lowest watermark in checkpoint c. It considers only the inputs whose Apart field equals
+// apart.
 func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {

@@ -15,14 +15,15 @@ import (
 )
 
 // Cuts do not protect a job from every schema change. A job may read a table as a stream, which has no cuts. Or its
-// query may name an enum label that reaches it through another query.
+// query may mention an enum label in a column that it reads through an upstream query.
 //
 // A source stores the new description of a table no later than the first record that needs it. The job can therefore
 // read without checks, and compare the descriptions before each commit. If they do not fit the plan, it aborts the
 // epoch, and waits until the query gets another plan or the change is undone.
 //
-// A label may be renamed and renamed back while the job reads the records in between. Every change of a label therefore
-// ends the job. The next job begins at a newer cut, and waits until the queries that it reads have passed the change.
+// An enum label may be renamed and renamed back while the job reads the records in between. Every change of a label
+// therefore ends the job. The next job begins at a newer cut, and waits until its upstream queries have processed the
+// change.
 
 // Watch compares a plan with the descriptions of its tables. The zero value has no tables.
 type Watch struct {
@@ -31,13 +32,14 @@ type Watch struct {
 	docs   moments.Documents
 	tables []watchedTable
 	Change string // describes the mismatch that the last Check found; "" if there was none
-	// fitted is true once a Check has found that the tables fit, and that the queries read have the current labels.
+	// fitted is true once a Check has found that the tables fit the plan, and that the upstream queries have the
+	// current enum labels.
 	fitted bool
 }
 
 type watchedTable struct {
 	topic          bus.Topic
-	shard, version uint64 // of the document that describes the table
+	shard, version uint64 // locate the document that describes the table
 	stored         tablestore.Table
 	present        *spec.SourceTable // nil if the table has no columns yet
 }
@@ -52,9 +54,9 @@ func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
 	return w
 }
 
-// Check reports whether the job has to abort its epoch because a table has changed. A table that does not fit is
-// compared again at every call, even if its description is the same, because the cause may be a sink that can be
-// deleted.
+// Check reports whether the job has to abort its epoch because a table has changed. A table that does not fit the plan
+// is compared again at every call, even if its description is the same: the mismatch may be caused by a sink that has
+// been deleted since.
 func (w *Watch) Check() (changed bool, _ error) {
 	compare, relabeled := !w.fitted || w.Change != "", false
 	for i := range w.tables {
@@ -86,15 +88,15 @@ func (w *Watch) Check() (changed bool, _ error) {
 	return w.Change != "" || relabeled && len(w.plan.Strings()) > 0, nil
 }
 
-// laggingWriter returns a message if the job reads a query whose results may still have old enum labels, and otherwise
-// "".
+// laggingWriter returns a message if the results of an upstream query may still have old enum labels. Otherwise it
+// returns "".
 func (w *Watch) laggingWriter() (string, error) {
 	for _, t := range w.tables {
 		if !leftForLabels(&t.stored) {
 			continue
 		}
 		for _, writer := range w.plan.Reads() {
-			// With several sources, WholeMs may be the time of another database.
+			// Skip queries over several sources: their Checkpoint.WholeMs may come from another database's clock.
 			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) {
 				continue
 			}
@@ -114,8 +116,8 @@ func (w *Watch) laggingWriter() (string, error) {
 	return "", nil
 }
 
-// leftForLabels reports whether a table may have left the cut because its labels changed, and has rows to copy. Only
-// then are the queries over it certain to commit a round after Table.LeftMs.
+// leftForLabels reports whether table t may have been taken out of its source's cut because its enum labels changed,
+// and has rows to copy again. Only then are the queries over t certain to finish a round after t.LeftMs.
 func leftForLabels(t *tablestore.Table) bool {
 	changed := t.LastStateFits != nil && !*t.LastStateFits
 	return t.LabelChanges != nil && changed && (t.State != tablestore.Following || t.Copied > 0)
@@ -123,7 +125,7 @@ func leftForLabels(t *tablestore.Table) bool {
 
 // load reloads the description of a table, and reports whether it has changed.
 func (w *Watch) load(t *watchedTable) (newer bool, err error) {
-	// The topic was replaced, which fails the query that reads it.
+	// Ignore a topic that has been replaced: the query that reads it fails anyway.
 	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID {
 		return false, nil
 	}
