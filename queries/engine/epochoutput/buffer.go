@@ -23,23 +23,23 @@ import (
 // the operators nor on the size of batches.
 type Buffer struct {
 	results, late, dead log.Block
-	rows                checkpoint.RowCounts // the counts of the operations that have ended
-	before              int                  // the bytes that the epoch has already, without this buffer
+	rows                checkpoint.RowCounts // row counts of the finished operations
+	before              int                  // bytes already in the epoch, excluding this buffer
 	full                int                  // bytes at which the epoch should be committed
 	encoder             rejectEncoder
-	routed              map[output.Log]bool // logs whose records have a route in their key
-	origins             []plan.Origin       // by step
-	branches            bool                // see plan.Plan.Branches
+	routed              map[output.Log]bool // the logs that a sink reads; their record keys carry a route
+	origins             []plan.Origin       // the stage that each plan step belongs to
+	branches            bool                // several stages of the plan read the same rows
 	key                 []byte
 	stamper             stamper
-	steps               stepWork // the work of the operations that have ended
+	steps               stepWork // per-step statistics of the finished operations
 	timer               stepClock
 	atOnce              int // the number of buffers that are being filled concurrently
 
 	// These fields describe the current operation.
 	records     int
 	pending     checkpoint.RowCounts
-	passed      []passedRows // by step
+	passed      []passedRows // row counts, by plan step
 	rejects     []rejectedRow
 	encoded     []byte // the encoded records of all rows in rejects
 	rejectBytes int    // approximate encoded size of the rejected rows
@@ -77,14 +77,14 @@ func (r rejectedRow) compare(other rejectedRow) int {
 // BufferConfig is what the buffers of a job have in common.
 type BufferConfig struct {
 	Plan      *plan.Plan
-	Origins   map[string]plan.Origin // see plan.Pipeline
+	Origins   map[string]plan.Origin // the stage of each plan step, by step ID
 	Readers   []*input.Reader
 	Clock     Clock
-	FullBytes int  // output at which an epoch should be committed
-	Branches  bool // see plan.Plan.Branches
+	FullBytes int  // output size at which an epoch should be committed
+	Branches  bool // several stages of the plan read the same rows
 }
 
-// NewBuffer returns an empty buffer for the output of the graph of.
+// NewBuffer returns an empty buffer for the output of the given graph.
 func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	routed := map[output.Log]bool{}
 	for _, s := range c.Plan.Sinks {
@@ -116,10 +116,11 @@ func (o *Buffer) DivideTime(n int) {
 	}
 }
 
-// RowsIn returns the number of input rows of the operations that have ended.
+// RowsIn returns the number of input rows of all finished operations in the buffer.
 func (o *Buffer) RowsIn() int { return int(o.rows.In) }
 
-// FanOut returns the number of records in the current operation, and the number of rows that unnest has made of them.
+// FanOut returns the number of records in the current operation, and the number of rows that unnest has expanded them
+// to.
 func (o *Buffer) FanOut() (records, rows int) { return o.records, int(o.pending.In) }
 
 // HasResults reports whether the current operation has written a result.
@@ -151,7 +152,7 @@ func (o *Buffer) DropResults(n int) {
 	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
 }
 
-// DropRejects removes the late rows and the dead letters of the operations that have ended. They stay in the counts.
+// DropRejects discards the late rows and dead letters of the finished operations. The row counts still include them.
 func (o *Buffer) DropRejects() {
 	o.late.Reset()
 	o.dead.Reset()
@@ -215,8 +216,9 @@ func (o *Buffer) countRecordsOnce() {
 	c.In = c.Used + c.Late + c.DeadLettered
 }
 
-// MayHaveUsedRows reports whether the ended operations may have changed a group. In a plan with branches, a record that
-// one stage has rejected is not counted as used, although another stage may have used it.
+// MayHaveUsedRows reports whether the finished operations may have changed the state of a group. In a plan with
+// branches, any input row may have: a record that one stage has rejected is not counted as used, even if another stage
+// used it.
 func (o *Buffer) MayHaveUsedRows() bool { return o.rows.Used > 0 || o.branches && o.rows.In > 0 }
 
 // Savepoint implements dataflow.Undoer.
@@ -238,7 +240,8 @@ func (o *Buffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
 	o.rejects = append(o.rejects, r)
 }
 
-// route returns the key by which a sink routes an ungrouped row from source. It is nil if the log of has no sink.
+// route returns the record key that tells a sink which source partition an ungrouped row came from. It returns nil if
+// no sink reads the given log.
 func (o *Buffer) route(of output.Log, source int) []byte {
 	if !o.routed[of] {
 		return nil
@@ -276,7 +279,8 @@ func (o *Buffer) Free() {
 	o.rejects, o.encoded = nil, nil
 }
 
-// TakeOver moves the ended operations of from to o, which must have no records. The two buffers swap their memory.
+// TakeOver moves the output and counts of another buffer into o, which must have no records. The two buffers swap their
+// memory.
 func (o *Buffer) TakeOver(from *Buffer) {
 	o.results, from.results = from.results, o.results
 	o.late, from.late = from.late, o.late

@@ -22,19 +22,19 @@ const (
 // Output holds the records that the current epoch will append to the logs of the query.
 type Output struct {
 	Results, Late, Dead log.Block
-	committed           [][3]log.Block       // buffers of earlier epochs, oldest first; pending commits use the last ones
+	committed           [][3]log.Block       // buffers of earlier epochs, oldest first; pending commits use the newest
 	Rows                checkpoint.RowCounts // totals of the query, including this epoch
 	Read                int                  // input rows of this epoch
 	Counted             bool                 // a count or an offset has changed since the epoch began or was extended
 	Extended            bool                 // the job has caught up, but has left the epoch open for more records
-	steps               stepWork             // the work in this epoch, or in all epochs if summed is set
-	// summed lists the steps of a plan that runs once. Their work is not stored in checkpoints, but summed over all
-	// epochs.
+	steps               stepWork             // per-step statistics of this epoch, or of all if summed is set
+	// summed lists the plan steps if the plan runs only once, and is nil otherwise. Their statistics are then summed
+	// over all epochs instead of being stored in checkpoints.
 	summed []dataflow.Step
 }
 
-// NewOutput returns the empty first epoch of a graph with the given steps. rows are the query's totals so far. If once
-// is true, the work of the steps is summed over all epochs, see StepTotals.
+// NewOutput returns the empty first epoch of a graph with the given plan steps. rows are the query's totals so far. If
+// once is true, the statistics of the steps are summed over all epochs, see StepTotals.
 func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) Output {
 	e := Output{Rows: rows, steps: newStepWork(len(steps))}
 	if once {
@@ -71,13 +71,14 @@ func (e *Output) HasGrown() bool { return e.Bytes() > 0 || e.Counted }
 // add moves results, late rows and dead letters to the epoch.
 func (e *Output) add(from [3]*log.Block) {
 	for i, to := range [...]*log.Block{&e.Results, &e.Late, &e.Dead} {
-		// Swap only if the epoch's buffer is too small. Giving a large one away would mean growing a new one each time.
+		// Swap the buffers only if the epoch's is too small. Swapping a large one out would force it to regrow each
+		// time.
 		if to.Count == 0 && cap(to.Bytes) < len(from[i].Bytes) {
 			*to, *from[i] = *from[i], *to
 			continue
 		}
 		if full := len(to.Bytes) + len(from[i].Bytes); full > cap(to.Bytes) {
-			to.Bytes = slices.Grow(to.Bytes, full) // expect the size of the previous epoch
+			to.Bytes = slices.Grow(to.Bytes, full) // about doubles it; the previous epoch was probably as large
 		}
 		to.Append(from[i])
 	}

@@ -16,13 +16,13 @@ import (
 //	{"topic","partition","offset","event_time","watermark","window_start","window_end","value_b64"}
 //	{"topic","partition","offset","operator","reason","value_b64"}
 //
-// A row that a stage in "with" rejects has "stage" after "offset".
+// If a stage defined under "with" rejects the row, the record also has a "stage" field after "offset".
 //
-// For a dead grouped or joined row, partition and offset are null, and the value is the JSON of the row. That of a
-// joined row has the fields that the query uses, by their paths.
+// In the dead letter of a grouped or joined row, partition and offset are null, and the value is the row as JSON. For a
+// joined row, that JSON has the fields that the query uses, keyed by their paths.
 type rejectEncoder struct {
 	readers []*input.Reader // by source; used only for their topic, partition and plan.Source
-	once    bool            // the plan runs once, so dead letters name the table of their record
+	once    bool            // the plan runs only once; dead letters then include the table name
 	buf     []byte
 	row     []byte
 }
@@ -56,7 +56,7 @@ func (e *rejectEncoder) dead(b *dataflow.Batch, row int, in plan.Origin, operato
 func (e *rejectEncoder) head(b *dataflow.Batch, row int) {
 	e.buf = append(e.buf[:0], `{"topic":`...)
 	if b.Source < 0 {
-		topic := "" // a query over constants has none
+		topic := "" // a query over constants reads no topic
 		if len(e.readers) > 0 {
 			topic = e.readers[0].Topic
 		}
@@ -89,7 +89,7 @@ func (e *rejectEncoder) value(v []byte) []byte {
 }
 
 // maxDeadRowBytes bounds the values of a grouped or joined row in its dead letter. Values that do not fit are written
-// as null. Without a bound, the result of collect could be larger than a record can be, or than clients read.
+// as null. Without a bound, the result of the aggregate collect could exceed the size limits of records and of clients.
 const maxDeadRowBytes = 4 << 20
 
 func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) []byte {
@@ -97,7 +97,7 @@ func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) [
 	if b.Names != nil {
 		names = b.Names
 	}
-	// The columns for the remaining names come from later operators.
+	// Skip the names that have no column yet; later operators compute those columns.
 	for i, name := range names[:min(len(names), len(b.Columns.Cols))] {
 		if i > 0 {
 			e.row = append(e.row, ',')

@@ -6,7 +6,7 @@ import (
 	"leat/queries/results/output"
 )
 
-// usualStampBytes is roughly how much a stamp adds to the record of a row.
+// usualStampBytes is roughly how many bytes a stamp (a row's encoded event time and watermark) adds to a record.
 const usualStampBytes = 12
 
 // stamper writes result rows with their stamps, which carry event times and watermarks to the queries that read them.
@@ -15,7 +15,8 @@ type stamper struct {
 	headers    log.Headers
 }
 
-// add appends the selected rows of b, which must have event times, to results. partition is as for output.AppendRoute.
+// add appends the selected rows of b, which must have event times, to results. partition is the source partition of the
+// rows, or -1 for grouped or joined rows.
 func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	if len(b.Keys) > 0 {
 		for _, row := range b.Selected {

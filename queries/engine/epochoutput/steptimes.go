@@ -9,7 +9,7 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// stepWork holds the row counts and the busy time of each step, indexed by its number in the graph.
+// stepWork holds the row counts and the busy time of each plan step, indexed by the step's number in the graph.
 type stepWork struct {
 	passed []passedRows
 	busy   []time.Duration
@@ -28,7 +28,7 @@ func (p *passedRows) add(other passedRows) {
 	}
 }
 
-// passedBetween returns the counters of to minus those of from.
+// passedBetween returns how much the row counters of a plan step have grown between two checkpoints.
 func passedBetween(from, to checkpoint.StepProgress) passedRows {
 	p := passedRows{In: to.RowsIn - from.RowsIn, Out: to.RowsOut - from.RowsOut}
 	var before [2]int64
@@ -49,8 +49,8 @@ func (w *stepWork) reset() {
 	clear(w.busy)
 }
 
-// take adds the work in o to w, and resets o. It divides the busy time of o by atOnce, the number of sources that were
-// processed concurrently.
+// take adds the statistics in o to w, and resets o. It divides the busy time of o by atOnce, the number of partitions
+// that were processed concurrently.
 func (w *stepWork) take(o *stepWork, atOnce int) {
 	for i := range o.passed {
 		w.passed[i].add(o.passed[i])
@@ -64,35 +64,37 @@ func (w *stepWork) changesUnmatched() bool {
 	return slices.ContainsFunc(w.passed, func(p passedRows) bool { return p.unmatched != [2]int64{} })
 }
 
-// StepTotals calls add with the total work of each step of a plan that runs once.
+// StepTotals calls add with the total row counts and busy time of each plan step. It does nothing unless the plan runs
+// only once.
 func (e *Output) StepTotals(add func(name string, in, out int64, busy time.Duration)) {
 	for i := 1; i < len(e.summed); i++ {
 		add(e.summed[i].Name, e.steps.passed[i].In, e.steps.passed[i].Out, e.steps.busy[i])
 	}
 }
 
-// AddCommitTime counts the duration of a commit as work of the last step, which writes the results.
+// AddCommitTime adds the duration of an epoch commit to the busy time of the last plan step, which writes the results.
 func (e *Output) AddCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)-1] += d }
 
-// ResetSteps forgets the work of the steps in this epoch.
+// ResetSteps clears this epoch's row counts and busy times of the plan steps.
 func (e *Output) ResetSteps() { e.steps.reset() }
 
-// RewindSteps subtracts the rows that the steps have counted between the saved state and the checkpoint c.
+// RewindSteps subtracts the rows that the plan steps counted between the last save of the state and checkpoint c. A
+// recomputation will count those rows again.
 func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 	for i, step := range steps {
 		e.steps.passed[i] = passedBetween(c.Steps[step.Name], c.Deferred.Steps[step.Name])
 	}
 }
 
-// stepClock measures the time of each step while a graph runs.
+// stepClock measures the time spent in each plan step while a graph runs.
 type stepClock struct {
 	clock Clock
-	busy  []time.Duration // by step
-	step  int             // current step, 0 for none
+	busy  []time.Duration // by plan step
+	step  int             // the plan step being timed; 0 for none
 	since time.Time
 }
 
-// enter starts to time a step, and returns the step that was being timed before.
+// enter starts to time a plan step, and returns the step that was being timed before.
 func (c *stepClock) enter(step int) (before int) {
 	now := c.clock.Now()
 	if c.step != 0 {
@@ -102,7 +104,8 @@ func (c *stepClock) enter(step int) (before int) {
 	return before
 }
 
-// RecordSteps adds the work of this epoch to the steps in checkpoint c. The epoch has lasted for span, and ends at now.
+// RecordSteps adds this epoch's row counts and busy times to c.Steps. span is the duration of the epoch, and now is the
+// time of its end.
 func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, span time.Duration, now time.Time) {
 	work, old := &e.steps, checkpoint.Fading(span)
 	if c.Steps = maps.Clone(c.Steps); c.Steps == nil {
@@ -113,7 +116,7 @@ func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, sp
 		p.RowsIn += passed.In
 		p.RowsOut += passed.Out
 		if step.CountedInputs > 0 {
-			unmatched := make([]int64, step.CountedInputs) // earlier checkpoints share p.Unmatched
+			unmatched := make([]int64, step.CountedInputs) // copy, because earlier checkpoints share p.Unmatched
 			copy(unmatched, p.Unmatched)
 			for side := range unmatched {
 				unmatched[side] += passed.unmatched[side]

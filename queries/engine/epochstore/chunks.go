@@ -24,7 +24,7 @@ const (
 	// maxChunkWrites is the number of queued transactions at which AppendState blocks. It is enough for the usual changes
 	// of an epoch, see changedFactor in package engine.
 	maxChunkWrites = 8
-	// crowdedChunkWrites replaces maxChunkWrites while the node has little memory for each job.
+	// crowdedChunkWrites replaces maxChunkWrites while so many jobs are busy that each has little memory.
 	crowdedChunkWrites = 2
 )
 
@@ -33,7 +33,7 @@ type chunkQueue struct {
 	unsent  []bus.Append // the chunks of the next transaction
 	writes  []*chunkWrite
 	spare   [][]byte // buffers of chunks that have been written
-	crowded bool     // see crowdedChunkWrites
+	crowded bool     // memory is short, so crowdedChunkWrites applies
 }
 
 // chunkWrite is one transaction that appends chunks.
@@ -44,8 +44,8 @@ type chunkWrite struct {
 	panic  any
 }
 
-// AppendState queues a copy of chunk for the log to. The chunk is appended before the next checkpoint. If AppendState
-// returns an error, an earlier chunk has failed.
+// AppendState queues a copy of chunk for the given log. The chunk is appended before the next checkpoint. If
+// AppendState returns an error, the write of an earlier chunk has failed.
 func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block) error {
 	q, bytes := &s.chunks, len(chunk.Bytes)
 	for _, other := range q.unsent {
@@ -130,13 +130,14 @@ func (q *chunkQueue) last() *chunkWrite {
 	return q.writes[len(q.writes)-1]
 }
 
-// waitUntilAtMost blocks until no more than most writes are queued. After an error it waits for all of them.
+// waitUntilAtMost blocks until the number of queued writes is <= most. If a write fails, it waits for all the others
+// too.
 func (q *chunkQueue) waitUntilAtMost(most int) (err error) {
 	for len(q.writes) > most || err != nil && len(q.writes) > 0 {
 		w := q.writes[0]
 		err, q.writes[0], q.writes = w.wait(), nil, q.writes[1:]
 		if w.panic != nil {
-			panic(w.panic) // on the job's goroutine, where its caller can recover
+			panic(w.panic) // re-panic on the job's goroutine, whose caller can recover
 		}
 		for _, chunk := range w.chunks {
 			q.spare = append(q.spare, chunk.Block.Bytes[:0])

@@ -33,23 +33,23 @@ const (
 	// MaxInFlight is the maximum number of commits that are sent concurrently. More would gain little, because the disk is
 	// already busy.
 	MaxInFlight = 2
-	// serialCommits is how many commits are sent one at a time after someone else has written to the shard.
+	// serialCommits is how many epoch commits are sent one at a time after another writer has been seen on the shard.
 	serialCommits = 32
 )
 
-// pendingCommit is a commit in progress. The data of its transaction must not change until it is done.
+// pendingCommit is an epoch commit in progress. The data of its transaction must not change until done is closed.
 type pendingCommit struct {
 	next  checkpoint.Checkpoint
 	value []byte // the encoding of next
 	txn   bus.Txn
 
-	sent          chan struct{} // closed before the first attempt, or before done if there is none
-	attemptFailed atomic.Bool   // if so, an overlapping attempt of the next commit would probably fail too
+	sent          chan struct{} // closed before the first attempt, or at the end if none is made
+	attemptFailed atomic.Bool   // if set, the next commit does not try to overlap this one
 	done          chan struct{} // closed when the following fields are set
 
-	version uint64       // of the checkpoint document; after an unknown outcome, possibly of a later one
-	bases   []log.Offset // bus.TxnResult.Bases; nil if the commit was found applied after an error
-	entry   uint64       // bus.TxnResult.Entry; 0 if bases is nil
+	version uint64       // of the checkpoint document; may be a later one after an unknown outcome
+	bases   []log.Offset // base offset of each append; nil if the commit was found applied after an error
+	entry   uint64       // index of the commit's raft entry; 0 if bases is nil
 	err     error
 	panic   any
 }
@@ -83,7 +83,7 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 // txn, after the chunks that AppendState has queued.
 func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
-	before, turn := s.pendingAt(1), s.pendingAt(MaxInFlight) // p is sent when turn is done
+	before, turn := s.pendingAt(1), s.pendingAt(MaxInFlight) // p is not sent before the commit turn is done
 	if s.serial > 0 {
 		turn = before
 	}
@@ -127,7 +127,7 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// writeAfter writes commit p, which was begun while commit before was still pending.
+// writeAfter writes commit p, which was begun while the preceding commit, before, was still pending.
 func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
 	overlaps := !isClosed(before.done) && !before.attemptFailed.Load()
@@ -158,8 +158,8 @@ func (s *Store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 	return nil
 }
 
-// write retries a commit until its outcome is known. version is the version of the previous checkpoint. unknown means
-// that an earlier attempt may have been applied, or may still be.
+// write retries commit p until its outcome is known. version is the document version of the previous checkpoint. If
+// unknown is true, an earlier attempt may have been applied, or may still be.
 func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
 	txn := p.txn
 	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.ID), Version: version}
@@ -181,8 +181,8 @@ func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unk
 	})
 }
 
-// applied reports whether commit p has been applied, and if so sets p.version. before is the version of the previous
-// checkpoint.
+// applied reports whether commit p has been applied, and if so sets p.version. The parameter before is the document
+// version of the previous checkpoint.
 func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
 	if err := s.barrier(ctx); err != nil {
 		return false, err
@@ -209,9 +209,9 @@ func (s *Store) FinishOldest() error {
 		s.pending = s.pending[:1]
 	}
 	s.pending[0], s.pending = nil, s.pending[1:]
-	_ = s.chunks.waitUntilAtMost(0) // p.err includes the errors of its chunks
+	_ = s.chunks.waitUntilAtMost(0) // safe to ignore: p.err includes the errors of the chunks
 	if p.panic != nil {
-		panic(p.panic) // on the job's goroutine, where its caller can recover
+		panic(p.panic) // re-panic on the job's goroutine, whose caller can recover
 	}
 	if p.err != nil {
 		return fmt.Errorf("commit epoch %d of query %q: %w", p.next.Epoch, s.Query, p.err)

@@ -23,15 +23,15 @@ type Store struct {
 	Config
 
 	Saved     checkpoint.Checkpoint // the last durable checkpoint
-	version   uint64                // the version of the document with Saved
+	version   uint64                // version of the document that stores Saved
 	StateNext log.Offset            // end of the state log
 	// KeyedEnd is the end offset of the last complete epoch in the keyed log. KeyedNext is the end offset of that log.
 	KeyedEnd, KeyedNext log.Offset
 	pending             []*pendingCommit // the oldest first
-	entry               uint64           // bus.TxnResult.Entry of the commit of Saved; 0 if unknown
+	entry               uint64           // raft index of the transaction that wrote Saved; 0 if unknown
 	serial              int              // how many more commits are sent one at a time, see serialCommits
 	chunks              chunkQueue
-	confirmed           atomic.Uint64 // the last checkpoint version in which CheckOwner found this owner
+	confirmed           atomic.Uint64 // the last checkpoint version that CheckOwner has verified
 }
 
 // Config identifies a query and its owner, and says where it is stored.
@@ -46,7 +46,7 @@ type Config struct {
 	Clock  Clock
 }
 
-// New returns a store that has not loaded its checkpoint.
+// New returns a Store. Call Load to read its checkpoint.
 func New(c Config) *Store { return &Store{Config: c} }
 
 // Load reads the checkpoint into Saved. found is false if there is none yet. It first waits until this node has caught
@@ -115,8 +115,8 @@ func (s *Store) FindStateEnd(ctx context.Context) error {
 	return nil
 }
 
-// UnlessFenced returns err, or the fault "fenced" if another owner has claimed the query. A takeover can cause other
-// errors, because the new owner trims the state log.
+// UnlessFenced returns err, unless another job has claimed the query; then it returns an error with the code "fenced".
+// A takeover can surface as an unrelated error, because the new job trims the state log.
 func (s *Store) UnlessFenced(err error) error {
 	if err == nil {
 		return nil
@@ -168,7 +168,8 @@ func (s *Store) BeginKeyedLog(ctx context.Context) error {
 	return nil
 }
 
-// CheckOwner returns the fault "fenced" if another owner has claimed the query. It is safe for concurrent use.
+// CheckOwner returns an error with the code "fenced" if another job has claimed the query. It is safe for concurrent
+// use.
 func (s *Store) CheckOwner() error {
 	doc, err := s.Docs.Doc(s.Shard, checkpoint.Key(s.ID))
 	if err != nil {

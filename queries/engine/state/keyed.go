@@ -31,11 +31,11 @@ import (
 type Keyed struct {
 	*env
 	store  *keyed.Store // nil if the query has no keyed state
-	copy   Copy         // nil if the state has to stay in memory
+	copy   Copy         // the local copy on disk; nil if the state has to stay in memory
 	logged bool         // the keyed state is in the keyed log, rather than in the state log
-	misses int64        // keyed.Usage.Misses of earlier jobs and stores
+	misses int64        // disk lookups counted by earlier jobs and stores
 
-	allowance int64               // the bytes that it may keep in memory, see setAllowance
+	allowance int64               // bytes of state that may stay in memory, see setAllowance
 	ceiling   statebudget.Ceiling // lowers the allowance while the process is short of memory
 
 	rewriting    bool
@@ -53,7 +53,7 @@ const (
 	rewriteFactor = 2
 )
 
-// open starts to manage the empty keyed state of new operators.
+// open attaches k to the keyed store of newly built operators, which is still empty.
 func (k *Keyed) open() {
 	k.Close()
 	if k.store = k.graph.Store(); k.store != nil && !k.Transient {
@@ -83,13 +83,13 @@ func (k *Keyed) ChangedBytes() int64 {
 	return k.store.Usage().Changed + unflushed
 }
 
-// migrates reports whether the next commit has to move the keyed state to its own log.
+// migrates reports whether the next epoch commit has to move the keyed state from the state log to the keyed log.
 func (k *Keyed) migrates() bool {
 	return k.store != nil && !k.logged && !k.Transient && k.graph.UsesStore()
 }
 
-// snapshot writes the changes of the keyed state, or all of it if migrates is true. Full chunks are written ahead, and
-// the remainder is added to txn.
+// snapshot writes the changes of the keyed state, or the entire state if migrates is true. Full chunks are written in
+// separate transactions before the epoch commit, and the remainder is added to txn.
 func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
 	topic := output.Keyed.Topic(k.Logs.ID)
 	var p checkpoint.KeyedProgress
@@ -131,8 +131,8 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 	return nil
 }
 
-// rewrite starts or continues a rewrite if one is due. It reports whether the rewrite is complete, so that the log can
-// be trimmed to rewriteFrom.
+// rewrite starts or continues the incremental compaction of the keyed log, if one is due. It reports whether all
+// entries have been rewritten, so that the log can be trimmed to rewriteFrom.
 func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
 	u := k.store.Usage()
 	longest := max(k.options.LogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
@@ -147,7 +147,7 @@ func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes 
 		return false, err
 	}
 	k.rewriting = false
-	if u.Partial { // the copy has to read these records before they are trimmed
+	if u.Partial { // the local copy must apply these records before they are trimmed
 		if err := k.copy.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}

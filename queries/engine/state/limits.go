@@ -13,7 +13,7 @@ import (
 // fails only if the state that cannot spill exceeds the limit. At the disk limit, the query always fails. Package
 // statebudget handles the limits of the node and of the process.
 
-// Limits measures the state of a job between its steps, and compares it with the limits.
+// Limits measures the state between the steps of the job's loop, and compares it with the limits.
 //
 // Invariant: restored state never counts as larger than its checkpoint says, so a restart cannot push a query over its
 // limits.
@@ -24,7 +24,7 @@ type Limits struct {
 	expired int64 // bytes of restored state that the first watermark will remove, see StateBytes
 }
 
-// memoryLimit returns the memory limit of the state, with the advice for exceeding it.
+// memoryLimit returns the memory limit of the state, with the advice to show in the error when a limit is exceeded.
 func (l *Limits) memoryLimit() statebudget.Limit {
 	const (
 		smaller = `rebuild the query with smaller groups or fewer open windows`
@@ -60,7 +60,7 @@ func (l *Limits) memoryLimit() statebudget.Limit {
 	return a
 }
 
-// noteRestored measures the expired state. It is called once the operators have been restored.
+// noteRestored measures how much of the restored state had already expired. It is called after a restore.
 func (l *Limits) noteRestored() {
 	l.expired = max(0, l.graph.StateBytes()-l.Logs.Saved.SavedEpoch().StateBytes)
 }
@@ -93,8 +93,8 @@ func (l *Limits) diskUse() (held, most int64) {
 	return l.keyed.store.Usage().Encoded, l.Plan.MaxDiskBytes
 }
 
-// HasRoom reports whether the state is far enough from all limits that the job may read ahead of the watermark.
-// Otherwise that could fail this query or another one on the node, or fill the disk.
+// HasRoom reports whether the state is far enough from all limits that the job may read ahead of the watermark. Near a
+// limit, reading ahead could fail this query or another one on the node, or fill the disk.
 func (l *Limits) HasRoom() bool {
 	a := l.Account
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {

@@ -13,7 +13,7 @@ import (
 	"leat/log/bus"
 )
 
-// Topics has the logs with the state, see engine.Topics.
+// Topics is the subset of engine.Topics that is needed to read the state log and the keyed log.
 type Topics interface {
 	Partition(topic string, p int32) (bus.Partition, error)
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)

@@ -27,7 +27,7 @@ type restorer struct {
 	store     *epochstore.Store
 	topics    Topics
 	keyed     *Keyed
-	apply     func(key, value []byte) error // gives an entry of the state log to its operator
+	apply     func(key, value []byte) error // passes an entry of the state log to its operator
 	readBytes int
 
 	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs

@@ -80,7 +80,7 @@ func (k *Keyed) restoreEntry() func(key, value []byte, deleted bool) error {
 	}
 }
 
-// findEnd returns the last complete epoch in the keyed log, and records the end offsets of that log in the store.
+// findEnd returns the last complete epoch in the keyed log, and records the end offsets of that log in k.Logs.
 func (k *Keyed) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.End, error) {
 	s := k.Logs
 	p, err := k.Topics.Partition(output.Keyed.Topic(s.ID), 0)

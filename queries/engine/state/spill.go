@@ -13,11 +13,12 @@ import (
 // copy has it. An eviction therefore has three steps: the job commits, waits for the copy, and frees some memory.
 //
 // Windows, sessions, stream joins and rows that wait for the watermark are Spillers (see dataflow.Spiller). They keep
-// their state outside the keyed store, but share its memory allowance. If they use more than half of an exhausted
-// allowance, their state moves to the keyed store before the eviction.
+// their state outside the keyed store, but share its memory allowance. If the allowance is exhausted and they use more
+// than half of it, their state moves to the keyed store before the eviction.
 
 const (
-	// maxEvictedBytes limits how far below the allowance an eviction goes, so that the pause stays short.
+	// maxEvictedBytes limits how much memory an eviction frees beyond what the allowance requires, so that the pause
+	// stays short.
 	maxEvictedBytes = 32 << 20
 	// fillEntries is how many entries one call of Fill loads into memory. The job checks its sources between calls.
 	fillEntries = 2048
@@ -29,7 +30,7 @@ func (k *Keyed) spills() bool { return k.store != nil && k.copy != nil }
 // IsOnDisk reports whether a part of the state is only on disk.
 func (k *Keyed) IsOnDisk() bool { return k.spills() && k.store.IsPartial() }
 
-// spillable returns how many bytes of the Spillers' state could go to disk, and how many of those can go right now.
+// spillable returns the bytes of window, session and join state that can spill to disk: in total, and right now.
 func (k *Keyed) spillable() (all, now int64) {
 	if !k.spills() || !k.Version.Has(feature.SpilledWindows) {
 		return 0, 0
@@ -37,8 +38,8 @@ func (k *Keyed) spillable() (all, now int64) {
 	return k.graph.Spillable()
 }
 
-// spill moves the Spillers' state to the keyed store if it takes over half of the allowance, and reports whether it
-// did.
+// spill moves the state of windows, sessions and joins to the keyed store if that state uses more than half of the
+// memory allowance. It reports whether it moved any.
 func (k *Keyed) spill() (spilled bool, err error) {
 	if _, now := k.spillable(); now <= k.allowance/2 {
 		return false, nil
@@ -46,17 +47,18 @@ func (k *Keyed) spill() (spilled bool, err error) {
 	return k.graph.Spill(k.allowance / 2)
 }
 
-// FollowVersion lets the values of large groups spill once the version of the cluster allows it.
+// FollowVersion allows the aggregate values of large groups to spill to disk once all nodes of the cluster support
+// that.
 func (k *Keyed) FollowVersion() {
 	for _, v := range k.spilledValues {
 		v.SetEnabled(!k.spills() || k.Version.Has(feature.SpilledValues))
 	}
 }
 
-// Nothing is evicted within a step. The next two methods therefore limit a step by the state that it may add, and by
-// the state that it may read from disk.
+// Nothing is evicted during a step of the job's loop. The next two methods therefore limit a step by the state that it
+// may add, and by the state that it may read from disk.
 
-// StepBytes returns the maximum bytes of records in one step.
+// StepBytes returns the maximum total size of the records that the job may process in one step of its loop.
 func (k *Keyed) StepBytes() int {
 	if !k.spills() {
 		return math.MaxInt
@@ -64,8 +66,9 @@ func (k *Keyed) StepBytes() int {
 	return int(min(max(k.allowance/8, statebudget.StepGrowth/8), 2*statebudget.StepGrowth))
 }
 
-// RowsOfWideState returns the maximum number of records in one step, assuming that each reads the widest entry from
-// disk. An entry may be far larger than its record, as when a row with a long text is deleted.
+// RowsOfWideState returns the maximum number of records in one step of the job's loop, assuming that each record loads
+// the largest state entry from disk. An entry may be far larger than its record, as when a row with a long text is
+// deleted.
 func (k *Keyed) RowsOfWideState() int {
 	if k.spills() {
 		if widest := k.store.Usage().Widest; widest > 0 {
@@ -75,9 +78,9 @@ func (k *Keyed) RowsOfWideState() int {
 	return math.MaxInt
 }
 
-// setAllowance computes the memory that the keyed state and the Spillers may use. It is what other state leaves of the
-// query's limit, capped by the query's share of the node's budget. wanted is the size that the keyed state would have
-// if all of it were in memory, and held is its current size in memory.
+// setAllowance computes the memory that the keyed state and the Spillers may use: the query's limit minus all other
+// state, capped by the query's share of the node's budget. wanted is the size that the keyed state would have if all of
+// it were in memory, and held is its current size in memory.
 func (k *Keyed) setAllowance(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
@@ -89,14 +92,14 @@ func (k *Keyed) setAllowance(wanted, held int64) {
 	k.allowance = min(own, k.Account.Share(min(own, wanted), held))
 }
 
-// room returns the part of the allowance that the Spillers leave to the keyed state. Spillers that are in the middle of
-// emitting rows do not count, because they are about to free their memory.
+// room returns the memory available to the keyed store: the allowance minus the state of the Spillers. Spillers that
+// are in the middle of emitting rows are not subtracted, because they are about to free their memory.
 func (k *Keyed) room() int64 {
 	_, spillable := k.spillable()
 	return k.allowance - spillable
 }
 
-// IsOverLimit updates the allowance, and reports whether the keyed state and the Spillers exceed it.
+// IsOverLimit recomputes the memory allowance, and reports whether the state that can spill exceeds it.
 func (k *Keyed) IsOverLimit() bool {
 	return k.spills() && k.UpdateAllowance() > k.room()
 }

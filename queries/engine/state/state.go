@@ -43,7 +43,7 @@ type env struct {
 	options       Options
 	graph         *dataflow.Graph
 	crew          *crew.Crew
-	spilledValues []*aggregates.SpilledValues // see plan.Pipeline
+	spilledValues []*aggregates.SpilledValues // the aggregate values that can spill, one entry per operator
 }
 
 // State is the state of a job's operators. Only the job's goroutine may use it.
@@ -94,8 +94,8 @@ func (s *State) Snapshot(ctx context.Context, next *checkpoint.Checkpoint) (bus.
 	return s.log.snapshot(ctx, next)
 }
 
-// Spill prepares an eviction, by moving the state of large Spillers to the keyed store. canEvict reports whether that
-// store has entries. unsaved reports whether the state has to be committed before Keyed.Evict is called.
+// Spill prepares an eviction by moving large window, session and join state to the keyed store. canEvict reports
+// whether that store has entries. unsaved reports whether the state has to be committed before Keyed.Evict is called.
 func (s *State) Spill() (canEvict, unsaved bool, err error) {
 	k := &s.Keyed
 	spilled, err := k.spill()

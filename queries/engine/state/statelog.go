@@ -30,7 +30,7 @@ const (
 	epochEnd = "\xff"
 	// epochBegin gives the offset at which the epoch begins: the byte 1, then a uvarint. Records between the previous
 	// epoch and that offset were never committed. It is written if there are such records, and at the end of a rewrite.
-	// Release 0.3 takes it for keyedMark, and so refuses a log that it would misread.
+	// Release 0.3 mistakes this key for keyedMark, and so refuses a log that it would otherwise misread.
 	epochBegin = "\xfe\x01"
 	// spilledMark is written at the end of a rewrite while operators have spilled state. Releases up to 0.5 would
 	// continue without that state. The key names an operator that does not exist, so they refuse the query instead.
@@ -70,13 +70,14 @@ type stateRewrite struct {
 	live      int64      // the largest size of the state so far
 }
 
-// resume continues a log that has been restored. uncommitted is the size of the records after its last epoch.
+// resume resets s after a restore. uncommitted is the size of the records after the last committed epoch in the log.
 func (s *stateLog) resume(uncommitted int64) {
 	*s = stateLog{env: s.env, keyed: s.keyed, restored: true, uncommitted: uncommitted}
 }
 
 // snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in
-// next. Full chunks are written ahead. txn holds the remainder, which has to be committed together with next.
+// next. Full chunks are written in separate transactions. txn holds the remainder, which has to be committed together
+// with next.
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,
@@ -85,7 +86,7 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
 	var begins bool
-	if !s.Transient { // a transient job keeps no log that would need a rewrite
+	if !s.Transient { // a transient job stores no log, so there is nothing to rewrite
 		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
 		w.Full, s.needsFull = w.Full || migrates || s.needsFull, false
 	}

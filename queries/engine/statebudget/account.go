@@ -7,13 +7,13 @@ import (
 	"leat/internal/headroom"
 )
 
-// The state of a job is measured after each step. But a few records can add gigabytes within one step, so the operators
-// also charge their growth to an Account while they work.
+// The state of a job is measured after each step of its loop. But a few records can add gigabytes within one step, so
+// the operators also charge their growth to an Account while they work.
 const (
-	// StepGrowth is the growth of the state after which a step ends early.
+	// StepGrowth is the growth of the state, in bytes, after which a step of the job's loop ends early.
 	StepGrowth = 16 << 20
-	// uncheckedGrowth is how much the state may grow within a step before its limit is checked. This allows for state that
-	// the watermark releases at the end of the step.
+	// uncheckedGrowth is how much the state may grow within a step of the job before its limit is checked. This allows
+	// for state that the watermark releases at the end of the step.
 	uncheckedGrowth = 32 << 20
 )
 
@@ -34,16 +34,17 @@ type Account struct {
 	measured int64        // bytes of state at the last call of Settle
 	grown    atomic.Int64 // bytes charged since then
 	watch    growthWatch
-	meter    func(stateBytes int64) error // nil if there is none
+	meter    func(stateBytes int64) error // receives the size of the state after each change; may be nil
 }
 
 // Limit is the limit on the memory of one job's state, with advice for the error messages.
 type Limit struct {
 	Bytes int64
-	// Spills means that keyed state can go to disk after the step. Charges within a step may then exceed Bytes.
+	// Spills means that keyed state can spill to disk after each step of the job. During a step, the state may then
+	// exceed Bytes.
 	Spills bool
-	// These are appended to the error if the state exceeds Bytes, if it exceeds the budget, and if the process runs out of
-	// memory.
+	// Advice for the error message when, respectively, the state exceeds Bytes, the node's budget is exhausted, or the
+	// process runs out of memory.
 	LimitAdvice, BudgetAdvice, MemoryAdvice string
 }
 
@@ -58,7 +59,7 @@ func NewAccount(query string, budget *Budget, yields func() bool, meter func(sta
 // SetLimit replaces the limit.
 func (a *Account) SetLimit(l Limit) { a.limit = l }
 
-// MaxBytes returns the limit of the job's own state.
+// MaxBytes returns the memory limit for the state of this job.
 func (a *Account) MaxBytes() int64 { return a.limit.Bytes }
 
 // BudgetBytes returns the limit of all jobs together, or NoLimit if there is no budget.
@@ -72,10 +73,10 @@ func (a *Account) BudgetBytes() int64 {
 // SettledBytes returns the size of the state at the last call of Settle.
 func (a *Account) SettledBytes() int64 { return a.measured }
 
-// EndsStep reports whether the state has grown so much that the step should end early.
+// EndsStep reports whether the state has grown so much that the job should end its current step early.
 func (a *Account) EndsStep() bool { return a.grown.Load() > StepGrowth }
 
-// AdmitReadAhead counts the job among those that read ahead. It returns false if maxJobs of them do so already.
+// AdmitReadAhead registers the job as reading ahead. It returns false if maxJobs jobs are registered already.
 func (a *Account) AdmitReadAhead(maxJobs int) bool { return a.budget.admitAhead(maxJobs) }
 
 // EndReadAhead undoes AdmitReadAhead.
@@ -93,7 +94,7 @@ func (a *Account) reportBytes(held int64) error {
 
 // Yield implements dataflow.Yielder.
 func (a *Account) Yield() {
-	_ = a.Report() // Settle gets the same error at the end of the step
+	_ = a.Report() // safe to ignore: Settle gets the same error at the end of the job's step
 }
 
 // Charge implements dataflow.Account.
@@ -116,7 +117,8 @@ func (a *Account) Charge(bytes int64) error {
 	return a.check(a.measured + grown)
 }
 
-// Remeasure replaces the estimated charges since the last call of Settle. held is the real size of the state.
+// Remeasure replaces the estimates that were charged since the last call of Settle with held, the measured size of the
+// state.
 func (a *Account) Remeasure(held int64) error {
 	a.grown.Store(held - a.measured)
 	if err := a.Charge(0); err != nil {
@@ -125,7 +127,8 @@ func (a *Account) Remeasure(held int64) error {
 	return a.checkHeadroom(held)
 }
 
-// Settle records held as the size of the state at the end of a step, and returns an error if that exceeds a limit.
+// Settle records held as the size of the state after a step of the job, and returns an error if that size exceeds a
+// limit.
 func (a *Account) Settle(held int64) error {
 	a.measured = held
 	a.grown.Store(0)

@@ -1,7 +1,8 @@
 // Package statebudget limits the memory of query state.
 //
-// A Budget is shared by all jobs of a node. Each job has an Account, which its operators charge while they work. State
-// that must stay in memory fails its query at a limit. State that can spill to disk gets a fair share of the rest.
+// A Budget is shared by all jobs of a node. Each job has an Account, which its operators charge while they work. If
+// state that must stay in memory exceeds a limit, its query fails. State that can spill to disk gets a fair share of
+// the remaining memory.
 package statebudget
 
 import (
@@ -13,8 +14,9 @@ import (
 // Budget limits the total state of all jobs that share it. It is safe for concurrent use. A job can be marked as
 // yielding: other jobs may then take its memory, which makes it fail.
 //
-// A Budget is part of the node's memory budget. State that can spill gets only what the node has left. Other state is
-// counted in the node's budget, but fails only at max, or when the process really runs out of memory.
+// A Budget is part of the node's memory budget. State that can spill gets only the memory that the node has left. Other
+// state also counts against the node's budget, but is refused only above max, or when the process really runs out of
+// memory.
 //
 // Invariant: reserved is the sum of all reservations, and lent is the sum of the reservations of yielding jobs.
 // reserved - lent never grows beyond max.
@@ -24,7 +26,7 @@ type Budget struct {
 
 	mu             sync.Mutex
 	reserved, lent int64
-	requests       []*shareRequest // for keyed state, which does not count in reserved
+	requests       []*shareRequest // memory requests for keyed state; not included in reserved
 	wanted         int64           // the sum of wanted over all requests
 	ahead          int             // the number of jobs that read ahead
 }
@@ -43,7 +45,8 @@ func New(max int64, node *memory.Budget) *Budget {
 // isOverdrawn reports whether the state that cannot spill takes more than the node has left for it.
 func (b *Budget) isOverdrawn() bool { return b != nil && b.pinned.Used() > b.pinned.Limit() }
 
-// admitAhead counts one more job as reading ahead, or returns false if that would exceed most. A nil budget admits all.
+// admitAhead registers one more job as reading ahead, or returns false if their number would exceed most. A nil Budget
+// admits every job.
 func (b *Budget) admitAhead(most int) bool {
 	if b == nil {
 		return true
@@ -72,7 +75,7 @@ type reservation struct {
 	budget  *Budget
 	bytes   int64
 	lent    int64         // the part of bytes that other jobs may take
-	yields  func() bool   // reports whether the job is yielding; nil means never
+	yields  func() bool   // reports whether other jobs may take this memory; nil means never
 	request *shareRequest // nil before the first call of Share
 }
 

@@ -15,10 +15,11 @@ const minShare = 256 << 10
 // shareRequest is the memory that a job wants and holds for its keyed state, in bytes. Budget.mu guards it.
 type shareRequest struct {
 	wanted, held int64
-	pressure     chan struct{} // is signaled when the job may hold more than its share
+	pressure     chan struct{} // signaled when the job's memory use may exceed its share
 }
 
-// Share records how many bytes the job's keyed state wants and holds, and returns how many it may hold.
+// Share records how many bytes the job's keyed state needs (wanted) and currently uses (held). It returns how many
+// bytes that state may use.
 func (r *reservation) Share(wanted, held int64) int64 {
 	b := r.budget
 	if b == nil {
@@ -42,8 +43,8 @@ func (r *reservation) Share(wanted, held int64) int64 {
 // shared returns the memory that is available for the keyed state of all jobs together.
 func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
-// divide computes the largest share that a job gets when the jobs want more than is available. It signals each request
-// that holds more than that share, other than except.
+// divide computes the largest share that a job gets when the jobs want more memory than is available. It signals the
+// requests that hold more than that share, skipping the request passed as except.
 func (b *Budget) divide(except *shareRequest) (share int64) {
 	wanted := make([]int64, len(b.requests))
 	for i, c := range b.requests {

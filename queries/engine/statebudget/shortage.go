@@ -13,7 +13,8 @@ import (
 const (
 	// minWatchedBytes is the size below which a state is too small to be blamed for a shortage.
 	minWatchedBytes = 16 << 20
-	// While all state together exceeds the node's budget, even a small state is checked every overdrawnStep bytes.
+	// While the total state exceeds the node's budget, even a small state triggers a memory check each time it grows by
+	// overdrawnStep bytes.
 	overdrawnStep = 1 << 20
 	// checksPerState is the number of checks while a state doubles in size. A check may run the garbage collector.
 	checksPerState = 32
