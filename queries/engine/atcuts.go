@@ -7,9 +7,9 @@ import (
 	"leat/queries/plan"
 )
 
-// AtCuts wraps topics for a run that stores nothing, so that the tables of database sources in p end at their newest
-// cuts. It does not wait for a table that is still being copied. Such a table keeps all of its records so far, and its
-// topic is listed in incomplete.
+// AtCuts returns a view of topics in which the database tables that p reads end at their newest cuts. It is for runs
+// that store nothing. It does not wait for a table that is still being copied: all records of such a table stay
+// visible, and its topic is listed in incomplete.
 func AtCuts(p *plan.Plan, topics Topics, docs Documents) (_ Topics, incomplete []string, _ error) {
 	ends, incomplete, err := cuts.NewestEnds(p, topics, docs)
 	if err != nil {

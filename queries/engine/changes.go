@@ -10,29 +10,30 @@ import (
 // With "emit": "changes", each epoch also emits the current row of every group that has changed in an open window. The
 // last row of a group and window is the result; it is emitted when the window closes. Which rows are emitted before
 // that depends on when epochs end. After a restart, the current rows of all open windows are emitted again.
-// Running groups store which of them have changes to emit.
+// Groups without windows record in their state which of them have changes to emit.
 
-// withoutDead is a sink that drops dead rows.
+// withoutDead is a dataflow.Sink that drops dead letters.
 type withoutDead struct{ dataflow.Sink }
 
 func (withoutDead) Dead(*dataflow.Batch, int, string, string) {}
 
-// changes says when rows of open windows are emitted.
+// changes decides when the job emits the changed rows of tables and open windows.
 type changes struct {
 	plan       *plan.Plan
 	clock      Clock
-	consistent func() bool // see CatchUp.IsConsistent
-	pending    bool        // rows have been used since changes were emitted
+	consistent func() bool // reports whether the inputs are at consistent offsets
+	pending    bool        // the operators have consumed rows since the last emission
 	last       time.Time   // time at which changes were last emitted
-	// backoff is the minimum interval between emissions. It keeps changes that read a whole group from disk from taking
-	// more than half of the job's time.
+	// backoff is the minimum interval between emissions. If an emission has to read whole groups from disk, the backoff
+	// keeps it from taking more than half of the job's time.
 	backoff time.Duration
 }
 
-// noteEmitted records that all changes have been emitted, starting at began. rescanned comes from flow.takeRescanned.
+// noteEmitted records that all changes have been emitted. began is when the emission started, and rescanned says
+// whether it read all spilled values of a group.
 func (c *changes) noteEmitted(began time.Time, rescanned bool) {
 	c.pending, c.last, c.backoff = false, c.clock.Now(), 0
-	if rescanned && !c.plan.FollowsCuts() { // the readers of such a query wait for the changes of each cut
+	if rescanned && !c.plan.FollowsCuts() { // with cuts, no backoff: readers wait for each cut's changes
 		c.backoff = c.last.Sub(began)
 	}
 }

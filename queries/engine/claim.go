@@ -20,8 +20,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// A job begins by claiming its query: it writes the checkpoint again, with its own name and the next generation. That
-// changes the version of the document, so the transactions of all earlier owners are refused from then on.
+// A job begins by claiming its query: it rewrites the checkpoint with itself as the owner and with the next generation.
+// That changes the version of the document, so the transactions of all earlier owners are refused from then on.
 //
 // Invariants:
 //
@@ -30,7 +30,7 @@ import (
 //     and tables that are read again. So they are durable before any result depends on them.
 //  3. A query that has completed is not claimed, and its checkpoint is not written.
 
-// maxClaims is how often a job tries to claim its query.
+// maxClaims is the maximum number of attempts that a job makes to claim its query.
 const maxClaims = 3
 
 // claimEnv is what a claimer needs from its job.
@@ -41,17 +41,17 @@ type claimEnv struct {
 	topicWatch *input.TopicWatch
 	eventTime  *eventtime.Tracker
 
-	origin    json.RawMessage                  // Config.Origin
-	skips     bool                             // Config.SkipDeleted
-	once      bool                             // Config.ReadOnce
-	transient bool                             // Config.Transient
-	cutScope  func(context.Context) cuts.Scope // see Job.currentScope
+	origin    json.RawMessage                  // what the plan was compiled from, see Config.Origin
+	skips     bool                             // skip records that were deleted unread
+	once      bool                             // the topics may drop records once they are read
+	transient bool                             // no job continues from this job's checkpoints
+	cutScope  func(context.Context) cuts.Scope // returns which inputs follow cuts
 }
 
 // claimer claims the query of a job, and keeps what it learned about the sources during the claim.
 type claimer struct {
 	claimEnv
-	deletions []log.Offset // by source: Partition.Deletions; nil for streams
+	deletions []log.Offset // by reader: how far compaction has removed deletions; nil without tables
 	catchUp   cuts.CatchUp // the initial value of Job.catchUp
 	scope     cuts.Scope
 }
@@ -66,7 +66,7 @@ func (c *claimer) run(ctx context.Context) error {
 		if err := c.try(ctx); err == nil || fault.KindOf(err) != fault.Conflict || tries == maxClaims {
 			return err
 		}
-		// The last transaction of an earlier owner has been applied in the meantime.
+		// Try again: an earlier owner's last transaction was applied after the checkpoint was loaded.
 	}
 }
 
@@ -116,8 +116,8 @@ func (c *claimer) try(ctx context.Context) error {
 	return c.store.Commit(ctx, next, bus.Txn{})
 }
 
-// setRounds initializes the fields of next that describe rounds. If the query had no rounds so far, its existing
-// results count as one.
+// setRounds initializes the fields of next that describe rounds. If the query has not worked in rounds so far, its
+// existing results count as one complete round.
 func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 	next.Inputs, next.WithoutSource = c.plan.Topics(), c.scope.Some && !c.plan.FollowsSource()
 	if !c.scope.Total || !c.plan.IsInStep() {
@@ -136,8 +136,8 @@ func (c *claimer) setRounds(next *checkpoint.Checkpoint) error {
 	return nil
 }
 
-// checkOrigin returns an error if the state was deferred under another plan. That happens if the caller read the
-// checkpoint while an earlier job was still committing. The caller should then retry.
+// checkOrigin returns an error if the checkpoint has unsaved (deferred) state from a different plan. That happens if
+// the caller read the checkpoint while an earlier job was still committing. The caller should then retry.
 func (c *claimer) checkOrigin() error {
 	if d := c.store.Saved.Deferred; d != nil && !bytes.Equal(d.Origin, c.origin) {
 		return fault.New(fault.Unavailable, "not_ready", "the state of query %q from before its edit has not been saved yet",
@@ -151,7 +151,8 @@ func readsAgain(c *checkpoint.Checkpoint) bool {
 	return c.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Again != nil })
 }
 
-// skipDeleted moves the sources past deleted records, with a warning for each partition.
+// skipDeleted advances the offsets in c past records that have been deleted, and adds a warning for each affected
+// partition.
 func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
 	if c.Deferred != nil {
 		c.Deferred = new(*c.Deferred)
@@ -177,8 +178,8 @@ func skipDeleted(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) error {
 	return nil
 }
 
-// skipDeletedSince moves one partition in the deferred state d past deleted records, to offset first. read is the
-// offset of that partition in the checkpoint. d may be nil.
+// skipDeletedSince advances the offset of one partition in the deferred state d to first, the oldest offset that still
+// exists. read is the offset of that partition in the checkpoint. d may be nil.
 func skipDeletedSince(d *checkpoint.DeferredState, source, partition int, read, first log.Offset) {
 	if d == nil || d.Sources[source].Partitions[partition].Offset >= first {
 		return

@@ -12,7 +12,7 @@ import (
 	"leat/queries/results/output"
 )
 
-// A commit ends an epoch. The job continues with the next epochs while package epochstore writes it.
+// An epoch commit makes an epoch durable. The job continues with the next epochs while package epochstore writes it.
 //
 // Invariants:
 //
@@ -21,9 +21,9 @@ import (
 //  3. A commit that writes state begins only when all earlier commits are durable. During a backlog, a commit without
 //     state need not wait for them.
 //  4. Idle markers take effect only when they are durable. A bounded run ends only when its last epoch is durable.
-//  5. A skipped epoch gets no number. The next commit continues from its checkpoint, and so includes it.
+//  5. An epoch whose commit is skipped (see quiet.go) gets no number. The next commit includes its progress.
 
-// lastCommitTime limits how long a job that is being stopped tries to commit the epochs that it has skipped.
+// lastCommitTime limits how long a stopping job tries to write the checkpoint of epochs whose commits it has skipped.
 const lastCommitTime = time.Second
 
 // commitEnv is what a committer needs from its job.
@@ -34,31 +34,31 @@ type commitEnv struct {
 	deferral *deferral
 	pace     *pacer
 
-	// The steps of a commit, in their order.
+	// The phases of an epoch commit, in order.
 	prepare      func(context.Context) ([]*checkpoint.IdleMarker, error) // returns the new idle markers; nil for none
 	checkInputs  func() error
 	seal         func(markers []*checkpoint.IdleMarker, completed bool) (checkpoint.Checkpoint, error)
 	snapshot     func(context.Context, *checkpoint.Checkpoint) (bus.Txn, error)
 	applyMarkers func()
 
-	isBehind func() bool                // more epochs will follow immediately
+	isBehind func() bool                // reports whether more epochs will follow immediately
 	help     func(done <-chan struct{}) // may do other work until done is closed
 	report   func(activity.Phase)
 }
 
-// commitMode is what a committer has to know about the operators and the cluster. It is set when the state is restored.
+// commitMode describes how a job's epochs are committed. It is set when the state is restored.
 type commitMode struct {
 	stateful  bool // an operator keeps state
-	unordered bool // see plan.Plan.HasUnorderedResults
-	overlap   int  // how many commits may be pending when one without state begins
+	unordered bool // the results are a stream that is not ordered by event time
+	overlap   int  // how many commits may still be pending when a commit without state begins
 }
 
 // committer ends the epochs of a job. Only the goroutine of the job uses it.
 type committer struct {
 	commitEnv
 	mode commitMode
-	// skipped is the checkpoint after the last epoch if that epoch was skipped, and otherwise nil. The value that it
-	// points to never changes, because other goroutines read it.
+	// skipped is the in-memory checkpoint of the last epoch if that epoch's commit was skipped, and otherwise nil. The
+	// checkpoint is never modified, because other goroutines read it.
 	skipped *checkpoint.Checkpoint
 }
 
@@ -70,8 +70,8 @@ func (c *committer) latest() *checkpoint.Checkpoint {
 	return c.store.Latest()
 }
 
-// commit ends the epoch. It first waits until few enough commits are pending. It waits for its own commit only if this
-// is the last epoch, or if the epoch has idle markers.
+// commit ends the epoch and starts writing it. It first waits until few enough earlier commits are pending. It waits
+// for the new commit to become durable only if this is the last epoch, or if the epoch has idle markers.
 func (c *committer) commit(ctx context.Context, completed bool) error {
 	markers, err := c.prepare(ctx)
 	if err != nil {
@@ -125,13 +125,14 @@ func (c *committer) commit(ctx context.Context, completed bool) error {
 	return nil
 }
 
-// commitState commits the epoch together with the state, even if that could be deferred.
+// commitState commits the epoch and saves the operator state with it, even if saving could be deferred.
 func (c *committer) commitState(ctx context.Context) error {
 	c.deferral.mustSave = true
 	return c.commit(ctx, false)
 }
 
-// finish waits until no more than most commits are pending. It also finishes any others that are already durable.
+// finish waits until the number of pending epoch commits is <= most. It also finishes any others that are already
+// durable.
 func (c *committer) finish(most int) error {
 	for s := c.store; s.NumPending() > most || s.CanFinishOldest(); {
 		if err := s.FinishOldest(); err != nil {
@@ -143,8 +144,8 @@ func (c *committer) finish(most int) error {
 	return nil
 }
 
-// skip ends an epoch that has no output and no changes of the state, and keeps its checkpoint in memory. No commit may
-// be pending. describe returns that checkpoint.
+// skip ends an epoch without committing it, and keeps its checkpoint in memory. The epoch must have no output and no
+// state changes, and no commit may be pending. describe returns the checkpoint.
 func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
 	if err := c.checkInputs(); err != nil {
 		return err
@@ -160,8 +161,9 @@ func (c *committer) skip(describe func() (checkpoint.Checkpoint, error)) error {
 	return nil
 }
 
-// saveSkipped commits the skipped epochs when the job is stopped or has failed. The status has reported their records
-// as read, so the user may delete them, and a resumed or edited query must not need them again.
+// saveSkipped writes the checkpoint of the uncommitted (skipped) epochs when the job is stopped or has failed. The
+// status has reported their records as read, so the user may delete those records, and a resumed or edited query must
+// not need them again.
 func (c *committer) saveSkipped(ctx context.Context) error {
 	if c.skipped == nil {
 		return nil

@@ -21,14 +21,14 @@ import (
 //
 // Invariants:
 //
-//  1. A checkpoint has a Deferred if and only if the saved state is behind it.
+//  1. Checkpoint.Deferred is set if and only if the saved state is older than the checkpoint.
 //  2. Everything since the last save can be recomputed from the records alone. The state is therefore saved together
 //     with new idle markers, and with rejected rows that a second run might order or classify differently.
 //  3. The state is saved before the job rests, evicts keyed state or completes. It is also saved when the job is
 //     stopped, and before it fails because records have been deleted. After other failures it is recomputed, see
 //     Job.SaveDeferred.
 
-// addValues updates the CRC-32C checksum with the values of the first records records in the block of.
+// addValues updates a CRC-32C checksum with the values of the first records in a block. records is their number.
 func addValues(checksum uint32, of log.Block, records int) uint32 {
 	table, cursor := crc32.MakeTable(crc32.Castagnoli), of.Records(0, 0)
 	for range records {
@@ -42,48 +42,50 @@ func addValues(checksum uint32, of log.Block, records int) uint32 {
 type deferralEnv struct {
 	flow         *flow
 	epoch        *epochoutput.Output
-	saved        *checkpoint.Checkpoint        // always the last one that is durable
-	latest       func() *checkpoint.Checkpoint // the one that the current epoch continues
-	changedBytes func() int64                  // of the state, since it was last saved
-	origin       json.RawMessage               // Config.Origin
-	transient    bool                          // Config.Transient
+	saved        *checkpoint.Checkpoint        // points to the last durable checkpoint
+	latest       func() *checkpoint.Checkpoint // returns the checkpoint that the current epoch continues
+	changedBytes func() int64                  // returns the size of the unsaved state changes
+	origin       json.RawMessage               // what the plan was compiled from, see Config.Origin
+	transient    bool                          // no job continues from this job's checkpoints
 }
 
-// deferral decides which commits of a job leave out the state.
+// deferral decides which epoch commits omit the operator state.
 type deferral struct {
 	deferralEnv
 	enabled  bool
 	since    time.Time // when the first epoch with unsaved state began
 	mustSave bool      // the next commit has to save the state
 
-	// unsaved is true from before a commit without the state until the next save is durable. Another goroutine reads it
-	// when the job is stopped.
+	// unsaved is set before the first epoch commit that omits the state, and cleared when the next save is durable.
+	// Another goroutine reads it when the job is stopped.
 	unsaved atomic.Bool
 	stopped func() error // returns the reason why the job should end once it has saved its state, or nil
 }
 
 const (
-	// Deferring begins with an epoch whose changes and output take at least 1/deferShare of Options.EpochBytes. Smaller
-	// epochs gain little from it, and are quicker to continue with their state.
+	// The job starts to defer its state when an epoch's state changes and output reach Options.EpochBytes/deferShare.
+	// Smaller epochs gain little from deferring, and a restart is quicker if their state is saved.
 	deferShare = 4
 	// maxSaveTime limits how long a job that is being stopped tries to save its state.
 	maxSaveTime = 3 * time.Second
 )
 
-// isPossible reports whether the job may ever leave out the state.
+// isPossible reports whether the job may ever commit an epoch without saving its state.
 func (d *deferral) isPossible() bool {
-	// With "on_error": "stop", a row could fail during the recomputation, and no edit could help.
+	// With "on_error": "stop", a row could fail during the recomputation, and editing the query could not fix that.
 	return d.flow.options.SaveInterval > 0 && !d.transient && !d.flow.plan.StopOnError && d.flow.plan.Repeatable()
 }
 
-// enable is called when the operators have been restored. overlaps says that commits may overlap.
+// enable decides whether the job may defer saving its state. It is called after the operators have been restored.
+// overlaps says whether epoch commits may overlap.
 func (d *deferral) enable(overlaps bool) {
-	// The end of guidance depends on timing and changes which rows are late, so it could not be recomputed.
+	// A guided partition stops taking its watermark from the upstream query at an unpredictable time. That changes
+	// which rows are late, so the state could not be recomputed.
 	guided := d.saved.HasPartition(func(p checkpoint.PartitionProgress) bool { return p.Guided })
 	d.enabled = d.flow.stateful && overlaps && !guided && d.isPossible()
 }
 
-// isActive reports whether the last commit has left out the state.
+// isActive reports whether the last epoch commit omitted the operator state.
 func (d *deferral) isActive() bool { return d.latest().Deferred != nil }
 
 // isAllowed reports whether the job is working off a backlog, and need not save its state yet.
@@ -100,8 +102,8 @@ func (d *deferral) isAllowed() bool {
 	return (d.flow.hasBacklog() || from.Bounded()) && !slices.ContainsFunc(from.Readers, d.cannotReplay)
 }
 
-// cannotReplay reports whether a later job might be unable to read the same records of a partition since the last save.
-// Compaction removes different records on each replica, and retention may have deleted records already.
+// cannotReplay reports whether a later job might be unable to reread the records that r has read since the state was
+// last saved. Compaction removes different records on each replica, and retention may have deleted records already.
 func (d *deferral) cannotReplay(r *input.Reader) bool {
 	saved := d.latest().Sources
 	if d.isActive() {
@@ -110,7 +112,7 @@ func (d *deferral) cannotReplay(r *input.Reader) bool {
 	return r.Compacted || r.First > saved[r.Input].Partitions[r.Partition].Offset
 }
 
-// applies reports whether the commit of the current epoch should leave out the state.
+// applies reports whether the commit of the current epoch should omit the operator state.
 func (d *deferral) applies() bool {
 	size := d.changedBytes() + int64(d.epoch.Bytes())
 	return (d.isActive() || size*deferShare >= int64(d.flow.options.EpochBytes)) && d.isAllowed()
@@ -133,12 +135,12 @@ func (d *deferral) next(began time.Time) *checkpoint.DeferredState {
 	return &state
 }
 
-// noteSaves updates unsaved. It is called when commits have become durable.
+// noteSaves updates d.unsaved. It is called when epoch commits have become durable.
 func (d *deferral) noteSaves() { d.unsaved.Store(d.saved.Deferred != nil || d.isActive()) }
 
 // withTimeToSave returns the context for the job's work. It normally ends with ctx. But interrupted operators cannot be
-// saved, so if the job has unsaved state, it ends up to maxSaveTime later. In that time the job learns from stopped
-// that it should save its state and end. Call release once the job has ended.
+// saved, so if the job has unsaved state, the context ends up to maxSaveTime later. During that grace period, d.stopped
+// tells the job to save its state and end. Call release once the job has ended.
 func (d *deferral) withTimeToSave(ctx context.Context) (work context.Context, release func()) {
 	work, abort := context.WithCancelCause(context.WithoutCancel(ctx))
 	done := make(chan struct{})

@@ -5,25 +5,25 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// Another query may read the results of this one. It gets event times and watermarks from the stamps of the rows, see
-// output.AppendStamp. Stamps are always written, because a reader also reads rows from before it was created. When no
-// further row comes, the reader takes the watermark from the checkpoint's Frontier. A job with readers therefore keeps
-// advancing and committing its watermark, even if none of its own rows waits for it.
+// A downstream query may read the results of this one. It gets event times and watermarks from a stamp on each row, see
+// output.AppendStamp. Stamps are always written, because a downstream query also reads rows from before it was created.
+// When no further row comes, the downstream query takes the watermark from the checkpoint's Frontier. A job with
+// downstream queries therefore keeps advancing and committing its watermark, even if none of its rows waits for it.
 //
 // Invariants:
 //
-//  1. Once a job has had a reader, it behaves as if it had one until it ends.
-//  2. A job does not rest while its checkpoint lacks a watermark that its readers wait for.
+//  1. Once a job has had a downstream query, it behaves as if it had one until the job ends.
+//  2. A job does not go idle while its checkpoint lacks a watermark that a downstream query waits for.
 
 // downstream says whether other queries read the rows of a job, and what they need from it.
 type downstream struct {
 	topic   bool            // a sink writes a topic, which any query may read
-	changes bool            // the rows change, so they have no watermark
-	first   <-chan struct{} // Config.Read; nil once exist is set
+	changes bool            // the results are changes, which carry no watermark
+	first   <-chan struct{} // closed when a query first reads the results; nil once exist is set
 	exist   bool            // a query reads the results
 }
 
-// notice reports whether the results have just got their first reader.
+// notice reports whether another query has just begun to read the results. It returns true at most once.
 func (r *downstream) notice() bool {
 	select {
 	case <-r.first:
@@ -34,14 +34,14 @@ func (r *downstream) notice() bool {
 	}
 }
 
-// useCheckpoints reports whether other queries may ask for the Frontier of the job.
+// useCheckpoints reports whether other queries may read the job's progress from its checkpoints.
 func (r *downstream) useCheckpoints() bool { return r.topic || r.exist }
 
-// waitForWatermark reports whether a reader of the results needs the watermark of the job to move.
+// waitForWatermark reports whether a downstream query depends on the job's watermark.
 func (r *downstream) waitForWatermark() bool { return r.exist && !r.changes }
 
-// lackWatermark reports whether other queries need the watermark advanced, and the checkpoint last does not have it.
-// That happens when the watermark moves without any output.
+// lackWatermark reports whether downstream queries need a newer watermark than the given checkpoint records. advanced
+// is the operators' current watermark. The checkpoint falls behind when the watermark moves without any output.
 func (r *downstream) lackWatermark(advanced dataflow.Time, last *checkpoint.Checkpoint) bool {
 	return (r.topic || r.waitForWatermark()) && advanced != dataflow.MinTime &&
 		(last.Advanced == nil || *last.Advanced < int64(advanced))

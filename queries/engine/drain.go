@@ -14,8 +14,8 @@ import (
 //
 // Invariants:
 //
-//  1. An epoch ends only between two such calls, and after it has taken the buffer.
-//  2. A call that makes no progress is repeated only with an empty epoch. If it makes none then, the query fails.
+//  1. An epoch ends only between two such calls, after the buffer has been moved to the epoch.
+//  2. A call that makes no progress is retried with an empty epoch. If it still makes no progress, the query fails.
 
 // drainEnv is what a drainer needs from its job.
 type drainEnv struct {
@@ -31,7 +31,7 @@ type drainEnv struct {
 	pause         func(context.Context) error // is called between two calls of the operators
 }
 
-// drainer moves output that the operators hold to the epochs.
+// drainer collects the operators' pending output into epochs.
 type drainer struct {
 	drainEnv
 	output epochoutput.Buffer
@@ -53,7 +53,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 				return err
 			}
 		}
-		if len(d.flow.plan.Sources) > 2 || d.flow.plan.HasStages() { // the second join keeps the output of the first
+		if len(d.flow.plan.Sources) > 2 || d.flow.plan.HasStages() { // a second join stores the first one's output
 			if err := d.limits.Check(); err != nil {
 				return err
 			}
@@ -72,7 +72,7 @@ func (d *drainer) drain(ctx context.Context, emit func(dataflow.Sink) (done, mov
 			return err
 		}
 		progress := moved || d.output.HasRejects() || d.output.HasResults() || d.keyed.ChangedBytes() != changed
-		d.deferral.mustSave = d.deferral.mustSave || d.output.HasRejects() // their order depends on the epochs
+		d.deferral.mustSave = d.deferral.mustSave || d.output.HasRejects() // their order depends on epoch boundaries
 		d.output.End()
 		d.recomputation.takeOutput(&d.output)
 		switch {

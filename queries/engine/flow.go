@@ -21,8 +21,8 @@ import (
 	"leat/queries/spec"
 )
 
-// flow is the graph of a job's operators, together with the readers that feed it and the crew that runs it. It is all
-// that workers see of their job.
+// flow is the graph of a job's operators, together with the readers that feed it and the worker pool (crew) that runs
+// it. It is the only part of the job that workers access.
 //
 // Invariant: its fields change only while no worker runs, which is when the job begins and when it continues with new
 // partitions. So workers read them without a lock.
@@ -33,31 +33,32 @@ type flow struct {
 	values  Values
 	clock   Clock
 	account *statebudget.Account
-	lease   *admission.Lease // only the goroutine of the job uses it
+	lease   *admission.Lease // only the job's goroutine uses it
 
 	graph    *dataflow.Graph
 	crew     *crew.Crew
 	sources  *input.Sources
-	lanes    []*lane                // by reader
-	decoders []codecs.FramedDecoder // by source: decoder if it has to be prepared for each batch, otherwise nil
-	endless  []int                  // nodes whose state no watermark releases
-	origins  map[string]plan.Origin // see plan.Pipeline
-	gathers  int                    // see plan.Pipeline
-	eager    []int                  // see plan.Pipeline
-	sessions plan.Sessions          // see plan.Pipeline
-	branches bool                   // see plan.Plan.Branches
+	lanes    []*lane                // the source partitions, indexed like sources.Readers
+	decoders []codecs.FramedDecoder // by reader; nil unless the decoder must be prepared for each batch
+	endless  []int                  // graph nodes whose state the watermark never releases
+	origins  map[string]plan.Origin // the stage of each plan step, by step ID
+	gathers  int                    // the aggregation node that receives changes during catch-up, or 0
+	eager    []int                  // graph nodes that emit their changes at once, without buffering
+	sessions plan.Sessions          // the operator with sessions or "ttl"; nil unless a sink writes a topic
+	branches bool                   // several stages of the plan read the same rows
 	stateful bool                   // an operator keeps state
 
-	spilledValues []*aggregates.SpilledValues // see plan.Pipeline
+	spilledValues []*aggregates.SpilledValues // the aggregate values that can spill, one entry per operator
 }
 
-// backgroundWork is what a crew does when the operators have no task for it, see crew.Config.
+// backgroundWork is what the workers do while the operators have no task for them, see crew.Config.
 type backgroundWork interface {
 	work() bool
 	fillLevel() float64
 }
 
-// setOperators divides new operators among a new crew. The operators stop when ctx ends.
+// setOperators installs newly built operators and creates the worker pool that runs them. The operators stop when ctx
+// ends.
 func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, background backgroundWork) {
 	f.crew = crew.New(crew.Config{
 		Size: f.options.Workers, MinRows: f.options.SharedRows, Logger: f.options.Logger,
@@ -72,7 +73,7 @@ func (f *flow) setOperators(ctx context.Context, built *plan.Pipeline, backgroun
 	f.spilledValues = built.SpilledValues
 }
 
-// takeRescanned reports whether the changes since the last call had to read all spilled values of a group.
+// takeRescanned reports whether, since the last call, emitting changes required reading all spilled values of a group.
 func (f *flow) takeRescanned() (rescanned bool) {
 	for _, v := range f.spilledValues {
 		rescanned = v.TakeRescanned() || rescanned
@@ -97,8 +98,8 @@ func (f *flow) setSources(
 	}
 }
 
-// releasableBytes returns the memory of the state that watermarks release, which excludes the nodes in endless. It
-// includes the caches of the operators, because those count against the limits too.
+// releasableBytes returns the size of the state that a later watermark can release, which excludes the nodes in
+// f.endless. It includes the caches of the operators, because those count against the limits too.
 func (f *flow) releasableBytes() int64 {
 	_, held := f.graph.Cached()
 	held += f.graph.StateBytes()
@@ -108,7 +109,7 @@ func (f *flow) releasableBytes() int64 {
 	return held
 }
 
-// isLarge reports whether the state that watermarks release is above its soft limit.
+// isLarge reports whether the state that waits for the watermark exceeds its soft limit, Options.LeadBytes.
 func (f *flow) isLarge() bool { return f.releasableBytes() > f.options.LeadBytes }
 
 // hasBacklog reports whether any partition has at least Options.Backlog unread records.
@@ -143,8 +144,8 @@ func (f *flow) newOutputBuffer(of *dataflow.Graph) epochoutput.Buffer {
 	}, of)
 }
 
-// stopOnError returns an error if the operation has a dead letter and the query has to stop at the first one. The epoch
-// is not committed, so the output is a prefix of what it would have been.
+// stopOnError returns an error if the current operation of o has a dead letter and the query has "on_error": "stop".
+// The epoch is then not committed, so the query's output is a prefix of what it would have been.
 func (f *flow) stopOnError(o *epochoutput.Buffer) error {
 	if !f.plan.StopOnError {
 		return nil
@@ -155,8 +156,8 @@ func (f *flow) stopOnError(o *epochoutput.Buffer) error {
 	return nil
 }
 
-// refreshValues makes later lookups see everything that has been acknowledged by now, so a value
-// is never older than the rows that it is joined with.
+// refreshValues makes later key-value lookups see all writes that have been acknowledged so far. A looked-up value is
+// therefore never older than the rows that it is joined with.
 func (f *flow) refreshValues(ctx context.Context) error {
 	if f.plan.Namespaces == nil {
 		return nil

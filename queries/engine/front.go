@@ -11,27 +11,27 @@ import (
 	"leat/queries/engine/input"
 )
 
-// front is a batch that has been read ahead, with the copy of the graph in which a worker prepares it, see
-// dataflow.Front. It belongs to that worker until prepared is closed, and then to the job.
+// front is a batch that has been read ahead. A worker prepares it in a private copy of the graph, see dataflow.Front.
+// The front belongs to that worker until the channel prepared is closed, and then to the job.
 //
 // The job need not use the prepared results. If the preparation has failed, or used an outdated idle marker, the job
 // processes the records itself, and reports the error if it recurs.
 type front struct {
 	input.Batch
-	memory   *readBuffer // has the records
+	memory   *readBuffer // the buffer that the records point into
 	source   int
 	prepared chan struct{}
-	taken    int // records that the job has processed
+	taken    int // number of records that the job has processed
 
-	rule          timeRule   // of the source when the batch was read
-	before, after *timeRelay // of the event time
-	timed         bool       // the batch has passed operators.EventTime
-	usable        bool       // graph and output have the results of preparing it
+	rule          timeRule   // the partition's watermark settings when the batch was read
+	before, after *timeRelay // the partition's event time before and after the batch
+	timed         bool       // operators.EventTime has processed the batch
+	usable        bool       // preparation succeeded, so graph and output hold its results
 
 	graph      *dataflow.Front
-	eventTimes []*operators.EventTime // of the copy of the graph, by source partition
-	decoders   []frontDecoder         // by source of the plan
-	misfits    []string               // of the decoder
+	eventTimes []*operators.EventTime // the event-time operators in the graph's copy, by source partition
+	decoders   []frontDecoder         // indexed like Plan.Sources
+	misfits    []string               // schema mismatches that the decoder found
 	output     epochoutput.Buffer
 }
 
@@ -40,9 +40,9 @@ type frontDecoder struct {
 	framed codecs.FramedDecoder // nil if the decoder needs no preparation
 }
 
-// timeRule holds what determines the watermarks of a partition apart from its records.
+// timeRule holds the settings that, together with its records, determine the watermark of a partition.
 type timeRule struct {
-	mark   dataflow.Time // the last idle marker
+	mark   dataflow.Time // the watermark of the last idle marker
 	guided bool
 }
 
@@ -60,7 +60,7 @@ type timeRelay struct {
 
 func newTimeRelay() *timeRelay { return &timeRelay{done: make(chan struct{})} }
 
-// timeRelayOf returns a timeRelay that is complete.
+// timeRelayOf returns a timeRelay that is already set to p.
 func timeRelayOf(p operators.TimeProgress) *timeRelay {
 	h := newTimeRelay()
 	h.set(p, true)
@@ -72,7 +72,7 @@ func (h *timeRelay) set(p operators.TimeProgress, known bool) {
 	close(h.done)
 }
 
-// get waits for the progress.
+// get blocks until the relay has been set, and returns its value.
 func (h *timeRelay) get() (p operators.TimeProgress, known bool) {
 	<-h.done
 	return h.progress, h.known
@@ -111,14 +111,15 @@ func (f *front) prepare(ctx context.Context, of *flow, a *aheadQueue) {
 	f.usable = err == nil && ctx.Err() == nil // canceled expressions must not turn rows into dead letters
 }
 
-// decode decodes the records of the front. It returns false if a schema is missing.
+// decode decodes the records of the batch. It returns false if a schema is missing.
 func (f *front) decode(ctx context.Context, a *aheadQueue) bool {
 	d := &f.decoders[a.input]
 	if d.Decoder == nil {
 		d.Decoder, d.framed = a.from.Decoder()
 	}
 	if a.from.DecodesRecords() {
-		// The copy of the graph decodes them. It cannot load schemas, so records that may need one are left to the job.
+		// The graph's copy decodes these records. It cannot load schemas, so leave records that may need one to the
+		// job.
 		f.Rows.Bad, f.Rows.Decoded = nil, false
 		return d.framed == nil
 	}

@@ -14,8 +14,8 @@ import (
 // maxProbes limits the number of event times that HighestBefore samples.
 const maxProbes = 1000
 
-// HighestBefore estimates the highest event time among the records before offset from, which may have been deleted. The
-// plan must have one source. The result is MaxTime if no later record has an event time.
+// HighestBefore estimates the highest event time among the records with offsets < from, which may have been deleted.
+// The plan must have one source. The result is MaxTime if no later record has an event time.
 //
 // A record that is not late is at most the watermark delay older than any earlier record. Since the first record may be
 // late, the estimate samples a hundredth of the remaining records.

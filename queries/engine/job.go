@@ -30,8 +30,8 @@ import (
 
 // Config has what a job needs. ID, Owner, Shard, Plan, Topics, Docs and Clock are required.
 type Config struct {
-	ID     string // of the query: names its logs and its checkpoint
-	Owner  string // unique among all jobs ever created
+	ID     string // the query's ID, which names its logs and its checkpoint
+	Owner  string // identifies the job; unique among all jobs ever created
 	Shard  uint64 // shard of the logs and the checkpoint
 	Plan   *plan.Plan
 	Topics Topics
@@ -39,19 +39,21 @@ type Config struct {
 	Values Values // namespaces for lookups; nil for a plan without lookups
 	// Writers finds the queries whose sinks write the source topics; nil = there are none.
 	Writers eventtime.Writers
-	// Mirrors has the confirmations for the topics of Kafka sources; nil = there are none.
+	// Mirrors tells how far the topics copied from Kafka are known to be up to date. It may be nil.
 	Mirrors *mirrors.Reader
-	// Moments finds the cuts of the inputs. If it is nil or has no moments, only the tables of sources have cuts.
+	// Moments finds the cuts of the inputs. If it is nil or does not support moments, only the tables of database
+	// sources have cuts.
 	Moments *moments.Finder
-	// Read is closed once another query reads the results; nil = none will.
+	// Read is closed once another query reads the results. If it is nil, no query ever will.
 	Read <-chan struct{}
-	// StateNumbers are the numbers of the operators in a state log that another plan has started, see
-	// dataflow.Graph.NumberState; nil = the numbers of Plan.
+	// StateNumbers gives the numbers that identify the operators in a state log that was started under another plan,
+	// see dataflow.Graph.NumberState. If it is nil, Plan's numbering is used.
 	StateNumbers []int
 	Clock        Clock
 	// Tables identifies the keys and columns of the tables that Plan was made for, see Checkpoint.WholeTables.
 	Tables string
-	// SkipDeleted continues after source records that were deleted before they were read. Otherwise they are an error.
+	// SkipDeleted makes the job skip source records that were deleted before it read them. Otherwise they cause an
+	// error.
 	SkipDeleted bool
 	// Options may be zero.
 	Options Options
@@ -59,11 +61,13 @@ type Config struct {
 	Feeds   *feeds.Cache        // decoded records that jobs share; nil = none
 	// Admission limits the memory for buffers, shared with other jobs; nil = no limit. It must be nil if ReadOnce is set.
 	Admission *admission.Controller
-	// Turns limits how often the job commits once it has caught up; nil = it commits whenever records have come.
+	// Turns limits how often the job commits once it has caught up. If it is nil, the job commits whenever records
+	// arrive.
 	Turns Turns
 	// Yields reports whether other jobs may take this job's part of the budget; nil = never.
 	Yields func() bool
-	// Report is called by the goroutine of the job at every change of its phase, and after each epoch. It must not block.
+	// Report is called on the job's goroutine whenever the job's phase changes, and after each epoch. It must not
+	// block.
 	Report func(activity.Activity)
 	// ReadOnce is true if Topics may drop records once they have been read. The job then does not read the first
 	// records of its topics to find out whether their beginning is missing.
@@ -74,22 +78,22 @@ type Config struct {
 	Version feature.Source
 	// Origin is a JSON value from which the caller can compile Plan again, see Job.SaveDeferred.
 	Origin json.RawMessage
-	// Transient is true if no job continues from the checkpoints of this one. Then keyed state is not written.
+	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not written.
 	Transient bool
 	// NowMs is the value of now() for RunScratch; nil = the time of Clock at the start.
 	NowMs *int64
-	// Meter takes the place of Budget for a run that answers a request. It may be nil.
+	// Meter replaces Budget for a run that answers a single request. It may be nil.
 	Meter Meter
 }
 
-// Job runs one query. It continues from the checkpoint of the query, or makes the first one.
+// Job runs one query. It resumes from the query's checkpoint, or creates the first checkpoint.
 //
-// A Job has the loop that decides what to do next, and its parts do the work. Each part sees only its own environment,
-// see wiring.go. All parts belong to the goroutine that has called Run, unless their comments say otherwise.
+// Job itself holds the main loop, and its components do the work. Each component sees only the dependencies that
+// wiring.go gives it. All components belong to the goroutine that has called Run, unless their comments say otherwise.
 type Job struct {
 	// These are from the Config.
 	plan      *plan.Plan
-	numbers   []int // Config.StateNumbers
+	numbers   []int // operator numbers in the state log, see Config.StateNumbers
 	topics    Topics
 	docs      Documents
 	clock     Clock
@@ -102,10 +106,10 @@ type Job struct {
 
 	// Reading the sources.
 	flow       flow
-	random     *rand.Rand // nil: partitions are read by watermark
+	random     *rand.Rand // picks partitions at random; if nil, they are read by watermark
 	schedule   input.Scheduler
-	parallel   int       // maximum number of sources in a step
-	workers    []*worker // as many as the largest step so far had sources
+	parallel   int       // maximum number of partitions processed concurrently
+	workers    []*worker // grows on demand, one per concurrently processed partition
 	readAhead  *readAhead
 	topicWatch input.TopicWatch
 	tableWatch tablewatch.Watch
@@ -118,7 +122,7 @@ type Job struct {
 	changes    changes
 	scope      cuts.Scope
 	catchUp    cuts.CatchUp
-	cuts       *cuts.Follower // nil if the job follows none
+	cuts       *cuts.Follower // nil if the job follows no cuts
 	rounds     *cuts.Rounds
 	drainer    drainer
 
@@ -130,16 +134,16 @@ type Job struct {
 	commits  committer
 	store    *epochstore.Store
 	warnings warnings
-	measured time.Time // when the work of the steps was last added to a checkpoint
+	measured time.Time // when the statistics of the plan steps were last added to a checkpoint
 	status   status
 
 	// Saving, limiting and restoring the state.
 	state         *state.State
-	keyed         *state.Keyed // a part of state
+	keyed         *state.Keyed // points to state.Keyed
 	deferral      deferral
 	account       *statebudget.Account
 	meter         jobMeter
-	limits        *state.Limits // a part of state
+	limits        *state.Limits // points to state.Limits
 	lease         leaseHolder
 	claimer       claimer
 	recomputation recomputation
@@ -148,9 +152,8 @@ type Job struct {
 // Run returns nil when a bounded run has read everything and committed the last epoch; otherwise
 // it runs until ctx ends or an error occurs. It may be called once.
 //
-// Errors are faults. Conflict "fenced" means that another owner has taken over, NotFound that a
-// source topic is gone. The caller decides by the kind whether to start another job from the
-// checkpoint.
+// Errors have a fault.Kind, from which the caller decides whether to start another job from the checkpoint. Conflict
+// with the code "fenced" means that another job has taken over the query. NotFound means that a source topic is gone.
 func (j *Job) Run(ctx context.Context) error {
 	if !j.transient {
 		j.tableWatch = tablewatch.New(j.plan, j.topics, j.docs)
@@ -161,8 +164,8 @@ func (j *Job) Run(ctx context.Context) error {
 // errSaved ends the run of Job.SaveDeferred.
 var errSaved = errors.New("the deferred state has been saved")
 
-// SaveDeferred is like Run, but returns as soon as the checkpoint of the query has no Deferred. It is for a job with
-// the plan that Deferred.Origin describes, before one with an edited plan continues.
+// SaveDeferred is like Run, but returns as soon as any deferred state has been recomputed and saved. Call it on a job
+// with the old plan, which Deferred.Origin describes, before a job with an edited plan takes over.
 func (j *Job) SaveDeferred(ctx context.Context) error {
 	if err := j.runUntil(ctx, func() error { return errSaved }); !errors.Is(err, errSaved) {
 		return err
@@ -170,7 +173,7 @@ func (j *Job) SaveDeferred(ctx context.Context) error {
 	return nil
 }
 
-// runUntil is like Run, but also ends when stopped returns an error, once the state has been saved.
+// runUntil is like Run, but also ends when the function stopped returns an error. It saves any deferred state first.
 func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	work := ctx
 	j.deferral.stopped = stopped
@@ -186,7 +189,7 @@ func (j *Job) runUntil(ctx context.Context, stopped func() error) error {
 	defer func() { j.flow.sources.LeaveFeeds() }()
 	defer func() { j.cuts.Close() }()
 	defer j.stopWorkers()
-	defer func() { _ = j.store.Finish() }() // the run has an error already, or nothing is pending
+	defer func() { _ = j.store.Finish() }() // safe to ignore: the run has failed already, or nothing is pending
 	partitions := 0
 	for i := range j.plan.Sources {
 		if topic, ok := j.topics.Topic(j.plan.Sources[i].Topic); ok {
@@ -227,7 +230,7 @@ func (j *Job) run(ctx context.Context) (err error) {
 			return err
 		}
 		if j.topicWatch.HasNewPartitions() || j.momentsBecameAvailable(ctx) {
-			if err := j.grow(ctx); err != nil || j.store.Saved.Completed { // see Retire
+			if err := j.grow(ctx); err != nil || j.store.Saved.Completed { // Retire may have ended the query
 				return err
 			}
 		}
@@ -296,7 +299,8 @@ func (j *Job) stopIfAsked(ctx context.Context) error {
 	return reason
 }
 
-// grow commits the epoch and restarts the job from that checkpoint, with the new partitions or with moments.
+// grow commits the epoch and restarts the job from that checkpoint. The restarted job picks up new partitions, and uses
+// moments if they have become available.
 func (j *Job) grow(ctx context.Context) error {
 	if err := j.commits.commitState(ctx); err != nil {
 		return err
@@ -334,14 +338,14 @@ func (j *Job) evictIfNeeded(ctx context.Context) error {
 	return k.Evict(ctx)
 }
 
-// pause is called while the operators are in the middle of their output. It ends the job if that has been stopped, and
+// pause is called between two portions of the operators' output. It returns an error if the job has been stopped, and
 // keeps the state and the buffers within their limits.
 func (j *Job) pause(ctx context.Context) error {
 	if err := j.stopIfAsked(ctx); err != nil {
 		return err
 	}
 	j.meterOutput()
-	if err := j.account.Remeasure(j.limits.ResidentBytes()); err != nil { // an operator may keep the output of another
+	if err := j.account.Remeasure(j.limits.ResidentBytes()); err != nil { // an operator may store another's output
 		return err
 	}
 	if err := j.evictIfNeeded(ctx); err != nil {
@@ -350,11 +354,12 @@ func (j *Job) pause(ctx context.Context) error {
 	return j.lease.duringOutput(ctx)
 }
 
-// A stream does not stop at cuts while it has more than largeBacklogs times Options.Backlog unread records.
+// A job whose result is a stream does not stop at cuts while it has more than largeBacklogs times Options.Backlog
+// unread records.
 const largeBacklogs = 4
 
-// followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when a
-// table has become whole.
+// followCuts begins the next round if there is a newer cut. It also ends a round that needs no more records, as when
+// the initial copy of a table has completed.
 func (j *Job) followCuts(ctx context.Context) error {
 	if j.rounds == nil || j.turn.isAwaited() {
 		return nil
@@ -362,7 +367,7 @@ func (j *Job) followCuts(ctx context.Context) error {
 	if began, err := j.catchUp.TakeNewerCuts(ctx, largeBacklogs*j.options.Backlog); err != nil {
 		return err
 	} else if began && j.epoch.Empty() {
-		j.pace.lastCommit = j.clock.Now() // or the time at rest would make an epoch due after the first table
+		j.pace.lastCommit = j.clock.Now() // otherwise the idle time would count, and end the epoch too early
 	}
 	reached, err := j.catchUp.Update(ctx)
 	if err != nil || !reached {
@@ -372,7 +377,7 @@ func (j *Job) followCuts(ctx context.Context) error {
 }
 
 func (j *Job) finish(ctx context.Context) error {
-	if err := j.time.Follow(ctx); err != nil { // it may have read a query that has completed
+	if err := j.time.Follow(ctx); err != nil { // an upstream query may have completed, which advances now()
 		return err
 	}
 	if err := j.watermarks.advance(ctx); err != nil {
@@ -408,10 +413,10 @@ func (j *Job) explainLoss(err error) error {
 // ErrTablesChanged ends a job that has aborted its epoch because a table changed. The next job can start immediately.
 var ErrTablesChanged error = fault.New(fault.Unavailable, "not_ready", "a table of the query has changed")
 
-// tableCheck is the time between two comparisons while a job waits.
+// tableCheck is the interval at which a job that waits after a schema change compares its tables with the plan.
 const tableCheck = 250 * time.Millisecond
 
-// checkTables returns ErrTablesChanged if the job cannot continue with its tables.
+// checkTables returns ErrTablesChanged if a schema change of a source table keeps the job from continuing.
 func (j *Job) checkTables() error {
 	changed, err := j.tableWatch.Check()
 	if changed {
@@ -420,10 +425,11 @@ func (j *Job) checkTables() error {
 	return err
 }
 
-// awaitTables returns the error of a run that has ended with cause, and has released its state. If a table has changed,
-// it first waits until the tables fit the plan again, or ctx ends.
+// awaitTables returns the error for Run to report after the run has ended with the error cause and released its state.
+// If a table has changed, it first waits until the tables fit the plan again, or ctx ends.
 func (j *Job) awaitTables(ctx context.Context, cause error) error {
-	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable { // a row may have failed
+	// A schema change may also surface as a failed row, which is an Unprocessable error.
+	if !errors.Is(cause, ErrTablesChanged) && fault.KindOf(cause) != fault.Unprocessable {
 		return cause
 	}
 	for ctx.Err() == nil && errors.Is(j.checkTables(), ErrTablesChanged) && j.tableWatch.Change != "" {

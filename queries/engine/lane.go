@@ -16,13 +16,14 @@ type lane struct {
 	*input.Reader
 
 	ahead        *aheadQueue // nil unless the partition is being read ahead
-	noAheadUntil log.Offset  // it is not read ahead before this offset
+	noAheadUntil log.Offset  // read-ahead is disabled before this offset
 
 	maxRecords int // maximum records in a batch after dataflow.ErrLargeBatch; 0 if there is no such limit
-	fanOut     int // rows that unnest has recently made of a record, see noteFanOut; 0 if unknown
+	fanOut     int // recent number of rows that unnest makes per record; 0 if unknown
 }
 
-// readBatch fills b with at most rows records and, after the first record, at most bytes bytes.
+// readBatch fills b with the next records. rows and bytes limit their number and total size, but the first record may
+// exceed bytes.
 func (r *lane) readBatch(b *input.Batch, topics Topics, readBytes, rows, bytes int) error {
 	if f := r.head(); f != nil {
 		b.CopyPart(&f.Batch, f.taken, rows, bytes)
@@ -31,7 +32,7 @@ func (r *lane) readBatch(b *input.Batch, topics Topics, readBytes, rows, bytes i
 	return r.Read(b, topics, readBytes, rows, bytes)
 }
 
-// readSharedBatch is like readBatch, but takes the records from a feed. It returns false if there is none to use.
+// readSharedBatch is like readBatch, but takes the records from a feed. It returns false if no feed can supply them.
 func (r *lane) readSharedBatch(ctx context.Context, b *input.Batch, rows, bytes int) bool {
 	if r.ahead != nil {
 		r.ReportPosition()
@@ -57,13 +58,13 @@ func (r *lane) consume(b *input.Batch) {
 	}
 }
 
-// noteFanOut is called with the size of a batch before and after unnest. The estimate rises at once and falls slowly,
-// because a front with too many rows is of no use.
+// noteFanOut updates r.fanOut from the size of a batch before and after unnest. The estimate rises at once and falls
+// slowly, because a read-ahead batch that expands to too many rows cannot be used.
 func (r *lane) noteFanOut(records, rows int) {
 	r.fanOut = max(1, rows/max(1, records), r.fanOut*7/8)
 }
 
-// explain adds the position of the reader to an error of the operators, unless the state is too large.
+// explain adds the reader's position to an error from the operators. It returns state limit errors unchanged.
 func (r *lane) explain(err error) error {
 	if fault.KindOf(err) == fault.Unprocessable && fault.As(err).Code == statebudget.CodeStateLimit {
 		return err

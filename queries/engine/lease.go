@@ -11,8 +11,8 @@ import (
 	"leat/queries/engine/state"
 )
 
-// A job needs a lease for all but small work: to read a backlog, to emit much output, to spill, and to restore a large
-// state. See package admission. This affects when epochs end, but never results.
+// A job needs a memory lease (see package admission) to read a backlog, to emit much output, to spill, and to restore a
+// large state. Small amounts of work need none. Leases affect when epochs end, but never results.
 //
 // Invariants:
 //
@@ -24,9 +24,10 @@ const (
 	// workspaceBytes estimates the memory of a busy job besides its state and its read buffers: decoded batches, the
 	// growth of the state within a step, the output of pending commits, and chunks of state that are being written.
 	workspaceBytes = 12 << 20
-	// mergeBytes estimates what operators hold in the middle of their output if they read it from disk.
+	// mergeBytes estimates the memory that operators hold while they are partway through emitting rows from disk.
 	mergeBytes = 3 << 20
-	// crowdedDivisor makes batches smaller on a crowded node, because operators keep scratch memory for a batch.
+	// crowdedDivisor divides the batch size while many jobs of the node hold leases, because operators keep scratch
+	// memory for a batch.
 	crowdedDivisor = 4
 )
 
@@ -42,10 +43,10 @@ type leaseEnv struct {
 	report        func(activity.Phase)
 }
 
-// leaseHolder acquires and yields flow.lease.
+// leaseHolder acquires the job's memory lease, flow.lease, and yields it to other jobs.
 type leaseHolder struct {
 	leaseEnv
-	mustStep bool // it has waited for the lease, so it takes a step before it yields again
+	mustStep bool // the job has just waited for the lease, so it runs one step before yielding again
 }
 
 func (w *leaseHolder) bytes() int64 {
@@ -59,7 +60,7 @@ func (w *leaseHolder) beforeRestore(ctx context.Context) error {
 	if saved.Keyed != nil {
 		bytes += saved.Keyed.LogBytes
 	}
-	if bytes <= 2*w.flow.options.StateLogBytes { // even the log of a tiny state grows that long
+	if bytes <= 2*w.flow.options.StateLogBytes { // even a tiny state can have a log this long
 		bytes = min(bytes, saved.StateBytes)
 	}
 	work := admission.WorkFor(bytes)
@@ -72,8 +73,8 @@ func (w *leaseHolder) beforeRestore(ctx context.Context) error {
 	return w.flow.lease.Acquire(ctx, work, w.bytes(), nil)
 }
 
-// beforeStep acquires or yields the lease as the unread records require. If the job was interrupted, it has to choose
-// its sources again.
+// beforeStep acquires or yields the lease, depending on the amount of unread input. If interrupted is true, the job has
+// ended its epoch and may have waited, so it has to pick its partitions again.
 func (w *leaseHolder) beforeStep(ctx context.Context) (interrupted bool, err error) {
 	lease, owed := w.flow.lease, w.mustStep
 	w.mustStep = false
@@ -92,7 +93,7 @@ func (w *leaseHolder) beforeStep(ctx context.Context) (interrupted bool, err err
 		return true, err
 	}
 	w.mustStep = true
-	return true, w.queue(ctx, work, 0, w.flow.account.Pressure()) // spilling needs the lease too
+	return true, w.queue(ctx, work, 0, w.flow.account.Pressure()) // hurry under memory pressure: spilling needs the lease
 }
 
 // beforeDisk acquires the lease before state moves to or from the disk.
@@ -128,7 +129,7 @@ func (w *leaseHolder) duringOutput(ctx context.Context) error {
 	return w.queue(ctx, work, suspended, nil)
 }
 
-// outputLimit returns the size of the epoch at which the operators interrupt their output.
+// outputLimit returns the epoch size, in bytes, at which the operators must pause their output.
 func (w *leaseHolder) outputLimit() int {
 	if w.flow.lease.IsHeld() {
 		return w.flow.options.EpochBytes
@@ -136,7 +137,7 @@ func (w *leaseHolder) outputLimit() int {
 	return min(w.flow.options.EpochBytes, w.epoch.Bytes()+admission.SmallBytes)
 }
 
-// endEpoch commits the output and the state, so that the job can be stopped while it waits.
+// endEpoch commits the output and the state, so that the job can be stopped while it waits for the lease.
 func (w *leaseHolder) endEpoch(ctx context.Context) error {
 	if w.epoch.Empty() && !w.deferral.isActive() {
 		return nil
@@ -160,8 +161,8 @@ func (w *leaseHolder) queue(ctx context.Context, work admission.Work, suspended 
 	return w.flow.lease.Acquire(ctx, work, w.bytes(), hurry)
 }
 
-// shrinkBuffers releases the lease of a job that has nothing to read. It keeps the buffers of a usual step if the node
-// has room for them. No commit may be pending.
+// shrinkBuffers releases the lease of a job that has nothing to read. It keeps enough buffers for a typical step of the
+// job if the node has room for them. No commit may be pending.
 func (j *Job) shrinkBuffers() {
 	j.readAhead.shrink()
 	j.store.FreeBuffers()
@@ -192,7 +193,7 @@ func (j *Job) freeBuffers() {
 	for _, r := range j.flow.sources.Readers {
 		r.FreeBuffers()
 	}
-	for _, w := range j.workers { // the graph has pointers to them
+	for _, w := range j.workers { // keep the workers themselves: the graph points to them
 		w.records = input.Batch{}
 		w.output.Free()
 	}

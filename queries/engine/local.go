@@ -14,25 +14,25 @@ import (
 	"leat/queries/spec"
 )
 
-// LocalConfig has what a local run needs.
+// LocalConfig configures RunLocal.
 type LocalConfig struct {
 	Plan *plan.Plan
-	// Topics must all be Sealed at some point, which ends them. Each record is read once and in
-	// order, so records that have been read may be dropped.
+	// Topics holds the input. Every partition must eventually report Sealed, which marks its end. Each record is read
+	// once and in order, so records that have been read may be dropped.
 	Topics  SourceTopics
 	Values  Values // namespaces for lookups; nil for a plan without lookups
 	Clock   Clock
 	Options Options
 	Output  Output
-	NowMs   *int64 // see Config
+	NowMs   *int64 // the value of now(); nil for the time of Clock at the start
 }
 
 // RunLocal runs a plan over everything in the topics, closes every window and stores nothing.
 // "start", "until" and "idle_timeout" are ignored, changes are not emitted, and sinks are not
 // written to. Otherwise it is the same job as in a node.
 //
-// Output is called from the calling goroutine, epoch by epoch. The counts are those of the last
-// epoch, also after an error. Errors are faults or those of Output.
+// Output is called from the calling goroutine, epoch by epoch. The counts are those of the last epoch, even after an
+// error. An error either has a fault.Kind or comes from Output.
 func RunLocal(ctx context.Context, c LocalConfig) (checkpoint.RowCounts, error) {
 	p := *c.Plan
 	p.Sources = slices.Clone(p.Sources)

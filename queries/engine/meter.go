@@ -2,14 +2,14 @@ package engine
 
 import "math"
 
-// Meter gets the memory of a job in bytes, with its state and its buffers, after every few milliseconds of work. It may
-// block to hold the job back, and its error ends the job. It is called concurrently.
+// A Meter is called with a job's memory use in bytes, including state and buffers, after every few milliseconds of
+// work. It may block to throttle the job, and an error from it ends the job. It is called concurrently.
 type Meter func(bytes int64) error
 
 // Estimates for the buffers of a job, in bytes.
 const (
 	meteredJobBytes    = 128 << 10
-	meteredRecordBytes = 128 // in a read buffer, and again for its position and its time in a batch
+	meteredRecordBytes = 128 // counted twice: in the read buffer, and for the offset and time in a batch
 	meteredCellBytes   = 32
 	// maxForecastBytes limits the estimate of read buffers that do not exist yet. The job may never need them.
 	maxForecastBytes = 2 << 20
@@ -28,7 +28,7 @@ func (m *jobMeter) set(state int64) error {
 	return m.report(meteredJobBytes + m.input + m.output + state + state/4)
 }
 
-// meterInput is called before each step. It includes the buffers that the job is about to allocate.
+// meterInput reports the job's memory before each step of its loop, including the buffers that it is about to allocate.
 func (j *Job) meterInput() error {
 	m := &j.meter
 	if m.report == nil {
@@ -50,16 +50,18 @@ func (j *Job) meterInput() error {
 	return j.account.Report()
 }
 
-// A metered step reads at most 1/meteredStepDivisor of the size of the state, or minMeteredStepBytes if that is more.
+// With a Meter, a step of the job reads at most the size of the state divided by meteredStepDivisor, or
+// minMeteredStepBytes if that is more.
 const (
 	meteredStepDivisor  = 8
 	minMeteredStepBytes = 128 << 10
-	// workerStepBytes is added to that minimum for each further worker, because short steps would leave them idle.
+	// workerStepBytes is added to minMeteredStepBytes for each worker after the first, because short steps would leave
+	// workers idle.
 	workerStepBytes = 1 << 20
 )
 
-// meteredStepBytes limits the input of a step, because the Meter gets most growth of the state only afterwards, and any
-// number of jobs may be in a step at once.
+// meteredStepBytes returns the maximum input of one step of the job. The limit is needed because the Meter learns of
+// most state growth only after the step, and any number of jobs may be in a step at once.
 func (j *Job) meteredStepBytes() int {
 	if j.meter.report == nil || !j.flow.stateful {
 		return math.MaxInt
@@ -67,7 +69,7 @@ func (j *Job) meteredStepBytes() int {
 	return max(minMeteredStepBytes+(j.options.Workers-1)*workerStepBytes, int(j.account.SettledBytes()/meteredStepDivisor))
 }
 
-// meterOutput is called when output may have been added to the epoch.
+// meterOutput updates the estimated memory of the output. It is called when the epoch may have grown.
 func (j *Job) meterOutput() {
 	if m := &j.meter; m.report != nil {
 		m.output = max(m.output, outputCopies*int64(j.epoch.Bytes()))

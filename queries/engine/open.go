@@ -13,7 +13,7 @@ import (
 	"leat/queries/results/output"
 )
 
-// open claims the query, and brings the operators and the readers to its checkpoint.
+// open claims the query, and restores the operators and the readers from its checkpoint.
 func (j *Job) open(ctx context.Context) error {
 	j.status.report(activity.Starting)
 	if err := j.claimer.run(ctx); err != nil || j.store.Saved.Completed {
@@ -90,7 +90,8 @@ func (j *Job) build(ctx context.Context) error {
 	return nil
 }
 
-// beginRounds is called when the transactions of earlier jobs have all been applied or refused.
+// beginRounds sets up a job that follows cuts. It must be called after the transactions of earlier jobs have all been
+// applied or refused.
 func (j *Job) beginRounds(ctx context.Context) error {
 	if !j.scope.Some {
 		return nil
@@ -112,7 +113,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 		Clock:    func() dataflow.Time { return min(j.time.Limit(), j.cuts.ClockOfAll(j.plan.Sources)) },
 		Tables:   j.tables,
 	}, saved, p.Next)
-	if j.plan.StopOnError && !j.scope.Stream { // half of a database transaction must not stop the query
+	if j.plan.StopOnError && !j.scope.Stream { // a partly read database transaction must not fail the query
 		j.flow.gathers = 0
 	}
 	config := cuts.FollowerConfig{Topics: j.topics, Docs: j.docs, Finder: j.finder, Clock: j.clock, Pinned: pinned}
@@ -120,7 +121,7 @@ func (j *Job) beginRounds(ctx context.Context) error {
 	return j.catchUp.Follow(ctx, j.cuts, saved.HasRound())
 }
 
-// resumeTime gives the operators the time of the checkpoint, or the first one.
+// resumeTime initializes now() in the operators, from the checkpoint if it has a value.
 func (j *Job) resumeTime(ctx context.Context) error {
 	if !j.flow.graph.Timed() {
 		return nil

@@ -19,20 +19,19 @@ type Options struct {
 	ReadBytes  int // bytes read at once from a partition: 256 KiB, less with many partitions
 
 	EpochRows     int           // maximum rows in an epoch: 524288
-	EpochBytes    int           // maximum bytes of its output or changed state: 1 MiB
-	EpochInterval time.Duration // its usual maximum duration: 200 ms
+	EpochBytes    int           // maximum bytes of an epoch's output or changed state: 1 MiB
+	EpochInterval time.Duration // usual maximum duration of an epoch: 200 ms
 
-	// Commits is how many epochs may wait for the log during a backlog, if they write no state. Default: 4.
+	// Commits is how many epoch commits may be pending during a backlog, if they write no state. Default: 4.
 	Commits int
 
 	// Workers is how many processors the job uses at most, and the number of owners among which operators divide their
 	// state. Default: the number of processors, or GOMAXPROCS or 16 if that is less.
 	Workers int
-	// SharedRows is the number of rows from which an operator shares a piece of work with the other workers. Default:
-	// 256.
+	// SharedRows is the minimum number of rows for which an operator splits its work among the workers. Default: 256.
 	SharedRows int
-	// Backlog is the number of unread records in a partition from which workers read and decode ahead. With fewer, the
-	// processors are left to the producers. Default: 16384.
+	// Backlog is the minimum number of unread records in a partition for workers to read and decode ahead. With fewer,
+	// the processors are left to the producers. Default: 16384.
 	Backlog int
 	// SharedBacklog is how many records must be left in a partition for the job to share their decoding with other
 	// queries. Near the end of a partition, each shared chunk would have only the few records that its first reader
@@ -49,15 +48,16 @@ type Options struct {
 	KeyedMemory int64
 
 	StateChunkBytes int   // changed state above this size is written in separate transactions: 256 KiB
-	StateLogBytes   int64 // the state log may grow to it, or 4 times the live state: 1 MiB
+	StateLogBytes   int64 // the state log may grow to this size, or to 4 times the live state: 1 MiB
 	// RewriteBytes, if not 0, makes the job rewrite the state log continuously, this many bytes per epoch.
 	RewriteBytes int64
 
 	// SaveInterval is how long a job with a backlog may commit its results without its state, if its plan is repeatable.
 	// 0 saves the state with each epoch.
 	SaveInterval time.Duration
-	// QuietInterval is the average time between the commits of epochs without output and without changes of the state.
-	// With 0 a job commits whenever it has caught up; otherwise other epochs without output last for EpochInterval.
+	// QuietInterval is the average time between the commits of epochs that have neither output nor state changes. If it
+	// is 0, a job commits whenever it has caught up. Otherwise an epoch with state changes but no output stays open for
+	// EpochInterval.
 	QuietInterval time.Duration
 	// GrowthCheck is how often a job that has nothing to read looks for new partitions of its topics; 0 for never.
 	GrowthCheck time.Duration
@@ -72,16 +72,16 @@ type Options struct {
 }
 
 const (
-	defaultReadBytes = 256 << 10 // a batch that stays in the processor's cache
-	readBudget       = 32 << 20  // over all partitions
+	defaultReadBytes = 256 << 10 // small enough for a batch to stay in the processor's cache
+	readBudget       = 32 << 20  // total size of the read buffers of all partitions
 	minReadBytes     = 64 << 10
 )
 
-// unnestedBatchRows is how many records a batch has at most if each may give many rows.
+// unnestedBatchRows is the maximum number of records in a batch if unnest may expand each to many rows.
 const unnestedBatchRows = 512
 
-// A join keeps a batch of each partition until the watermark has passed it. So with many partitions the batches are
-// smaller: all of them together have about waitingRows, and each has at least minJoinedBatchRows.
+// A join keeps a batch of each partition until the watermark has passed that batch. With many partitions, batches are
+// therefore smaller: together they have about waitingRows rows, but each has at least minJoinedBatchRows.
 const waitingRows, minJoinedBatchRows = 64 << 10, 512
 
 func (o Options) withDefaults(partitions int) Options {
@@ -118,14 +118,14 @@ func (o *Options) stateLimit(of *plan.Plan) int64 {
 	if of.MaxStateBytes > 0 {
 		limit = min(limit, of.MaxStateBytes)
 	}
-	// Over tables, the spec can also raise the limit.
+	// For a query over tables, "max_state_bytes" overrides StateLimit even if it is higher.
 	if o.StateLimit > 0 && (!of.Tables || of.MaxStateBytes == 0) {
 		limit = min(limit, o.StateLimit)
 	}
 	return limit
 }
 
-// forState returns the options of a plan's state.
+// forState returns the options for package state, for the given plan.
 func (o *Options) forState(of *plan.Plan) state.Options {
 	return state.Options{
 		MemoryLimit: o.stateLimit(of), KeyedMemory: o.KeyedMemory, ReadBytes: o.ReadBytes, ChunkBytes: o.StateChunkBytes,

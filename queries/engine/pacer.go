@@ -8,11 +8,11 @@ import (
 )
 
 const (
-	// changedFactor is how much larger the changed keyed state of an epoch may be than its output. It is written in
-	// chunks, and much of it may not last until then.
+	// An epoch's keyed state changes may reach changedFactor times Options.EpochBytes. They may exceed the limit for
+	// output because they are written in chunks, and many of them are superseded before the epoch ends.
 	changedFactor = 4
-	// residentFactor is the same for the state that watermarks release. Rows that come and go within one epoch are never
-	// written, so an epoch should have room for several times the rows that wait for the watermark.
+	// residentFactor is the corresponding factor for the state that watermarks release. Rows that come and go within
+	// one epoch are never written, so an epoch should have room for several times the rows that wait for the watermark.
 	residentFactor = 32
 
 	// During a backlog, the time between two snapshots is snapshotFactor times the duration of the last one, up to
@@ -33,11 +33,11 @@ type pacerEnv struct {
 
 // pacer decides when an epoch ends.
 //
-// Invariant: with Options.FixedEpochs, the answer does not depend on how long the epoch has lasted.
+// Invariant: with Options.FixedEpochs, the decision does not depend on how long the epoch has lasted.
 type pacer struct {
 	pacerEnv
 	lastCommit   time.Time     // when the current epoch began
-	snapshotTime time.Duration // see noteSnapshot
+	snapshotTime time.Duration // how long the last state snapshot took to encode
 }
 
 // isDue reports whether to commit the epoch. The answer does not affect results.
@@ -52,7 +52,7 @@ func (p *pacer) isDue() bool {
 	if p.flow.plan.IsOnce() && o.FixedEpochs { // nothing is saved, so an epoch would only flush the caches
 		return false
 	}
-	keyed := p.keyed.ChangedBytes() * int64(o.EpochBytes) / p.mostKeyedBytes() // as a share of EpochBytes
+	keyed := p.keyed.ChangedBytes() * int64(o.EpochBytes) / p.mostKeyedBytes() // scaled so that its limit is EpochBytes
 	if keyed >= int64(o.EpochBytes) || p.deferral.isActive() {
 		return true
 	}
@@ -64,8 +64,9 @@ func (p *pacer) isDue() bool {
 	return (changed || lasted >= o.EpochInterval) && lasted >= p.shortestEpoch()
 }
 
-// mostKeyedBytes returns the size of the changed keyed state at which the epoch ends. If much other state has changed,
-// it is larger during a backlog, because each further epoch would write all rows that wait for the watermark.
+// mostKeyedBytes returns the size of the keyed state changes at which the epoch ends. During a backlog the limit is
+// higher if much other state has changed, because every additional epoch would write all rows that wait for the
+// watermark.
 func (p *pacer) mostKeyedBytes() int64 {
 	usual, resident := int64(changedFactor*p.flow.options.EpochBytes), p.flow.graph.ChangedBytes()
 	if changedFactor*resident <= usual || !p.flow.hasBacklog() {
@@ -74,8 +75,8 @@ func (p *pacer) mostKeyedBytes() int64 {
 	return min(changedFactor*resident, int64(residentFactor*p.flow.options.EpochBytes))
 }
 
-// noteSnapshot records how long a commit took to encode the state. If the epoch read no records, and only continued the
-// output of the previous one, their times are added.
+// noteSnapshot records how long an epoch commit took to encode the state. If the epoch read no records and only
+// continued the previous epoch's output, the two durations are added.
 func (p *pacer) noteSnapshot(took time.Duration) {
 	if p.epoch.Read > 0 {
 		p.snapshotTime = 0

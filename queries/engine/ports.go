@@ -7,7 +7,7 @@
 //   - input reads the source partitions.
 //   - eventtime advances watermarks and now() when no records arrive.
 //   - cuts decides when the inputs are consistent, and tablewatch notices schema changes.
-//   - epoch collects the output, and epochstore commits it.
+//   - epochoutput collects the output, and epochstore commits it.
 //   - state saves, restores and spills the operators' state, and statebudget limits its memory.
 package engine
 
@@ -21,26 +21,27 @@ import (
 	"leat/queries/plan"
 )
 
-// SourceTopics are topics to read. Errors are faults.
+// SourceTopics gives read access to the topics that a job reads. Its errors have a fault.Kind.
 type SourceTopics interface {
 	Topic(name string) (bus.Topic, bool)
 	Partition(topic string, p int32) (bus.Partition, error)
-	// Read is log.Partition.ReadFiltered for the committed records.
+	// Read returns up to about maxBytes of committed records, starting at offset from. See log.Partition.ReadFiltered.
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
-	// Wait returns a channel that is closed when Next is above after or the topic is deleted. It
-	// may be closed earlier.
+	// Wait returns a channel that is closed when the partition's next offset exceeds after, or the topic is deleted.
+	// The channel may be closed earlier.
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
 }
 
-// Topics is the replicated log. Errors are faults.
+// Topics is the replicated log. Its errors have a fault.Kind.
 type Topics interface {
 	SourceTopics
-	// Quiet returns how many ms remain until the partition has had no append for spanMs of log time, or at most 0 if that
-	// is already so. A partition without records counts from the creation of its topic. end is the end offset of the
-	// partition, at least as recent as the answer. If nothing else advances the log time, Quiet does.
+	// Quiet returns the milliseconds of log time that remain until the partition has gone spanMs without an append. The
+	// result is <= 0 if it already has. A partition without records counts from the creation of its topic. end is the
+	// end offset of the partition, at least as recent as leftMs. If nothing else advances the log time, Quiet does.
 	Quiet(ctx context.Context, topic string, p int32, spanMs int64) (leftMs int64, end log.Offset, err error)
-	// LogTimes returns the end of each partition of a topic with the log time up to which it is complete there. If
-	// nothing else moves log time, LogTimes does, but only once the clock of the shard has reached wantMs.
+	// LogTimes returns, for each partition of a topic, its end offset and a log time before which no further record can
+	// be appended. If nothing else advances the log time, LogTimes does, but only once the shard's clock has reached
+	// wantMs.
 	LogTimes(ctx context.Context, topic string, wantMs int64) ([]bus.PartitionTime, error)
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 	// CreateInternal creates a topic of one partition in a shard. It is idempotent.
@@ -50,9 +51,9 @@ type Topics interface {
 	Barrier(ctx context.Context, shard uint64, topics ...string) error
 }
 
-// Documents are the replicated documents. A missing one has version 0. Errors are faults: Conflict
-// "fenced" if the fence does not hold. After Unavailable and Timeout the transaction may have been applied, or may
-// still be.
+// Documents is the replicated document store. A missing document has version 0. Errors have a fault.Kind. A transaction
+// whose fence does not hold fails with Conflict and the code "fenced". After Unavailable or Timeout, the transaction
+// may have been applied, or may still be.
 type Documents interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
@@ -60,7 +61,7 @@ type Documents interface {
 	DocsChanged(shard uint64) <-chan struct{}
 }
 
-// Values are the key-value namespaces for lookups. Errors are faults.
+// Values gives access to the key-value namespaces for lookups. Its errors have a fault.Kind.
 type Values interface {
 	// Fresh waits until Value returns everything that was acknowledged before the call, for some
 	// seconds at most. Unavailable means that the namespace has no leader.
@@ -68,14 +69,14 @@ type Values interface {
 	plan.KeyValues
 }
 
-// Copy is the local copy of a query's keyed log, see package keyedlog. It has the entries that result from the epochs
-// up to some offset. It may follow the log by itself, also while a job holds it. If it is lost or damaged meanwhile,
-// NewCursor fails until the next call of Advance has succeeded. Errors, also those of cursors, are faults that can be
-// retried.
+// Copy is the local, on-disk copy of a query's keyed log, see package keyedlog. It holds the state entries as of some
+// epoch. It may apply later epochs in the background, even while a job holds it. If it is lost or damaged meanwhile,
+// NewCursor fails until the next call of Advance has succeeded. All its errors, including those of cursors, are
+// retryable.
 type Copy interface {
 	keyed.Disk
-	// Open returns the keyedlog.End.Next of the last epoch that the copy has, which is not below the first offset of the
-	// log. It returns 0 if there is no such copy. The copy may also have some entries of later epochs.
+	// Open returns the end offset (keyedlog.End.Next) of the last epoch in the copy. It returns 0 if there is no copy,
+	// or if that offset is below the first offset of the log. The copy may also have some entries of later epochs.
 	Open(ctx context.Context) (log.Offset, error)
 	// Advance returns once the copy includes the epoch that ends at offset next. It creates the copy if there is none.
 	Advance(ctx context.Context, next log.Offset) error

@@ -6,17 +6,18 @@ import (
 	"leat/dataflow"
 )
 
-// Each epoch writes the rows that are waiting in a join, although most of them leave it a moment later. If groups after
-// the join have many results, these fill an epoch again and again, and nearly every row of the join is written.
+// Each epoch commit writes the rows that are waiting in a join, although most of them leave the join soon afterwards.
+// If the groups after the join have many results, those results end epochs so often that nearly every row of the join
+// is written.
 //
-// So during a backlog, only the operators up to the last join follow the watermark. The others get it when the epoch is
-// due, and then emit their results in several epochs in a row, of which only the first has rows of the join to write.
-// For those operators it is the same as a watermark that jumps, so the results do not change.
+// So during a backlog, only the operators up to the last join follow the watermark. The later operators get the
+// watermark when the epoch is due. They then emit their results in several consecutive epochs, of which only the first
+// has join rows to write. To them it looks like a watermark that jumps, so the results do not change.
 //
 // A job that can defer its state does not need this, and its recomputation relies on one watermark for all operators.
 
-// Results are postponed once the unsaved rows take postponeFactor times Options.EpochBytes, and the epoch has
-// 1/postponeShare of that much output. Few results do not end epochs, and are best made while other workers decode.
+// Results are postponed once the unsaved rows reach postponeFactor*EpochBytes and the epoch's output reaches
+// EpochBytes/postponeShare. Less output does not end epochs, and is best computed while other workers decode.
 const postponeFactor, postponeShare = 2, 8
 
 // postponesResults reports whether the operators after the last join should wait for the watermark.
@@ -44,7 +45,7 @@ func (m *watermarks) advanceJoins(ctx context.Context) error {
 	return nil
 }
 
-// hasPostponed reports whether some operators may not have got the watermark of the sources.
+// hasPostponed reports whether some operators may not have received the current watermark of the inputs.
 func (m *watermarks) hasPostponed() bool {
 	return m.joined > m.advanced || m.coalesced.steps > 0 || m.mustPair
 }

@@ -12,11 +12,11 @@ import (
 	"leat/queries/engine/epochoutput"
 )
 
-// pick chooses the sources of the next step. Above a soft limit on the state that watermarks
-// release, only sources at the watermark of the query are read.
+// pick chooses the partitions to read in the job's next step. While the state that waits for the watermark exceeds its
+// soft limit, only the partitions with the lowest watermark are read.
 //
-// A query that has results without a watermark does not wait for a partition that has nothing to read, as long as its
-// state is far enough from its limits.
+// There is one exception. If those partitions have nothing to read and the query emits results without waiting for the
+// watermark, other partitions are read, as long as the state is far enough from its limits.
 func (j *Job) pick() ([]int, error) {
 	if j.turn.isAwaited() {
 		return nil, nil
@@ -32,8 +32,8 @@ func (j *Job) pick() ([]int, error) {
 	return sources, err
 }
 
-// emitsEarly reports whether rows lead to results before the watermark has passed them: a join pairs them on
-// arrival, or the query emits changes and its rows do not wait in any step.
+// emitsEarly reports whether rows lead to results before the watermark has passed them. That is so if a join pairs rows
+// on arrival, or if the query emits changes and no operator buffers rows for the watermark.
 func (j *Job) emitsEarly() bool {
 	return j.plan.PairsOnArrival || j.plan.EmitsEarly() && j.epoch.Rows.Waiting == 0
 }
@@ -43,7 +43,7 @@ func (j *Job) step(ctx context.Context, sources []int) error {
 	if interrupted, err := j.lease.beforeStep(ctx); interrupted {
 		return err
 	}
-	// Partitions may have been added while the job waited. They must be added before the watermark moves.
+	// A topic may have gained partitions while the job waited. The job must pick them up before the watermark moves.
 	if j.topicWatch.HasNewPartitions() {
 		return nil
 	}
@@ -93,8 +93,8 @@ func (j *Job) process(ctx context.Context, sources []int) error {
 	return j.takeAll(ctx, sources)
 }
 
-// readNext processes some batches of one source, and leaves the watermark and the end of the epoch to the caller. It
-// returns false if there is nothing to read.
+// readNext processes a few batches of one partition. The caller is responsible for advancing the watermark and ending
+// the epoch. It returns false if there is nothing to read.
 func (j *Job) readNext(ctx context.Context) (more bool, err error) {
 	sources, err := j.schedule.Pick(1, false)
 	if more = len(sources) > 0; more && err == nil {
@@ -103,12 +103,12 @@ func (j *Job) readNext(ctx context.Context) (more bool, err error) {
 	if err != nil {
 		return more, err
 	}
-	j.keyed.UpdateAllowance() // a recomputation cannot move state to disk, but the other queries can
+	j.keyed.UpdateAllowance() // let other queries make room: a recomputation cannot spill
 	return more, j.limits.Check()
 }
 
-// quotaFor divides a step among n sources. The epoch must have room for the rejected rows of all
-// batches that are processed at the same time, so more sources mean smaller batches.
+// quotaFor returns how much each of n partitions may process in one step of the job. The epoch must have room for the
+// rejected rows of all batches that are processed at the same time, so more partitions mean smaller batches.
 func (j *Job) quotaFor(n int) stepQuota {
 	s := stepQuota{alone: n == 1}
 	parts := n
@@ -122,7 +122,7 @@ func (j *Job) quotaFor(n int) stepQuota {
 	}
 	s.bytes, s.wide = max(1, j.keyed.StepBytes()/n), max(1, j.keyed.RowsOfWideState()/n)
 	s.rows, s.bytes = min(s.rows, s.wide), min(s.bytes, j.meteredStepBytes()/n)
-	if !j.flow.lease.IsHeld() { // the records may be larger than expected
+	if !j.flow.lease.IsHeld() { // without a lease, limit the bytes in case the records are unexpectedly large
 		s.bytes = admission.SmallBytes
 	}
 	return s
@@ -149,7 +149,7 @@ func (j *Job) runWorkers(ctx context.Context, sources []int) error {
 	return failureOf(j.workers[:len(sources)])
 }
 
-// takeAll adds the output of the workers of a step to the epoch.
+// takeAll moves the output of the workers that have just run to the epoch.
 func (j *Job) takeAll(ctx context.Context, sources []int) error {
 	for i, source := range sources {
 		if err := j.take(ctx, source, &j.workers[i].output); err != nil {
@@ -159,8 +159,8 @@ func (j *Job) takeAll(ctx context.Context, sources []int) error {
 	return nil
 }
 
-// take adds the output of a source to the epoch. Without state, sources may end up in different
-// epochs; with state, all sources of a step are in the same epoch, which has room for them.
+// take moves the output of one partition to the epoch. In a stateless query, it may first commit the epoch to make
+// room. In a stateful query, all partitions of a step go into the same epoch, which has room for them.
 func (j *Job) take(ctx context.Context, source int, o *epochoutput.Buffer) error {
 	if !j.flow.stateful && !j.epoch.Empty() && j.epoch.Bytes()+o.Bytes() > epochoutput.MaxResultBytes {
 		if err := j.commits.commit(ctx, false); err != nil {
@@ -169,10 +169,11 @@ func (j *Job) take(ctx context.Context, source int, o *epochoutput.Buffer) error
 	}
 	j.changes.pending = j.changes.pending || o.MayHaveUsedRows()
 	j.recomputation.takeOutput(o)
-	if j.flow.sources.MarkProcessed(source) { // perhaps past hidden records only
+	if j.flow.sources.MarkProcessed(source) { // also if the reader has only skipped hidden records
 		j.epoch.Counted = true
 		j.catchUp.NoteRead()
-		// Readers of a query that follows moments go by its offsets, but after a gap its results may lack changes.
+		// Readers of a query that follows moments rely on its input offsets. After skipped offsets its results may lack
+		// changes, so force an emission.
 		j.changes.pending = j.changes.pending || j.flow.sources.Readers[source].Gap && j.store.Saved.Inputs != nil
 	}
 	ended, err := j.flow.sources.EndReread(source)
@@ -180,9 +181,9 @@ func (j *Job) take(ctx context.Context, source int, o *epochoutput.Buffer) error
 	return err
 }
 
-// saveBeforeLoss is called when a step has failed. If the only cause is that the next records have been deleted, the
-// operators are intact, but their state could not be recomputed. It therefore commits the workers' output together with
-// the state.
+// saveBeforeLoss is called when a step of the job has failed. If the only cause is that the next records have been
+// deleted, the operators are intact, but a later job could not recompute their state. saveBeforeLoss then commits the
+// workers' output together with the state.
 func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	isBroken := func(w *worker) bool { return w.err != nil && fault.KindOf(w.err) != fault.OutOfRange }
 	if j.transient || j.recomputation.active || slices.ContainsFunc(j.workers[:len(sources)], isBroken) {
@@ -197,7 +198,7 @@ func (j *Job) saveBeforeLoss(ctx context.Context, sources []int) error {
 	return j.commits.finish(0)
 }
 
-// passEager passes on the rows of streams that are read as tables, unless the next flush will.
+// passEager makes the operators that read streams as tables emit their changes now, unless the next flush will do so.
 func (j *Job) passEager(ctx context.Context) error {
 	if j.flow.eager == nil || j.changes.due() {
 		return nil
@@ -235,7 +236,7 @@ func (j *Job) flush(ctx context.Context) error {
 		j.time.Settle()
 		j.rounds.End()
 	} else if !j.catchUp.IsConsistent() && !j.scope.Stream || j.time.Fixed {
-		// A join or a filter may get the rows of a stream meanwhile.
+		// No results may be emitted yet, but joins and filters can already consume the pending rows.
 		if err := j.drainer.drain(ctx, j.flow.passEarly); err != nil {
 			return err
 		}
@@ -248,7 +249,8 @@ func (j *Job) flush(ctx context.Context) error {
 	}
 	j.turn.mustReserve = true
 	err := j.quiet.endEpoch(ctx)
-	// An epoch with idle markers is not pending, and may close windows.
+	// If no commit is pending, the epoch may have had idle markers, which can close more windows. It is then not
+	// settled.
 	if j.store.NumPending() > 0 && !j.changes.held() {
 		j.status.settled.expect(j.store.Latest().Epoch)
 	}

@@ -11,8 +11,8 @@ import (
 // The only benefit of committing an epoch without output is that its records are not read again after a crash. A job
 // that has caught up therefore limits the rate of such commits.
 //
-// An epoch is quiet if it has not changed the state either, as when no record matches the filter of an alarm. Most
-// quiet epochs are skipped: their checkpoint stays in memory, where the status of the query finds it.
+// An epoch is quiet if it has neither output nor state changes, as when no record matches the filter of an alarm. The
+// commits of most quiet epochs are skipped: the checkpoint stays in memory, where the status of the query finds it.
 //
 // An epoch that has changed the state, as in an open window, is extended by the next records instead. The status does
 // not show its records as read, because they must not be deleted before the state is durable.
@@ -28,27 +28,27 @@ const (
 type quietEnv struct {
 	commits    *committer
 	epoch      *epochoutput.Output
-	saved      *checkpoint.Checkpoint // always the last one that is durable
+	saved      *checkpoint.Checkpoint // points to the last durable checkpoint
 	clock      Clock
 	interval   func() time.Duration // the average time between the commits of quiet epochs
-	mustCommit func() bool          // the epoch has output, or no epoch may be skipped
-	longest    func() time.Duration // how long after a commit the epoch may be extended; 0 if it is full
+	mustCommit func() bool          // the epoch has output, or skipping is not allowed
+	longest    func() time.Duration // how long after a commit the epoch may stay open; 0 if it is full
 	stateBytes func() int64
 	changed    func() int64                          // bytes of state that the next commit would write
 	describe   func() (checkpoint.Checkpoint, error) // returns the checkpoint after the epoch
 }
 
-// quietEpochs decides which epochs are skipped or extended.
+// quietEpochs limits the commits of epochs without output, by skipping the commit or by keeping the epoch open.
 //
-// Invariant: an epoch is skipped only if no row has been used and the state has kept its size since the last commit,
-// and fewer than maxQuietRows rows have been read.
+// Invariant: a commit is skipped only if, since the last commit, no operator has used a row, the size of the state is
+// unchanged, and fewer than maxQuietRows rows have been read.
 type quietEpochs struct {
 	quietEnv
 	next      time.Time // when the next quiet epoch may be committed
 	committed time.Time // when endEpoch last began a commit; zero if the next one must not wait
 }
 
-// endEpoch commits the epoch, unless it has no output and that would be too soon.
+// endEpoch commits the epoch, unless it has no output and the previous commit is too recent.
 func (q *quietEpochs) endEpoch(ctx context.Context) error {
 	switch {
 	case q.mustCommit():
@@ -77,7 +77,7 @@ func (q *quietEpochs) endEpoch(ctx context.Context) error {
 	return q.commit(ctx)
 }
 
-// extend leaves an epoch that has changed the state open, or commits it if it has lasted long enough.
+// extend keeps the current epoch open for more records, or commits it if it has lasted long enough.
 func (q *quietEpochs) extend(ctx context.Context) error {
 	if q.left() <= 0 {
 		return q.commit(ctx)
@@ -94,7 +94,7 @@ func (q *quietEpochs) commit(ctx context.Context) error {
 	return q.commits.commit(ctx, false)
 }
 
-// hurry allows the next epoch to be committed at once, because a statement is waiting for its checkpoint.
+// hurry allows the next epoch to be committed at once, because a SQL statement is waiting for its checkpoint.
 func (q *quietEpochs) hurry() {
 	q.committed = time.Time{}
 	if now := q.clock.Now(); q.next.After(now) {

@@ -25,38 +25,38 @@ type aheadState interface {
 // readAhead manages the partitions of a job that are being read ahead.
 type readAhead struct {
 	flow   *flow
-	state  aheadState // only the job calls it
+	state  aheadState // only the job's goroutine calls it
 	ctx    context.Context
 	cancel context.CancelFunc
 	// admitted is true while the budget counts the job as reading ahead. Only the job's goroutine uses it.
 	admitted   bool
-	smallLease bool // the lease has room for only a few fronts
+	smallLease bool // the memory lease has room for only a few batches
 
 	mu        sync.Mutex    // guards the fields below, and those of each aheadQueue
-	changed   sync.Cond     // a read has ended
+	changed   sync.Cond     // signaled when a read has ended
 	active    []*aheadQueue // only the job changes it, so the job may read it without mu
-	queued    int           // fronts in all queues
-	lowMemory bool          // memory is short, so few fronts are kept
+	queued    int           // number of batches in all queues
+	lowMemory bool          // memory is short, so few batches are read ahead
 	free      []*front
-	buffers   [][]byte // not used by any batch
+	buffers   [][]byte // free read buffers
 }
 
-// aheadQueue holds the fronts of one partition that is being read ahead.
+// aheadQueue holds the batches (fronts) that have been read ahead from one partition.
 type aheadQueue struct {
 	of     *readAhead
 	source int
 	input  int // index in Plan.Sources
 	from   *plan.Source
-	rows   int          // most records in a batch
-	fanOut atomic.Int64 // see lane
+	rows   int          // maximum number of records in a batch
+	fanOut atomic.Int64 // copy of lane.fanOut for the workers
 
-	reader  *input.Prefetcher // positioned after the last front; belongs to the worker that has set reading
-	current *readBuffer       // of reader
+	reader  *input.Prefetcher // positioned after the last batch; owned by the worker that has set reading
+	current *readBuffer       // the buffer that reader is using
 	reading bool
-	ended   bool       // no front follows
-	queue   []*front   // in the order of the log
-	rule    timeRule   // for the next front
-	last    *timeRelay // has the event time after the last front
+	ended   bool       // no more batches will be queued
+	queue   []*front   // in log order
+	rule    timeRule   // watermark settings for the next batch
+	last    *timeRelay // delivers the event time after the last queued batch
 }
 
 // readBuffer is the buffer of one read. It can be reused when refs is 0.
@@ -69,13 +69,13 @@ const (
 	minFronts          = 24 // roughly the number of batches that are prepared while an epoch is committed
 	frontsPerWorker    = 3
 	frontsPerPartition = 2
-	maxAheadPartitions = 64 // more are processed side by side instead, see Job.runWorkers
-	// maxAheadMirrored replaces that limit for copies of Kafka's topics. Their frames are as large as a fetch, and each
-	// front keeps one in memory.
+	maxAheadPartitions = 64 // with more, they are processed in parallel instead, see Job.runWorkers
+	// maxAheadMirrored replaces maxAheadPartitions for mirrors. Their frames are as large as a Kafka fetch, and each
+	// queued batch keeps one frame in memory.
 	maxAheadMirrored = 16
-	// frontBytes estimates the memory of a front, with its records and its output.
+	// frontBytes estimates the memory of a read-ahead batch, including its records and its output.
 	frontBytes = 1 << 20
-	// retryAfterRows is how many rows of a partition the job processes without reading ahead after an unusable front.
+	// retryAfterRows is for how many rows read-ahead is disabled in a partition after a prepared batch proved unusable.
 	retryAfterRows = 64 << 10
 )
 
@@ -100,7 +100,7 @@ func (s *readAhead) start() {
 		if len(s.active) > 0 {
 			least = max(1, least/8)
 		}
-		// A reader with a shared chunk still has records of it, which would be read again.
+		// Skip readers that use a feed: the remaining records of their shared chunk would be read twice.
 		if r.ahead == nil && r.Backlog() >= least && r.Next >= r.noAheadUntil && r.maxRecords == 0 &&
 			!r.UsesFeed() && (r.fanOut > 0 || !s.flow.plan.Unnests) && s.admit() {
 			s.add(source, r)
@@ -125,7 +125,7 @@ func (s *readAhead) setLowMemory(lowMemory bool) {
 	}
 }
 
-// room returns how many fronts may be queued. The caller holds mu.
+// room returns how many read-ahead batches may be queued. The caller holds mu.
 func (s *readAhead) room() int { return s.roomFor(len(s.active), s.lowMemory) }
 
 func (s *readAhead) roomFor(partitions int, lowMemory bool) int {
@@ -135,8 +135,9 @@ func (s *readAhead) roomFor(partitions int, lowMemory bool) int {
 	return max(minFronts, frontsPerWorker*s.flow.crew.Len(), frontsPerPartition*partitions)
 }
 
-// admit reports whether the job may read ahead, and adds the memory of the fronts to its lease. No more jobs of a node
-// read ahead than there are workers: they keep the processors busy, and further fronts would only take memory.
+// admit reports whether the job may read ahead, and adds the memory for the batches to its lease. At most as many jobs
+// of a node read ahead as a job has workers. That keeps the processors busy, and further batches would only take
+// memory.
 func (s *readAhead) admit() bool {
 	if s.admitted || !s.flow.account.AdmitReadAhead(s.flow.crew.Len()) {
 		return s.admitted
@@ -176,8 +177,8 @@ func (s *readAhead) add(source int, r *lane) {
 	s.flow.crew.Wake()
 }
 
-// work reads and prepares one batch. It returns false if there is none, or no room for it. It is the background work of
-// the crew.
+// work reads and prepares one batch. It returns false if there is nothing to read, or no room in the queues. Idle
+// workers call it.
 func (s *readAhead) work() bool { return s.workOn(nil) }
 
 // fillLevel implements crew.Config.FillLevel. It rises from 0 when the queues are half full to 1 when they are full.
@@ -187,7 +188,7 @@ func (s *readAhead) fillLevel() float64 {
 	return min(1, max(0, 2*float64(s.queued)/float64(s.room())-1))
 }
 
-// workOn is like work, but prefers the partition wanted if its queue is empty.
+// workOn is like work, but prefers the given partition if no other has a shorter queue.
 func (s *readAhead) workOn(wanted *aheadQueue) bool {
 	a, f := s.claim(wanted)
 	if a == nil {
@@ -202,7 +203,8 @@ func (s *readAhead) workOn(wanted *aheadQueue) bool {
 	return true
 }
 
-// claim returns the partition with the fewest fronts for the caller to read, or nil. The front is nil if none is free.
+// claim reserves the partition with the shortest queue for the caller to read. best is nil if no partition can be read.
+// f is a front to reuse, or nil if none is free.
 func (s *readAhead) claim(wanted *aheadQueue) (best *aheadQueue, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -245,13 +247,13 @@ func (s *readAhead) read(a *aheadQueue, f *front) *front {
 	return f
 }
 
-// batchRows returns the maximum number of records in the next front. The rows that unnest makes of them have to fit in
-// one batch, even if their arrays are twice as long as recent ones.
+// batchRows returns the maximum number of records to read ahead in one batch. The rows that unnest expands them to have
+// to fit in one batch too, even if their arrays are twice as long as recent ones.
 func (a *aheadQueue) batchRows() int {
 	return min(a.rows, max(1, operators.MaxElements/2/max(1, int(a.fanOut.Load()))))
 }
 
-// newFront returns nil if the plan cannot be built.
+// newFront returns an empty front with a new copy of the graph, or nil if the plan cannot be built.
 func (s *readAhead) newFront() *front {
 	built, err := s.flow.plan.Build(s.flow.sources.Partitions, s.flow.values)
 	if err != nil {
@@ -286,7 +288,8 @@ func (s *readAhead) release(m *readBuffer) {
 	}
 }
 
-// enqueue ends a read. If f is nil, the partition is not read any further.
+// enqueue appends f to queue a, and lets the next worker read that partition. If f is nil, the partition is not read
+// ahead any further.
 func (s *readAhead) enqueue(a *aheadQueue, f *front) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -304,8 +307,8 @@ func (s *readAhead) enqueue(a *aheadQueue, f *front) {
 	a.queue, a.last, a.ended = append(a.queue, f), f.after, a.ended || a.reader.Finished()
 }
 
-// head returns the first front of a partition once it is prepared, or nil if the partition is no longer read ahead.
-// Until then the job prepares batches too.
+// head returns the first read-ahead batch of the partition once it is prepared, or nil if the partition is no longer
+// read ahead. While it waits, the calling goroutine helps to prepare batches.
 func (r *lane) head() *front {
 	for a := r.ahead; a != nil; {
 		switch f, ended := a.first(); {
@@ -323,7 +326,7 @@ func (r *lane) head() *front {
 	return nil
 }
 
-// first returns the first front, or nil. ended reports that none follows those in the queue.
+// first returns the first batch in the queue, or nil. ended reports whether the queue will get no more batches.
 func (a *aheadQueue) first() (f *front, ended bool) {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
@@ -333,7 +336,7 @@ func (a *aheadQueue) first() (f *front, ended bool) {
 	return f, a.ended && !a.reading
 }
 
-// awaitRead waits until the queue has a front, or no worker is reading the partition.
+// awaitRead waits until the queue has a batch, or no worker is reading the partition.
 func (a *aheadQueue) awaitRead() {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
@@ -356,7 +359,8 @@ func (s *readAhead) help(done <-chan struct{}) {
 	}
 }
 
-// consumeFront counts records of the first front as processed, and frees it after the last one.
+// consumeFront marks the given number of records in the first queued batch as processed. It frees the batch once all
+// its records are processed.
 func (r *lane) consumeFront(records int) {
 	a, s := r.ahead, r.ahead.of
 	a.fanOut.Store(int64(r.fanOut))
@@ -376,7 +380,7 @@ func (r *lane) consumeFront(records int) {
 	}
 }
 
-// end stops reading the partition, and waits for a read in progress. The queued fronts remain.
+// end stops reading the partition ahead, and waits for a read in progress. The queued batches remain.
 func (a *aheadQueue) end() {
 	a.of.mu.Lock()
 	defer a.of.mu.Unlock()
@@ -385,7 +389,7 @@ func (a *aheadQueue) end() {
 	}
 }
 
-// remove returns a partition whose fronts have all been processed to its reader.
+// remove ends read-ahead for r, whose queued batches must all have been processed. Its reader then takes over again.
 func (s *readAhead) remove(r *lane) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -403,14 +407,14 @@ func (s *readAhead) shrink() {
 	s.free, s.buffers = nil, nil
 }
 
-// queuedBytes estimates the memory of the fronts that the job has yet to take.
+// queuedBytes estimates the memory of the read-ahead batches that the job has yet to process.
 func (s *readAhead) queuedBytes() int64 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return int64(s.queued) * frontBytes
 }
 
-// discard drops all fronts. The readers continue after the last record that the job has processed.
+// discard drops all read-ahead batches. The readers continue after the last record that the job has processed.
 func (s *readAhead) discard() {
 	for _, a := range s.active {
 		a.end()

@@ -16,15 +16,15 @@ import (
 // A job whose checkpoint is ahead of the saved state brings the operators up to that checkpoint before it commits
 // anything, in two phases:
 //
-//  1. It reads each partition from the offset of the save to that of the checkpoint, and lets the watermark rise to
-//     Checkpoint.Advanced. All output of that has been committed, and is dropped.
-//  2. The checkpoint may be from the middle of the output of the next watermark. So the job passes that watermark too,
-//     and drops as many results as are still missing from the count of the checkpoint. No row was rejected among them.
+//  1. It rereads each partition from the offset of the saved state to the offset in the checkpoint, and lets the
+//     watermark rise to Checkpoint.Advanced. The resulting output has already been committed, and is dropped.
+//  2. The checkpoint may have been written partway through the output of the next watermark. So the job applies that
+//     watermark too, and drops results until their count matches the checkpoint. That part has no rejected rows.
 //
-// Then it saves the state, so that a series of crashes makes progress.
+// Then the job saves the state, so that it makes progress even if it crashes repeatedly.
 //
-// If records since the save have been deleted, the results cannot be matched by their number. Then phase 1 drops the
-// output of the whole watermark of the checkpoint. So rows may be missing or incomplete, but none is written twice.
+// If records after the saved state have been deleted, counting cannot tell which results were committed. Phase 1 then
+// drops all output up to the checkpoint's watermark. Rows may be missing or incomplete, but none is written twice.
 
 // recomputeEnv is what a recomputation needs from its job.
 type recomputeEnv struct {
@@ -34,11 +34,11 @@ type recomputeEnv struct {
 	commits  *committer
 	warnings *warnings
 	advance  func(context.Context) error                  // passes the watermark to all operators
-	readNext func(context.Context) (more bool, err error) // processes some records, unless there are none
+	readNext func(context.Context) (more bool, err error) // processes a few batches, if there are any
 	report   func(activity.Phase)
 }
 
-// recomputation is the progress of these phases.
+// recomputation rebuilds deferred state by replaying records, in the two phases described above.
 type recomputation struct {
 	recomputeEnv
 	active bool // the operators are behind the checkpoint; otherwise the following fields mean nothing
@@ -48,10 +48,11 @@ type recomputation struct {
 	reading  bool                  // phase 1 is in progress
 	dropped  int64                 // the number of recomputed results that have been dropped
 	checksum uint32                // the checksum of those results
-	differs  bool                  // other rows were rejected than in the first run
+	differs  bool                  // the counts of rejected rows differ from the checkpoint
 }
 
-// run is called when the saved state has been restored. target is the checkpoint of the query.
+// run recomputes the state up to target, the query's checkpoint, if the saved state is older. It is called after the
+// saved state has been restored.
 func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) error {
 	if target.Deferred == nil {
 		return nil
@@ -63,7 +64,7 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 		r.ceiling = dataflow.Time(*target.Advanced)
 	}
 	r.deferral.mustSave = true
-	r.epoch.RewindSteps(r.flow.graph.Steps(), &target) // the steps count these rows a second time
+	r.epoch.RewindSteps(r.flow.graph.Steps(), &target) // the plan steps will count these rows again
 	if err := r.readAgainTo(ctx, &target); err != nil {
 		return err
 	}
@@ -88,13 +89,13 @@ func (r *recomputation) run(ctx context.Context, target checkpoint.Checkpoint) e
 	return nil
 }
 
-// readAgainTo is phase 1.
+// readAgainTo rereads all partitions up to their offsets in target (phase 1).
 func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Checkpoint) error {
 	readers := r.flow.sources.Readers
 	for _, p := range readers {
 		p.Until = new(target.Sources[p.Input].Partitions[p.Partition].Offset)
 	}
-	// If there is nothing to read, it does not advance: the saved state may be partway through a higher watermark.
+	// Do not advance the watermark if there is nothing to read: the saved state may be partway through a higher one.
 	isBehind := func(p *input.Reader) bool { return p.Next < *p.Until }
 	for more := slices.ContainsFunc(readers, isBehind); more; {
 		if err := r.advance(ctx); err != nil {
@@ -114,8 +115,8 @@ func (r *recomputation) readAgainTo(ctx context.Context, target *checkpoint.Chec
 	return nil
 }
 
-// skipToWatermark completes phase 1 if records are missing. It takes the event times and the counters from the
-// checkpoint, because they cannot be computed.
+// skipToWatermark completes phase 1 if records have been deleted. It copies the event times and the counters from the
+// checkpoint, because they cannot be recomputed.
 func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.Checkpoint) error {
 	for source, p := range r.flow.sources.Readers {
 		r.flow.sources.SetTimes(source, &target.Sources[p.Input].Partitions[p.Partition])
@@ -131,7 +132,7 @@ func (r *recomputation) skipToWatermark(ctx context.Context, target *checkpoint.
 	return nil
 }
 
-// missing returns how many results of the checkpoint have not been computed again.
+// missing returns how many of the committed results have yet to be recomputed.
 func (r *recomputation) missing() int64 {
 	return r.target.Rows.Out - r.target.Deferred.Rows.Out - r.dropped
 }
@@ -165,8 +166,9 @@ func (r *recomputation) takeOutput(o *epochoutput.Buffer) {
 	}
 }
 
-// end lets the job commit again. It adds a warning if the results were not the committed ones. That
-// happens if records or schemas were deleted meanwhile, or if another release computes other rows.
+// end finishes the recomputation, so that the job can commit again. It adds a warning if the recomputed results differ
+// from the committed ones. That happens if records or schemas were deleted meanwhile, or if another release computes
+// different rows.
 func (r *recomputation) end() {
 	if !r.active {
 		return
@@ -181,9 +183,9 @@ func (r *recomputation) end() {
 		r.warnings.notice(fmt.Sprintf("%s exactly, so results near offset %d may be missing or repeated; "+
 			"a rebuild corrects that", RecomputedWarning, end))
 	}
-	r.epoch.Rows.Out += r.missing() // it is the end of the log of results
+	r.epoch.Rows.Out += r.missing() // Rows.Out must equal the end offset of the results
 	r.report(activity.Working)
 }
 
-// RecomputedWarning begins the warning that a recomputation has not given the committed results.
+// RecomputedWarning is the prefix of the warning that recomputed results may differ from the committed ones.
 const RecomputedWarning = "the query was interrupted before it had saved its state, and could not compute it again"

@@ -10,8 +10,8 @@ import (
 	"leat/queries/engine/activity"
 )
 
-// rest is called when there is nothing to read. It commits new idle markers, or a watermark or the size of a state that
-// has changed without any output, as when keys expire. Otherwise it waits.
+// rest is called when there is nothing to read. It commits an epoch if something has changed without any output, such
+// as an idle marker, the watermark, or the size of the state after keys have expired. Otherwise it waits.
 func (j *Job) rest(ctx context.Context) error {
 	j.turn.reserve()
 	j.flow.crew.SetHurry(false)
@@ -32,7 +32,7 @@ func (j *Job) rest(ctx context.Context) error {
 		return err
 	}
 	markers, err := j.eventTime.NewMarkers(ctx)
-	if err == nil && markers == nil && j.eventTime.IsLogTimeBlocked() { // the other source may just have been found idle
+	if err == nil && markers == nil && j.eventTime.IsLogTimeBlocked() { // the blocking input may now be idle
 		if moved, err := j.followLogTime(ctx); moved || err != nil {
 			return err
 		}
@@ -55,27 +55,28 @@ func (j *Job) rest(ctx context.Context) error {
 	return j.wait(ctx)
 }
 
-// needsEmittedCommit reports whether a commit is needed to record that the job has emitted all output. Other queries
-// need that, and so do a SELECT that waits for the view, and the age of a result that follows cuts.
+// needsEmittedCommit reports whether an epoch commit is needed to record that the job has emitted all output.
+// Downstream queries rely on that record, as does a SELECT that waits for the view. It also determines the reported age
+// of a result that follows cuts.
 func (j *Job) needsEmittedCommit() bool {
 	needed := j.downstream.exist || j.cuts != nil || !j.options.FixedEpochs
 	return needed && (j.store.Saved.Draining || !j.holdsOutput() && j.store.Saved.HoldsChanges())
 }
 
-// holdsOutput reports whether the results up to the end of the last round may lack rows for records that have been
-// read.
+// holdsOutput reports whether the job has read records whose effect may be missing from the results of the last
+// complete round.
 func (j *Job) holdsOutput() bool {
 	return j.changes.held() || j.scope.Stream && j.catchUp.IsBetweenCuts()
 }
 
-// needsRoundCommit reports whether a round has ended after the last epoch.
+// needsRoundCommit reports whether a round has ended since the last epoch commit.
 func (j *Job) needsRoundCommit() bool { return j.rounds.EndedAfter(j.store.Latest()) }
 
 // maxAwaited is how many partitions a job waits for, because one select has at most 65,536 cases. It polls the others.
 const maxAwaited = 65_000
 
-// wait blocks until there is something new to read or the turn of the job has come, a partition may have become idle,
-// changes are due, a source topic is gone or ctx ends.
+// wait blocks until the job may have work: a record or a cut has arrived, the pause between epochs is over, a partition
+// may have become idle, or changes are due. It also returns if a source topic is gone or ctx ends.
 func (j *Job) wait(ctx context.Context) error {
 	if err := j.limits.Check(); err != nil { // windows may have closed since the last step
 		return err
@@ -83,7 +84,7 @@ func (j *Job) wait(ctx context.Context) error {
 	if err := j.topicWatch.CheckTopics(); err != nil {
 		return err
 	}
-	if err := j.checkTables(); err != nil { // an enum may get another order although no row changes
+	if err := j.checkTables(); err != nil { // an enum's labels can be reordered without any row changing
 		return err
 	}
 	news, check, arrived, err := j.wakeups(ctx)
@@ -113,8 +114,8 @@ func (j *Job) wait(ctx context.Context) error {
 }
 
 // wakeups returns the channels that are closed when a record or a cut arrives, and a timer after which the job has to
-// check its sources anyway. arrived is true if there is a new cut already. A job that waits for its turn gets only the
-// timer.
+// check its sources anyway. arrived is true if there is a new cut already. A job that is pausing between epochs (see
+// turn) gets only the timer.
 func (j *Job) wakeups(ctx context.Context) (list []<-chan struct{}, check <-chan time.Time, arrived bool, err error) {
 	if j.turn.isAwaited() {
 		return nil, j.turn.timer(), false, nil
@@ -133,8 +134,8 @@ func (j *Job) wakeups(ctx context.Context) (list []<-chan struct{}, check <-chan
 	return list, check, false, err
 }
 
-// appendGrown appends a channel for each partition whose next record the job would read. It is closed when that record
-// is there.
+// appendGrown appends to list a channel for each partition that the job is ready to read. The channel is closed when
+// the partition gets a new record.
 func (j *Job) appendGrown(list []<-chan struct{}) ([]<-chan struct{}, error) {
 	list = slices.Grow(list, len(j.flow.sources.Readers))
 	for i, r := range j.flow.sources.Readers {

@@ -11,10 +11,10 @@ import (
 	"leat/queries/results/output"
 )
 
-// Retire ends the run of a query for good: after that, no job can claim the query or append to its logs. The ends of
-// the logs are stored in the checkpoint. It may be repeated.
+// Retire permanently ends the run of a query: afterwards no job can claim the query or append to its logs. The end
+// offsets of the logs are stored in the checkpoint. Retire is idempotent.
 //
-// Errors are faults: Conflict "fenced" if a job has committed an epoch meanwhile.
+// It fails with fault.Conflict and the code "fenced" if a job has committed an epoch meanwhile.
 func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id string) error {
 	if err := topics.Barrier(ctx, shard); err != nil {
 		return fmt.Errorf("wait for the log to catch up: %w", err)
@@ -23,7 +23,8 @@ func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id
 	if err != nil || saved.Ends != nil {
 		return err
 	}
-	// The owner is cleared, so that a job with an unknown commit outcome does not take this checkpoint for its own.
+	// Clear the owner, so that a job whose commit has an unknown outcome does not mistake this checkpoint for that
+	// commit.
 	saved.Owner, saved.Completed, saved.Ends = "", true, map[output.Log]log.Offset{}
 	for _, of := range []output.Log{output.Results, output.Late, output.Dead} {
 		p, err := topics.Partition(of.Topic(id), 0)
@@ -33,7 +34,7 @@ func Retire(ctx context.Context, topics Topics, docs Documents, shard uint64, id
 		saved.Ends[of] = p.Next
 	}
 	key := checkpoint.Key(id)
-	// The fence makes sure that the ends are those of the last epoch.
+	// The fence ensures that no epoch was committed after the end offsets were read.
 	_, err = docs.Transact(ctx, bus.Txn{
 		Shard: shard, Fence: &bus.Fence{Key: key, Version: version},
 		Puts: []bus.Doc{{Key: key, Value: bus.EncodeDoc(saved)}},

@@ -16,21 +16,23 @@ import (
 )
 
 // Output receives the rows of a run that stores nothing, in the order in which a stored query would write them. A row
-// is valid during the call. An error ends the run. Rows for nil functions are dropped.
+// is valid only during the call. An error ends the run. If a function is nil, its rows are dropped.
 type Output struct {
 	Results, Late, DeadLetters func(row []byte) error
-	// Details gives Results the rows with their details, as codecs.AppendDetailed writes them.
+	// Details makes Results receive each row merged with the details in its record headers, as codecs.AppendDetailed
+	// writes it.
 	Details bool
 	// Committed, if not nil, is called after the rows of each epoch.
 	Committed func() error
 	// Warned, if not nil, is called at the end of the run if there are warnings.
 	Warned func(spec.Warnings)
-	// Steps, if not nil, gets the work of the steps by their names when a result of Plan.Once has run, also after an
-	// error.
+	// Steps, if not nil, is called at the end of the run, even after an error, with the totals of each plan step by
+	// name. There are totals only for a plan made by Plan.Once.
 	Steps func(map[string]StepTotal)
 }
 
-// StepTotal is the work of a step in a whole run. Time during which several workers ran the step counts once.
+// StepTotal holds the row counts and the busy time of a plan step over a whole run. Time during which several workers
+// ran the step counts once.
 type StepTotal struct {
 	In, Out int64
 	Busy    time.Duration
@@ -97,13 +99,14 @@ type scratch struct {
 
 	output Output
 	doc    bus.Doc
-	next   map[string]log.Offset // ends of the job's own logs
+	next   map[string]log.Offset // end offsets of the job's output and state logs
 	now    func() int64          // returns the value of now()
 
 	outputErr error // the cause of errOutputFailed
 }
 
-// errOutputFailed hides a retryable error of an Output from the job. A retried commit would pass on its rows again.
+// errOutputFailed replaces a retryable error from an Output, so that the job does not retry the epoch commit and
+// deliver its rows twice.
 var errOutputFailed = errors.New("the output has failed")
 
 func ownLog(name string) bool {
@@ -128,7 +131,7 @@ func (s *scratch) Partition(topic string, p int32) (bus.Partition, error) {
 	return at, err
 }
 
-// Quiet implements Topics. It is not needed, because these runs have no idle timeout.
+// Quiet implements Topics. It is a stub, because scratch runs have no idle timeout.
 func (s *scratch) Quiet(
 	_ context.Context, topic string, p int32, spanMs int64,
 ) (leftMs int64, end log.Offset, err error) {
@@ -136,12 +139,12 @@ func (s *scratch) Quiet(
 	return spanMs, at.Next, err
 }
 
-// LogTimes implements Topics as far as these runs need it: they only ask for the time at their start.
+// LogTimes implements Topics. It returns only the value of now(), which a scratch run asks for at its start.
 func (s *scratch) LogTimes(context.Context, string, int64) ([]bus.PartitionTime, error) {
 	return []bus.PartitionTime{{LogMs: s.now()}}, nil
 }
 
-// OffsetAtTime implements Topics. It is not needed, because these runs do not start at a time.
+// OffsetAtTime implements Topics. It is a stub, because scratch runs never start at a timestamp.
 func (s *scratch) OffsetAtTime(topic string, p int32, _ int64) (log.Offset, error) {
 	at, err := s.Partition(topic, p)
 	return at.First, err

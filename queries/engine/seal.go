@@ -10,7 +10,7 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// prepareCommit is called first in each commit. It returns the idle markers to commit with the epoch.
+// prepareCommit is the first phase of an epoch commit. It returns the idle markers to commit with the epoch.
 func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	j.store.SetCrowded(j.flow.lease.IsCrowded())
 	markers, err := j.eventTime.NewMarkers(ctx)
@@ -23,8 +23,8 @@ func (j *Job) prepareCommit(ctx context.Context) ([]*checkpoint.IdleMarker, erro
 // checkInputs returns an error if a source topic has been replaced, or a table no longer fits the plan.
 func (j *Job) checkInputs() error { return cmp.Or(j.topicWatch.CheckReplaced(), j.checkTables()) }
 
-// seal makes the operators flush their caches, and returns the checkpoint to commit with the epoch. It lacks only the
-// position of the state.
+// seal makes the operators flush their caches, and returns the checkpoint to commit with the epoch. The checkpoint is
+// complete except for the offsets of the saved state.
 func (j *Job) seal(markers []*checkpoint.IdleMarker, completed bool) (next checkpoint.Checkpoint, err error) {
 	for i, marker := range markers {
 		if marker != nil {
@@ -75,7 +75,7 @@ func (j *Job) nextCheckpoint() (checkpoint.Checkpoint, error) {
 		}
 	}
 	now := j.clock.Now()
-	if !j.plan.IsOnce() { // nobody sees its steps, and they would be most of the checkpoint
+	if !j.plan.IsOnce() { // nobody reads a one-time plan's step statistics, which would dominate the checkpoint
 		j.epoch.RecordSteps(&next, j.flow.sources.Steps(j.flow.graph), now.Sub(j.measured), now)
 	}
 	j.measured = now
@@ -106,8 +106,9 @@ func (j *Job) longestExtension() time.Duration {
 	return j.options.EpochInterval
 }
 
-// quietInterval returns the average time between the commits of quiet epochs. It is shorter if other queries may learn
-// the watermark from the checkpoint, and shortest if a SELECT on another node is likely to wait for that checkpoint.
+// quietInterval returns the average time between the commits of epochs without output or state changes. It is shorter
+// if other queries may read the watermark from the checkpoint, and shortest if a SELECT on another node is likely to
+// wait for that checkpoint.
 func (j *Job) quietInterval() time.Duration {
 	if j.plan.ReadAfterWrite {
 		return j.options.QuietInterval / 20

@@ -12,34 +12,34 @@ import (
 	"leat/queries/plan"
 )
 
-// The status tells the owner of a job what the job is doing, and what it waits for.
+// The status tells a job's supervisor what the job is doing, and what it waits for.
 //
 // Invariants:
 //
 //  1. A report changes nothing that the job computes or stores.
 //  2. Up to the phase Restoring, a report does not look at readers or operators, because there may be none.
-//  3. A lull is reported only at rest, and never together with a hold.
+//  3. Activity.Lull is set only in the phase Resting, and never together with Activity.Hold.
 
-// minHoldMs is the distance in event time from which a partition counts as being behind the others.
+// minHoldMs is the minimum lag in event time at which a partition is reported as holding back the watermark.
 const minHoldMs = int64(time.Minute / time.Millisecond)
 
 // statusEnv is what the status needs from its job.
 type statusEnv struct {
-	send      func(activity.Activity) // Config.Report
+	send      func(activity.Activity) // Config.Report; may be nil
 	plan      *plan.Plan
 	flow      *flow
 	eventTime *eventtime.Tracker
-	rows      *checkpoint.RowCounts  // including the current epoch
-	saved     *checkpoint.Checkpoint // always the last one that is durable
+	rows      *checkpoint.RowCounts  // the query's row counts, including the current epoch
+	saved     *checkpoint.Checkpoint // points to the last durable checkpoint
 
-	skipped         func() *checkpoint.Checkpoint // see committer
+	skipped         func() *checkpoint.Checkpoint // returns the checkpoint whose commit was skipped, or nil
 	cutWait         func() activity.CutWait
 	held            func() bool  // the operators hold back changes
 	emitsEarly      func() bool  // rows lead to results before the watermark has passed them
-	releasableBytes func() int64 // of the state that waits for the watermark
+	releasableBytes func() int64 // size of the state that waits for the watermark
 }
 
-// status makes the reports of a job. Only the goroutine of the job uses it.
+// status builds the activity reports of a job. Only the job's goroutine uses it.
 type status struct {
 	statusEnv
 	settled settledEpochs
@@ -68,11 +68,12 @@ func (s *status) reportChange(change string) {
 	}
 }
 
-// lull describes the rows that wait for newer records, in a job that has nothing to read. It is zero if none do.
+// lull describes the rows that wait for newer records to advance the watermark, in a job that has nothing to read. The
+// result is zero if no rows wait.
 func (s *status) lull() activity.Lull {
 	w := s.flow.sources.LowestByEvents()
 	waits, span := s.plan.Waits()
-	// A query that reads another one reports no lull, because the remedy would be in that query.
+	// A query that reads another query reports nothing here, because the remedy lies in the upstream query.
 	if w == dataflow.MinTime || !waits || s.emitsEarly() || s.eventTime.AdvancesWhenIdle() ||
 		s.plan.FollowsLogTime() || s.releasableBytes() == 0 || s.plan.Reads() != nil {
 		return activity.Lull{}
@@ -86,8 +87,8 @@ func (s *status) lull() activity.Lull {
 	}
 }
 
-// hold returns the partition that the query waits for. As long as the others are still read, it counts only if it has
-// no idle timeout, is at least a window behind, and keeps results from being written.
+// hold returns the partition that holds back the query's watermark, if any. While the other partitions are still being
+// read, a partition is reported only if it has no idle timeout, is at least a window behind, and delays results.
 func (s *status) hold() (h activity.Hold) {
 	lowest, highest := s.flow.sources.LowestByEvents(), dataflow.MinTime
 	for i, r := range s.flow.sources.Readers {
@@ -97,7 +98,7 @@ func (s *status) hold() (h activity.Hold) {
 		w, idleMs := s.flow.sources.Times[i].Watermark(i), r.Source.IdleTimeout
 		highest = max(highest, w, s.flow.sources.Times[i].Reached(i))
 		idle := s.eventTime.IsIdle(i) || r.Source.FollowsLogTime()
-		lacks := !r.Ready && !r.Withheld && !r.Finished() // the status reports open transactions by itself
+		lacks := !r.Ready && !r.Withheld && !r.Finished() // open transactions are reported separately
 		if w == lowest && lacks && !idle && (h.Topic == "" || h.IdleMs > 0 && idleMs == 0) {
 			h = activity.Hold{Topic: r.Topic, Partition: r.Partition, Watermark: w, IdleMs: idleMs, Guided: r.Guided}
 			if r.Source.Writer != nil {

@@ -8,20 +8,22 @@ import (
 	"leat/queries/engine/input"
 )
 
-// Turns says when a job that has caught up may read again, see package turns.
+// Turns limits the rate of epochs: it says when a job that has caught up may read again. See package turns.
 type Turns interface {
 	// Reserve counts an epoch that has just ended, and returns the time at which the next one may begin.
 	Reserve(now time.Time) time.Time
-	// Woken receives a value when a statement is waiting for the job to commit what has arrived.
+	// Woken returns a channel that receives a value when a SQL statement is waiting for the job to commit the records
+	// that have arrived.
 	Woken() <-chan struct{}
 }
 
-// turn is the part of a job that waits for its Turns. Until then the job acts as if no record and no cut had arrived:
-// it does all that is left to do for the earlier ones, and rests. This affects when epochs end, but never results.
+// turn makes a job pause between epochs until the time that Turns has reserved. During the pause the job ignores new
+// records and cuts: it finishes the work for earlier ones, and then idles. This affects when epochs end, but never
+// results.
 //
 // Invariants:
 //
-//  1. A wait begins only after the job has read all that was there, so a backlog is never slowed down.
+//  1. A wait begins only after the job has read all available records, so a backlog is never slowed down.
 //  2. Nothing makes a wait longer once it has begun.
 type turn struct {
 	turns Turns // nil if the job never waits
@@ -29,11 +31,11 @@ type turn struct {
 	flow  *flow
 	pace  *pacer
 
-	mustReserve bool      // an epoch has ended since the last turn was reserved
+	mustReserve bool      // an epoch has ended since the last call of Turns.Reserve
 	due         time.Time // the end of the wait; zero if there is none
 }
 
-// reserve begins the wait for the next turn, if an epoch has ended and the job has caught up.
+// reserve starts the pause before the next epoch, if an epoch has ended and the job has caught up.
 func (t *turn) reserve() {
 	isBehind := func(r *input.Reader) bool {
 		beyondCut := r.Limit >= 0 && int(r.End-r.Next) >= t.flow.options.Backlog
@@ -49,7 +51,7 @@ func (t *turn) reserve() {
 	}
 }
 
-// isAwaited reports whether the job must not read yet.
+// isAwaited reports whether the job is pausing between epochs, and must not read yet.
 func (t *turn) isAwaited() bool { return !t.due.IsZero() }
 
 // update ends the wait if its time is over.
@@ -62,7 +64,7 @@ func (t *turn) update() {
 // end ends the wait, if there is one.
 func (t *turn) end() {
 	if t.isAwaited() {
-		// The time of the wait must not make the epoch due after its first partition.
+		// Restart the epoch's clock, or the wait would count and end the epoch after its first partition.
 		t.due, t.mustReserve, t.pace.lastCommit = time.Time{}, false, t.clock.Now()
 	}
 }
@@ -83,8 +85,8 @@ func (t *turn) woken() <-chan struct{} {
 	return t.turns.Woken()
 }
 
-// flushCaughtUp ends the epoch of a job that has read all that was there, or has reached a cut. After a pinned moment
-// it goes on at once, because there may be several.
+// flushCaughtUp ends the epoch of a job that has read all available records, or has reached a cut. It then starts the
+// pause before the next epoch, unless the cut belongs to a pinned moment and another pinned moment is waiting.
 func (j *Job) flushCaughtUp(ctx context.Context) error {
 	err := j.flush(ctx)
 	if !j.cuts.HasNextMoment() {

@@ -16,7 +16,8 @@ const (
 	maxWarningBytes = 1 << 10
 )
 
-// withWarning returns a sorted list with one more warning, if there is room for it.
+// withWarning returns the sorted list all with text inserted, unless the list is full or already contains text. It does
+// not modify all.
 func withWarning(all spec.Warnings, text string) spec.Warnings {
 	text = output.Truncate(text, maxWarningBytes)
 	at, found := slices.BinarySearch(all, text)
@@ -29,20 +30,21 @@ func withWarning(all spec.Warnings, text string) spec.Warnings {
 // warnings collects the warnings of a job for its checkpoints.
 type warnings struct {
 	flow    *flow
-	notices []string // lasting warnings of the job itself
+	notices []string // permanent warnings raised by the job itself
 }
 
-// notice adds a lasting warning to the next checkpoint.
+// notice adds a permanent warning to the next checkpoint.
 func (w *warnings) notice(text string) { w.notices = append(w.notices, text) }
 
-// record sets the warnings of the next checkpoint. last is that of the last commit that has been begun.
+// record sets the warnings of the checkpoint next. last is the checkpoint of the most recently started epoch commit.
 func (w *warnings) record(next, last *checkpoint.Checkpoint) {
 	lasting, pending := w.flow.graph.Warnings()
 	next.Warnings, next.Pending = w.withPending(last, w.lasting(last, lasting), pending)
 }
 
-// withPending adds the pending warnings of the operators to the lasting ones, and also returns those that it has added.
-// While a partition has a backlog, it adds no new ones, because the records that they wait for may be in it.
+// withPending merges the operators' pending warnings, which later records may resolve, with the permanent warnings in
+// lasting. It also returns the pending warnings that it added. While there are unread records, it adds only those that
+// the last checkpoint already had, because the unread records may resolve the others.
 func (w *warnings) withPending(
 	last *checkpoint.Checkpoint, lasting spec.Warnings, pending []string,
 ) (all, added spec.Warnings) {
@@ -57,8 +59,8 @@ func (w *warnings) withPending(
 	return all, added
 }
 
-// lasting returns the lasting warnings of the last checkpoint, of the plan, of the operators, and of the decoders
-// since then, sorted by text.
+// lasting returns the permanent warnings, sorted by text. They come from the last checkpoint, the plan, the job, the
+// operators and the decoders.
 func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) spec.Warnings {
 	all := slices.DeleteFunc(slices.Clone(last.Warnings), func(text string) bool {
 		return slices.Contains(last.Pending, text)
@@ -88,7 +90,7 @@ func (w *warnings) lasting(last *checkpoint.Checkpoint, ofOperators []string) sp
 	return all
 }
 
-// withLimitWarnings replaces the warnings about the limits of the state by those that apply now.
+// withLimitWarnings replaces the state limit warnings in the list with the ones that apply now.
 func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 	if slices.ContainsFunc(all, checkpoint.IsLimitWarning) {
 		all = slices.DeleteFunc(slices.Clone(all), checkpoint.IsLimitWarning)
@@ -99,7 +101,8 @@ func (j *Job) withLimitWarnings(all spec.Warnings) spec.Warnings {
 	return all
 }
 
-// hasStaleLimitWarnings reports whether the checkpoint has outdated warnings about the limits, as after an edit.
+// hasStaleLimitWarnings reports whether the checkpoint has outdated state limit warnings, as after the query's limits
+// have been edited.
 func (j *Job) hasStaleLimitWarnings() bool {
 	saved := j.store.Saved.Warnings
 	return !j.options.FixedEpochs && !slices.Equal(saved, j.withLimitWarnings(saved))

@@ -15,7 +15,8 @@ import (
 // Invariants:
 //
 //  1. The watermark of the operators never decreases, and never exceeds that of the sources.
-//  2. It counts as advanced only when the operators have emitted all that it releases, which may take several epochs.
+//  2. A watermark counts as advanced only when the operators have emitted all rows that it releases, which may take
+//     several epochs.
 
 // watermarksEnv is what watermarks need from their job.
 type watermarksEnv struct {
@@ -31,25 +32,24 @@ type watermarksEnv struct {
 // watermarks passes the watermark of the sources to the operators.
 type watermarks struct {
 	watermarksEnv
-	advanced      dataflow.Time  // the watermark that the operators have fully acted on
-	advancedApart dataflow.Time  // the same for the sources with plan.Source.Apart
-	joined        dataflow.Time  // if it is later than advanced, the joins have acted on it
-	coalesced     coalescedSteps // since the operators last got a watermark
-	mustPair      bool           // a join may have rows to pair, so the watermark is due even if it has not moved
+	advanced      dataflow.Time  // the last watermark whose output is fully emitted
+	advancedApart dataflow.Time  // likewise for the inputs marked plan.Source.Apart
+	joined        dataflow.Time  // the joins' watermark, if it is ahead of advanced
+	coalesced     coalescedSteps // work done since the operators last got a watermark
+	mustPair      bool           // a join may have rows to pair, so pass the watermark even if it has not moved
 }
 
-// reset is called for new operators, which have not had a watermark.
+// reset prepares m for newly built operators, which have not received a watermark yet.
 func (m *watermarks) reset() {
 	m.advanced, m.advancedApart, m.joined = dataflow.MinTime, dataflow.MinTime, dataflow.MinTime
 	m.noteRows()
 }
 
-// noteRows is called when the operators have got rows.
+// noteRows records that the operators have received rows, which a join may have to pair.
 func (m *watermarks) noteRows() { m.mustPair = m.flow.plan.PairsOnArrival }
 
-// advance passes the watermark to the operators, over as many epochs as their output takes. The
-// idle markers of one of these epochs may move it on. At the end of a bounded run the watermark
-// is MaxTime.
+// advance passes the watermark to the operators, and commits as many epochs as their output needs. Idle markers
+// committed with those epochs may raise the watermark further. At the end of a bounded run the watermark is MaxTime.
 func (m *watermarks) advance(ctx context.Context) error {
 	if m.postponesResults() {
 		return m.advanceJoins(ctx)
@@ -57,7 +57,7 @@ func (m *watermarks) advance(ctx context.Context) error {
 	return m.advanceAll(ctx)
 }
 
-// advanceAll is advance without postponing results.
+// advanceAll is like advance, but always passes the watermark to all operators, including those after the last join.
 func (m *watermarks) advanceAll(ctx context.Context) error {
 	m.coalesced = coalescedSteps{}
 	for {
@@ -81,20 +81,20 @@ func (m *watermarks) advanceAll(ctx context.Context) error {
 	return nil
 }
 
-// followLogTime reports whether the log time has moved a watermark.
+// followLogTime advances watermarks with the log time where possible, and reports whether any has moved.
 func (j *Job) followLogTime(ctx context.Context) (moved bool, err error) {
 	if j.turn.isAwaited() {
-		j.eventTime.StopLogTimer() // the end of the wait wakes the job
+		j.eventTime.StopLogTimer() // not needed: the job wakes up when its pause ends
 		return false, nil
 	}
 	if moved, err = j.eventTime.FollowLogTime(ctx); moved {
-		j.deferral.mustSave = true // a recomputation would not find the markers in the records
+		j.deferral.mustSave = true // a recomputation could not derive these idle markers from the records
 	}
 	return moved, err
 }
 
-// logTimeProgress returns Checkpoint.LogTime. Only the readers of the results need it. It is known only when the
-// operators have acted on the present watermark.
+// logTimeProgress returns the value for Checkpoint.LogTime, which only downstream queries need. The result is zero
+// until the operators have processed the current watermark.
 func (j *Job) logTimeProgress() (checkpoint.LogTimeProgress, error) {
 	if !j.downstream.waitForWatermark() || j.drainer.active || j.watermarks.advanced < j.flow.sources.Watermark() {
 		return checkpoint.LogTimeProgress{}, nil

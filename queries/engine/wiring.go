@@ -15,10 +15,10 @@ import (
 	"leat/queries/plan"
 )
 
-// The parts of a job are its fields, so a pointer to one stays valid when Job.build fills it again. What Job.build
-// replaces instead, such as the graph and the readers, is reached through the flow or through a function.
+// The components of a job are fields of Job, so pointers to them stay valid when Job.build reinitializes them. Objects
+// that Job.build replaces, such as the graph and the readers, must be reached through Job.flow or through a function.
 
-// NewJob makes a job. It does nothing before Run.
+// NewJob returns a job, which does nothing until Run is called.
 func NewJob(c Config) *Job {
 	j := &Job{
 		plan: c.Plan, numbers: c.StateNumbers, topics: c.Topics, clock: c.Clock, feeds: c.Feeds,
@@ -48,7 +48,7 @@ func NewJob(c Config) *Job {
 	return j
 }
 
-// makeState creates the state of the operators, to which most other parts refer.
+// makeState creates j.state, on which most other components depend.
 func (j *Job) makeState(c *Config) {
 	hold := c.HoldCopy
 	j.state = state.New(state.Config{

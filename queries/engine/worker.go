@@ -16,14 +16,14 @@ import (
 	"leat/queries/engine/input"
 )
 
-// worker processes one source during a step: it reads, decodes and processes some batches, and
-// buffers their output until the epoch takes it. Meanwhile it only uses the reader of the source,
-// its own memory, and the state that operators keep for the source.
+// worker processes one source partition during a step of the job: it reads, decodes and processes a few batches, and
+// buffers their output until the job moves it to the epoch. It touches only the partition's reader, its own memory, and
+// the state that operators keep for that partition.
 type worker struct {
 	flow    *flow
 	source  int
 	quota   stepQuota
-	retries bool // the source has asked for a step of its own, because its next record needs all the room
+	retries bool // the partition is retrying a record that was too large for a step shared with other partitions
 	records input.Batch
 	output  epochoutput.Buffer
 
@@ -31,31 +31,31 @@ type worker struct {
 	panic any
 }
 
-// stepQuota is how much one source may do in a step.
+// stepQuota limits how much of one partition is processed in a step of the job.
 type stepQuota struct {
 	rows  int // maximum rows to process
 	bytes int // maximum bytes of records; the last batch may exceed both limits
-	wide  int // maximum rows in a batch, see state.Keyed.RowsOfWideState
+	wide  int // maximum rows in a batch, given the size of the state entries on disk
 	batch struct{ rows, bytes int }
-	alone bool // no other source takes part
+	alone bool // no other partition is processed in this step
 }
 
-// batchesPerStep is how many full batches of a source are processed in a step. More make workers
-// wait less for each other, fewer make the watermark move more often. It is one batch while other
-// sources wait for their turn: the further a source gets ahead of them, the more windows are open.
+// batchesPerStep is how many full batches of a partition are processed in a step of the job. With more, workers wait
+// less for each other; with fewer, the watermark moves more often. Only one batch is processed while other partitions
+// are waiting, because the further a partition gets ahead of them, the more windows are open.
 const batchesPerStep = 4
 
 // failureOf returns the error of the first worker that has failed by itself, rather than been interrupted by another.
 // The caller decides from that error whether the job can be retried.
 func failureOf(workers []*worker) (err error) {
 	for _, w := range workers {
-		if headroom.IsShortage(w.panic) { // it leaves an operator half changed, in which other workers may then fail
+		if headroom.IsShortage(w.panic) { // rethrow this first: it can corrupt an operator and so fail other workers
 			panic(w.panic)
 		}
 	}
 	for _, w := range workers {
 		if w.panic != nil {
-			panic(w.panic) // on the job's goroutine, where its caller can recover
+			panic(w.panic) // re-panic on the job's goroutine, whose caller can recover
 		}
 		if w.err != nil && !errors.Is(w.err, dataflow.ErrInterrupted) {
 			return w.err
@@ -83,7 +83,7 @@ func (w *worker) process(ctx context.Context) error {
 	most, read := min(w.quota.batch.rows, w.quota.wide), 0
 	for r.Next < r.Bound() && w.output.RowsIn() < w.quota.rows && read < w.quota.bytes {
 		if f := w.usableFront(r); f != nil {
-			if w.output.Bytes() > 0 { // the epoch has room for the output of one batch
+			if w.output.Bytes() > 0 { // the epoch has room for the output of only one batch
 				return nil
 			}
 			read += f.Bytes
@@ -136,16 +136,16 @@ func (w *worker) process(ctx context.Context) error {
 	return nil
 }
 
-// conclude moves the reader past a batch or puts the batch back, depending on result, the error from processing it. It
-// returns the maximum number of records in the next batch, and whether the worker's part of the step ends.
+// conclude moves the reader past a batch or puts the batch back, depending on result, the error from processing the
+// batch. It returns the maximum number of records in the next batch, and whether the worker should stop for this step.
 func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) (int, bool, error) {
 	n := len(w.records.Values)
 	large, full := errors.Is(result, dataflow.ErrLargeBatch), errors.Is(result, dataflow.ErrFull)
 	switch {
 	case result == nil:
 		r.consume(&w.records)
-		runtime.Gosched() // the epoch before is being committed
-		// Batches of large values end the step, so that the state is measured.
+		runtime.Gosched() // let the goroutine that commits the previous epoch run
+		// After a batch of large values, end the job's step so that the state is measured.
 		ends := r.maxRecords > 0 || w.flow.account.EndsStep()
 		if r.maxRecords += (r.maxRecords + 3) / 4; r.maxRecords >= w.flow.options.BatchRows {
 			r.maxRecords = 0
@@ -176,7 +176,7 @@ func (w *worker) conclude(ctx context.Context, r *lane, most int, result error) 
 	return most, true, r.explain(result)
 }
 
-// largeOutputReason returns the reason for a record whose unnested rows exceed MaxResultBytes.
+// largeOutputReason returns the dead-letter reason for a record whose unnested rows exceed MaxResultBytes.
 func (w *worker) largeOutputReason() string {
 	reason := fmt.Sprintf("its rows take more than %d MiB", epochoutput.MaxResultBytes>>20)
 	const remedy = "filter the elements, or select fewer fields"
@@ -188,12 +188,12 @@ func (w *worker) largeOutputReason() string {
 	return reason + ": " + remedy
 }
 
-// usableFront returns the next batch of the source if it has been prepared as the job would have done it, or nil.
+// usableFront returns the next read-ahead batch of r if its prepared results are still valid, and otherwise nil.
 func (w *worker) usableFront(r *lane) *front {
 	if r.ahead == nil {
 		return nil
 	}
-	step := w.output.Enter(0) // the fronts count their own time
+	step := w.output.Enter(0) // stop the timer: read-ahead batches are timed separately
 	f := r.head()
 	w.output.Enter(step)
 	if f == nil || f.taken > 0 {
@@ -213,8 +213,8 @@ func (w *worker) usableFront(r *lane) *front {
 	return f
 }
 
-// finishFront does the rest of the work for a prepared batch. If the operators have no room for it, nothing has
-// changed, and the front is no longer usable.
+// finishFront runs the remaining operators on a prepared batch. If there is no room for their output, it changes
+// nothing except that it marks f as unusable.
 func (w *worker) finishFront(ctx context.Context, r *lane, f *front) error {
 	if err := w.refreshValues(ctx); err != nil {
 		return err
@@ -236,11 +236,11 @@ func (w *worker) finishFront(ctx context.Context, r *lane, f *front) error {
 	}
 	w.output.TakeOver(&f.output)
 	r.consume(&f.Batch)
-	runtime.Gosched() // the epoch before is being committed
+	runtime.Gosched() // let the goroutine that commits the previous epoch run
 	return nil
 }
 
-// refreshValues calls flow.refreshValues if a source batch can reach a lookup.
+// refreshValues brings the key-value namespaces up to date if a source batch can reach a lookup operator directly.
 func (w *worker) refreshValues(ctx context.Context) error {
 	if len(w.flow.plan.Sources) == 1 || w.flow.plan.HasStages() {
 		return w.flow.refreshValues(ctx)
@@ -248,8 +248,8 @@ func (w *worker) refreshValues(ctx context.Context) error {
 	return nil
 }
 
-// nextBatchSize returns the limits of the next batch, with no more than most rows. They are 0 if the buffer has no
-// room.
+// nextBatchSize returns the row and byte limits of the next batch; the parameter most caps the rows. Both are 0 if the
+// output buffer has no room.
 func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 	rows, bytes = w.quota.batch.rows, w.quota.batch.bytes
 	switch used := w.output.Bytes(); {
@@ -258,7 +258,7 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 	case w.output.Full():
 		return 0, 0
 	case w.flow.stateful:
-		// State cannot be undone, so there must be room for all rows to be rejected.
+		// State changes cannot be undone, so the buffer needs room for the case that every row is rejected.
 		all := epochoutput.MaxRejectBytes(rows, bytes)
 		left := all - used
 		if 2*left < all {
@@ -269,8 +269,8 @@ func (w *worker) nextBatchSize(most int) (rows, bytes int) {
 	return min(rows, most), bytes
 }
 
-// processBatch passes the records that have been read to the operators. After ErrFull nothing has
-// changed, and they can be read again.
+// processBatch passes the records that have been read to the operators. If it returns ErrFull, nothing has changed, and
+// the records can be read again.
 func (w *worker) processBatch() error {
 	w.output.Begin(len(w.records.Values))
 	maxRows := w.quota.batch.rows
@@ -282,8 +282,8 @@ func (w *worker) processBatch() error {
 	})
 }
 
-// operate calls process, which passes a batch to the operators, and ends the operation of its output. After ErrFull the
-// operation has been undone.
+// operate calls process, which passes a batch to the operators, and then ends the current operation of buffer o. If it
+// returns ErrFull, the operation has been undone.
 func (w *worker) operate(o *epochoutput.Buffer, process func() error) error {
 	times := w.flow.sources.Times[w.source]
 	before := times.Progress(w.source)
@@ -312,7 +312,7 @@ func (w *worker) operate(o *epochoutput.Buffer, process func() error) error {
 	return nil
 }
 
-// rejectRecord turns the only record of the batch into a dead letter, because unnest makes too much of it.
+// rejectRecord turns the only record of the batch into a dead letter, because unnest expands it to too much data.
 func (w *worker) rejectRecord(r *lane, reason string) error {
 	w.output.Begin(1)
 	w.output.Dead(w.records.ForOperators(w.source, 1), 0, "unnest", reason)
