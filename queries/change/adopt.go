@@ -15,8 +15,9 @@ import (
 // errStateMismatch says that a query cannot keep its state after a change of its source tables.
 var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
 
-// adoptTables lets the newest version of q, and its readers, keep their state after its source tables have changed. old
-// is the plan of that version. If they cannot keep it, the error satisfies isRefusal.
+// adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. old
+// is the plan of that version. Both q and its downstream queries keep their state. If one of them cannot, the error
+// satisfies isRefusal.
 func (tf *tableFollower) adoptTables(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
 ) error {
@@ -39,7 +40,7 @@ func (tf *tableFollower) adoptTables(
 	}
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := tf.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // the concurrent change triggers another call
+		if err != nil || now.Revision != q.Revision { // q changed concurrently, which makes runRebuilds try again
 			return true, nil
 		}
 		e := now.Entry
@@ -56,7 +57,7 @@ func (tf *tableFollower) adoptTables(
 	})
 }
 
-// whyNotAdopted turns a refusal from adoptTables into a reason for the user.
+// whyNotAdopted explains to the user why a query cannot keep its state. refusal is the error from adoptTables.
 func whyNotAdopted(refusal error) string {
 	f := fault.As(refusal)
 	if readers, _ := f.Detail["readers"].([]string); len(readers) > 0 {

@@ -13,9 +13,10 @@ import (
 // startTimeout is how long AwaitBegin waits.
 const startTimeout = 3 * time.Second
 
-// AwaitBegin waits until a query with "start": "latest" has stored its start offsets, so that it reads every record
-// that is appended after the call. The job chooses these offsets when it starts, perhaps on another node. If that takes
-// too long, AwaitBegin returns a warning. It returns at once for paused queries and for other starts.
+// AwaitBegin waits until a query with "start": "latest" has stored its start offsets, so that the query reads every
+// record that is appended after the call. The job chooses these offsets when it starts, perhaps on another node. If
+// that takes longer than startTimeout, AwaitBegin returns a warning. It returns at once if the query is paused or has a
+// different "start".
 func (lc *lifecycle) AwaitBegin(ctx context.Context, name string) spec.Warnings {
 	q, err := lc.catalogue.Find(name)
 	if err != nil || q.Paused || lc.runsNoJobs {

@@ -13,12 +13,13 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// A change must not silently make a name in a view refer to another column. Plain views prevent that by storing a
-// sql.Binding for their names. Those created by release 0.6 have none, and get them when a change would affect their
-// names. Materialized views never have them. For a view without bindings, a change that would redirect a name counts as
-// breaking the view.
+// A change must not silently make a name in a view refer to another column. To prevent that, a non-materialized view
+// stores bindings (sql.Binding), which record the column that each name refers to. Views created by release 0.6 have no
+// bindings, and get them when a change would affect their names. Materialized views never have bindings. For a view
+// without bindings, a change that would redirect a name counts as breaking the view.
 
-// checkMeaning returns an error if a name in the statement of v refers to another column in the plan next.
+// checkMeaning returns an error if a name in the SQL of version v would refer to a different column in the new plan
+// next.
 func checkMeaning(v *catalogue.Query, next *plan.Plan) error {
 	if v.SQL == nil {
 		return nil
@@ -27,8 +28,8 @@ func checkMeaning(v *catalogue.Query, next *plan.Plan) error {
 	return sql.CheckMeaning(spec.SQLOf(v.Spec), nil, before.Options(), after.Options())
 }
 
-// checkFutureView returns an error if a plain view does not compile in the forecast, or if its names refer to other
-// columns there.
+// checkFutureView returns an error if the named non-materialized view would not compile after the change, or if a name
+// in it would then refer to a different column.
 func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 	if err := c.future.checkView(ctx, name); err != nil || name == c.change.Name {
 		return err
@@ -41,8 +42,9 @@ func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 		c.future.tables.ViewOptions(ctx, c.future.currentNames(ctx)))
 }
 
-// bindOldViews stores bindings for the plain views that have none and that the last pass found broken. It reports
-// whether it stored any, in which case the pass has to be repeated.
+// bindOldViews tries to repair the views in c.brokenViews that have no stored name bindings, by storing which column
+// each of their names refers to now. It reports whether it stored any bindings, in which case the caller has to check
+// the dependents again.
 func (c *cascade) bindOldViews() (added bool, _ error) {
 	if !c.compiler.version.Has(feature.ViewBindings) {
 		return false, nil
@@ -57,7 +59,7 @@ func (c *cascade) bindOldViews() (added bool, _ error) {
 			continue
 		}
 		d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), tables.ViewOptions(ctx, c.compiler.currentNames(ctx)))
-		if err != nil || d.Bindings == nil || sqlcatalog.IsTooLarge(d) { // the view remains an obstacle
+		if err != nil || d.Bindings == nil || sqlcatalog.IsTooLarge(d) { // the view still counts as broken
 			continue
 		}
 		if err := tables.Put(c.txn, d, true); err != nil {

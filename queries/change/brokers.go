@@ -14,20 +14,22 @@ import (
 	"leat/queries/spec"
 )
 
-// brokers implements sinkbind.Brokers with the drivers of the node.
+// brokers implements sinkbind.Brokers. It reaches external Kafka brokers through the sink drivers of this node.
 type brokers struct {
 	catalogue *catalogue.Catalogue
 	version   feature.Source
 	kinds     sink.Kinds
-	origin    func(topic string) (kind, connection, name string, ok bool) // Config.SourceOrigin
-	dryRun    bool                                                        // create no topic, and register no schema
+	// origin returns the connection and the remote topic from which a source copies a local topic. It may be nil.
+	origin func(topic string) (kind, connection, name string, ok bool)
+	dryRun bool // create no topic, and register no schema
 }
 
 func (b brokers) driver(to *sink.Target) sink.BrokerDriver {
 	return b.kinds.Driver(to).(sink.BrokerDriver)
 }
 
-// stored returns the sink through which the named stored query writes to the target to, or nil.
+// stored looks up the named query in the catalogue, and returns its sink if that sink writes to the given target.
+// Otherwise it returns nil.
 func (b brokers) stored(query string, to *sink.Target) *sink.Sink {
 	q, err := b.catalogue.Find(query)
 	if err != nil {
@@ -96,7 +98,7 @@ func (b brokers) Formats(query string, to *sink.Target) sink.Formats {
 // brokerFormats resolves the formats of a query's next version in the schema registry of a broker.
 type brokerFormats struct {
 	formats sink.Formats
-	stored  *sink.Sink // has the schemas that the current version has pinned
+	stored  *sink.Sink // the sink of the existing query, with the schema versions that it uses
 	dryRun  bool
 }
 

@@ -16,7 +16,8 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// cascade works out how a Redefinition affects its dependents. It lives for one attempt of a catalogue transaction.
+// cascade works out how a Redefinition affects the queries and views that depend on the changed object. Each attempt of
+// the catalogue transaction uses a new cascade.
 type cascade struct {
 	*redefiner
 	ctx    context.Context
@@ -25,39 +26,47 @@ type cascade struct {
 	ids    *catalogue.IDs
 	result Redefined
 
-	// root is the query whose spec is replaced, with its new entry. It is nil if the change is to a table or a plain view.
+	// root is the query whose spec the change replaces, already updated with the new spec. It is nil if a table or a
+	// non-materialized view is changed.
 	root        *catalogue.Query
 	rootChanged bool
-	rootPlan    *plan.Plan // plan of root's new rebuild; nil if there is none
-	// rootEditable is true if FromNowRequested would avoid rebuilding root.
+	rootPlan    *plan.Plan // plan of the rebuild that the change starts for root; nil if it starts none
+	// rootEditable is true if root could keep its state, had the caller asked to apply the new spec to future records
+	// only (FromNowRequested).
 	rootEditable bool
 
-	repeated bool // the definition is already stored, and only rebuilds may be missing
+	// repeated is true if the caller repeats a change that is already stored. Only missing or failed rebuilds are then
+	// started.
+	repeated bool
 
-	held map[string]bool // queries that a lenient change leaves on the old definition
+	// held is the set of queries that keep running with the old definition. It is filled only if Redefinition.Lenient
+	// is set.
+	held map[string]bool
 	pass
 }
 
-// pass is the result of one walk over the dependents. A lenient change walks again after it has held queries back.
+// pass is the result of one walk over the dependent queries. Whenever a walk adds queries to cascade.held, the walk is
+// repeated without them.
 type pass struct {
 	future    *forecast
-	rerun     map[string]bool // queries that have a new version in the forecast
-	caused    map[string]bool // the subset of rerun that this change causes
+	rerun     map[string]bool // queries that will be rebuilt, or are being rebuilt already
+	caused    map[string]bool // the queries in rerun that are rebuilt because of this change
 	updates   []update
 	obstacles []obstacle
-	accepted  []string // warnings about the losses that AllowLoss permits
+	accepted  []string // warnings about rebuilds that lose or repeat rows, which AllowLoss permits
 
-	brokenViews []string // the plain views among the obstacles
+	brokenViews []string // names of the non-materialized views that the change would break
 }
 
 // update is the new catalogue entry of a query.
 type update struct {
 	query *catalogue.Query
 	entry catalogue.Entry
-	plan  *plan.Plan // plan of entry.Rebuild if that is new; otherwise nil
+	plan  *plan.Plan // plan of entry.Rebuild if this change starts that rebuild; otherwise nil
 }
 
-// run adds the new entries of the dependents to c.txn, which already has the changed definition.
+// run adds the updated catalogue entries of the dependent queries to c.txn. The caller has already added the changed
+// definition to c.txn.
 func (c *cascade) run() error {
 	affected, err := c.affected()
 	if err != nil {
@@ -107,7 +116,8 @@ func (c *cascade) affected() ([]*catalogue.Query, error) {
 	return list, err
 }
 
-// walk makes one pass over the affected queries, with a new forecast.
+// walk simulates the change in a new forecast of the catalogue, and checks each affected query and view against it. The
+// outcome is in c.pass.
 func (c *cascade) walk(affected []*catalogue.Query) error {
 	c.pass = pass{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
 	if err := c.future.apply(c.ctx, *c.txn); err != nil {
@@ -122,7 +132,7 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 			names = append(names, q.Name)
 		}
 	}
-	if c.repeated && len(names) == 1 { // the forecast has nothing new
+	if c.repeated && len(names) == 1 { // nothing changes, so no view can break
 		return nil
 	}
 	if err := c.checkViews(names); err != nil {
@@ -134,7 +144,8 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 	return c.walk(affected)
 }
 
-// follow decides what happens to a query, and applies that to the forecast.
+// follow decides whether the dependent query q keeps its state, is rebuilt, or is an obstacle to the change. It records
+// the outcome in the forecast.
 func (c *cascade) follow(q *catalogue.Query) error {
 	v := newest(q)
 	if c.held[q.Name] || v.Unreadable != nil {
@@ -157,7 +168,9 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	}
 	failed := q.Rebuild != nil && c.statuses.HasFailed(q.Rebuild)
 	needed := c.readsErased(v) || failed && c.retries(q)
-	if outdated != "" || reads(c.rerun) { // rebuilt later, once its writer has switched
+	// q is rebuilt later, after the upstream query has switched to its new version. For now, only check that q will
+	// compile.
+	if outdated != "" || reads(c.rerun) {
 		_, _, err := c.replan(q, pins, changed != nil || needed || reads(c.caused))
 		return err
 	}
@@ -180,14 +193,15 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	return err
 }
 
-// retries reports whether the change restarts the failed rebuild of q even though its plan stays the same. It does not
-// if that rebuild was for a new spec of q itself, or was caused by a different change.
+// retries reports whether the change restarts the failed rebuild of q, even though the plan of q stays the same. That
+// is the case if q is the changed query itself. For a dependent query, the change must be a repetition, and the failed
+// rebuild must have the spec that q already runs with.
 func (c *cascade) retries(q *catalogue.Query) bool {
 	return q == c.root || c.repeated && spec.Differences(q.Spec, q.Rebuild.Spec) == nil
 }
 
-// keep puts entry e into the forecast for a query that needs no new version. If e has a rebuild in progress, the change
-// waits for it, unless it has failed.
+// keep records in the forecast that q needs no new rebuild. e is the catalogue entry of q. If a rebuild of q is already
+// in progress and has not failed, it is reported as one that the caller has to wait for.
 func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error {
 	if failed {
 		return nil
@@ -196,7 +210,8 @@ func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error
 	return c.future.switchTo(c.ctx, q, *cmp.Or(e.Rebuild, &e.Version))
 }
 
-// markTruncated marks the current version of q as truncated if it has read records that the change deletes.
+// markTruncated records in the catalogue entry of q that the change deletes the records of a topic that q reads. It
+// does nothing if the current version of q does not read that topic.
 func (c *cascade) markTruncated(q *catalogue.Query) {
 	if !c.readsErased(q) || slices.Contains(q.Truncated, c.change.Topic) {
 		return
@@ -214,8 +229,8 @@ func (c *cascade) readsErased(v *catalogue.Query) bool {
 	})
 }
 
-// withPins returns the entry of q with its newest version bound to the table definitions in pins. If that would change
-// its plan, it returns the existing entry and false.
+// withPins returns the catalogue entry of q, with pins as the stored table definitions of its newest version. If the
+// query would compute something else with those definitions, withPins returns the existing entry and false.
 func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue.Entry, ok bool) {
 	v := newest(q)
 	next := v.Version
@@ -237,8 +252,9 @@ func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue
 	return e, true
 }
 
-// replan compiles the newest spec of q against the forecast, and makes the result q's version in the forecast. caused
-// is true if this change is the reason. The returned plan is nil if there is an obstacle.
+// replan compiles the newest spec of q against the forecast, with the table definitions in pins. The resulting version
+// becomes the current version of q in the forecast. caused is true if this change is the reason for the rebuild. If q
+// cannot be rebuilt, replan records an obstacle and returns a nil plan.
 func (c *cascade) replan(
 	q *catalogue.Query, pins *sqltable.Pins, caused bool,
 ) (*catalogue.Version, *plan.Plan, error) {
@@ -250,7 +266,7 @@ func (c *cascade) replan(
 			p = nil
 		}
 	}
-	if compileErr != nil && err == nil && c.change.Erase != nil { // keep the old definitions, but drop the erased rows
+	if compileErr != nil && err == nil && c.change.Erase != nil { // a truncation can rebuild with the old definitions
 		p, compileErr, err = c.future.recompile(ctx, v, v.SQL, next)
 	}
 	if compileErr != nil && err == nil {
@@ -266,7 +282,7 @@ func (c *cascade) replan(
 	return next, p, nil
 }
 
-// addBroken adds an obstacle for a query that does not compile in the forecast.
+// addBroken records an obstacle for query q, which would no longer compile after the change.
 func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	v := newest(q)
 	pins, _, err := c.compiler.tables.Redeclared(v)
@@ -289,8 +305,9 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	return err
 }
 
-// rebuild makes next the version of q in the forecast. It adds an obstacle instead if the caller may not change q, or
-// if the rebuild would lose rows.
+// rebuild records in the forecast that q is rebuilt as version next. caused is true if this change is the reason. In
+// that case, rebuild records an obstacle instead if the caller may not change q, or if rows would be lost without
+// AllowLoss.
 func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 	if caused && !c.isAuthorized(q) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
@@ -310,8 +327,8 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 	return c.future.switchTo(c.ctx, q, next.Version)
 }
 
-// checkViews adds an obstacle for each plain view that mentions one of names, works now, and does not work in the
-// forecast.
+// checkViews records an obstacle for each non-materialized view that the change would break. It checks only the views
+// that mention one of names, and ignores views that are broken already.
 func (c *cascade) checkViews(names []string) error {
 	views, err := c.future.tables.ViewsMentioning(names...)
 	all := authz.Unrestricted(c.ctx)
@@ -339,8 +356,8 @@ func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 	return authz.CheckQuery(c.ctx, q) == nil
 }
 
-// hold keeps the named query on the old definition. Its upstream queries are held too, because rebuilding them would
-// force a rebuild of this one.
+// hold leaves the named query running with the old definition. It does the same for the upstream queries that the
+// change would rebuild, because their rebuild would force a rebuild of the named query.
 func (c *cascade) hold(affected []*catalogue.Query, name string) {
 	at := slices.IndexFunc(affected, func(q *catalogue.Query) bool { return q.Name == name })
 	c.held[name] = true
@@ -376,8 +393,8 @@ func (c *cascade) report(q *catalogue.Query) {
 	}
 }
 
-// store adds the updates to the transaction. The schemas of sinks are registered only here, after all checks have
-// passed.
+// store adds the updated catalogue entries to the transaction. The schemas of sinks are registered only here, after all
+// checks have passed.
 func (c *cascade) store() (err error) {
 	if c.rootChanged && !slices.ContainsFunc(c.updates, func(u update) bool { return u.query == c.root }) {
 		c.updates = append(c.updates, update{c.root, c.root.Entry, nil})
@@ -398,10 +415,10 @@ func (c *cascade) store() (err error) {
 	return nil
 }
 
-// queriesWithCaseMismatch returns the queries whose SQL mentions name, but was bound to a table whose name differs in
-// case.
+// queriesWithCaseMismatch returns the queries in whose SQL the given name was resolved to a table that is spelled in a
+// different letter case.
 func (c *cascade) queriesWithCaseMismatch(name string) (names []string) {
-	all, _ := c.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	all, _ := c.catalogue.All() // safe to ignore: a query that cannot be decoded does not run
 	for _, q := range all {
 		if pins := newest(q).SQL; pins != nil && pins.Tables[name] != nil && pins.Tables[name].Name != name {
 			names = append(names, q.Name)

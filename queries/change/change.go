@@ -1,5 +1,6 @@
-// Package change creates, edits, rebuilds, pauses and deletes queries, and makes their dependents follow. It compiles
-// specs and writes the catalogue. It runs no jobs: package runner follows the catalogue on each node.
+// Package change creates, edits, rebuilds, pauses and deletes queries, and updates the queries and views that depend on
+// them. It compiles specs and writes the catalogue. It runs no jobs: on each node, package runner starts and stops jobs
+// to match the catalogue.
 package change
 
 import (
@@ -19,20 +20,22 @@ import (
 	"leat/queries/status"
 )
 
-// Documents are the replicated documents. Errors are faults.
+// Documents is the replicated document store that holds the catalogue and the checkpoints. Its errors have a
+// fault.Kind.
 type Documents interface {
 	catalogue.Documents
-	// UsableShards returns the shards that may get the logs and the checkpoint of a new query. There is at least one.
+	// UsableShards returns the shards on which the logs and the checkpoint of a new query may be placed. There is at
+	// least one.
 	UsableShards() []uint64
 }
 
-// Statuses reports the status of versions, as status.Reader does.
+// Statuses reports the runtime status of a version of a query. status.Reader implements it.
 type Statuses interface {
 	StatusOf(v *catalogue.Query, withAges bool) (status.Status, error)
 	HasFailed(v *catalogue.Query) bool
 }
 
-// Config configures a Service. The fields of the first group are explained in queries.ManagerConfig.
+// Config configures a Service. The fields from Topics to SourceOrigin are documented in queries.ManagerConfig.
 type Config struct {
 	Topics       engine.Topics
 	Docs         Documents
@@ -50,7 +53,8 @@ type Config struct {
 	Writers      plan.WriterCheck
 	Statuses     Statuses
 	Runs         runner.Runs
-	// TablesChanged is runner.Runner.TablesChanged.
+	// TablesChanged signals that a job on this node is blocked by a change of a source table. It comes from
+	// runner.Runner.TablesChanged.
 	TablesChanged <-chan struct{}
 	// Driver returns the driver that writes to a target.
 	Driver func(to *sink.Target) sink.Driver
@@ -58,13 +62,14 @@ type Config struct {
 	NodeOf func(shard uint64) string
 }
 
-// Service has the calls that change queries. It is safe for concurrent use, because the catalogue orders all changes.
+// Service provides the operations that change queries. It is safe for concurrent use, because the catalogue serializes
+// all changes.
 type Service struct {
 	*editor    // creates, edits, rebuilds, renames and deletes queries
 	*redefiner // changes tables, views and queries together with their dependents
 	*lifecycle // pauses, resumes and restarts queries
 
-	rebuilder *rebuilder // completes rebuilds, and follows changes of source tables
+	rebuilder *rebuilder // completes rebuilds, and adapts queries to changed source tables
 	compiler  *compiler
 	catalogue *catalogue.Catalogue
 }

@@ -22,9 +22,9 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// compiler makes plans from specs that are new, edited or recompiled. It resolves their names against the current
-// topics, tables and queries. It changes nothing, and is safe for concurrent use. A stored version does not run with
-// these plans, but with that of catalogue.Catalogue.Compile.
+// compiler plans specs that are new, edited or recompiled. It resolves their names against the current topics, tables
+// and queries. It changes nothing, and is safe for concurrent use. Jobs do not run these plans: a job gets its plan
+// from catalogue.Catalogue.Compile, which uses the definitions stored with the query.
 type compiler struct {
 	topics    engine.Topics
 	docs      Documents
@@ -36,10 +36,12 @@ type compiler struct {
 	tables    *sqlcatalog.Catalog
 	writers   plan.WriterCheck
 	brokers   brokers
-	planned   plannedTables // nil outside a DryRun
+	planned   plannedTables // simulated changes of source tables; nil outside a DryRun
 }
 
-// names returns the environment that all compilations share. For pins and schemasOf, see plan.Names.
+// names returns the name resolution environment that all compilations start from. pins are the stored format versions
+// of the query; nil selects the current formats. schemasOf lists the prefixes of the topics whose schemas the query may
+// use; nil allows all.
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
@@ -56,7 +58,7 @@ func (c *compiler) currentTables(ctx context.Context) spec.SourceTables {
 	return present
 }
 
-// resolver returns the lookup of the queries that a spec may read.
+// resolver returns a queryResolver, which finds the upstream queries that a spec names.
 func (c *compiler) resolver(ctx context.Context) queryResolver {
 	return queryResolver{c.topics, c.catalogue, ctx}
 }
@@ -69,7 +71,8 @@ func (c *compiler) currentNames(ctx context.Context) plan.Names {
 	return names
 }
 
-// planner05 is the highest sql.PlannerVersion of a cluster without feature.LaterPlanners.
+// planner05 is the version of the SQL planner in release 0.5. New queries use it until the whole cluster supports
+// feature.LaterPlanners.
 const planner05 = 1
 
 // newNames returns the environment for checking a new spec. It gives access to the last records of the inputs, which
@@ -105,7 +108,8 @@ func (c sinkCheck) Check(query string, to sink.Target) error {
 	return c.driver(&to).Check(&to, before)
 }
 
-// editedTables returns the SQL tables for an edit of q to the spec text. The tables that q has pinned stay the same.
+// editedTables returns the resolver of SQL table names for an edit that gives q the spec in text. The table definitions
+// stored with q keep their types. If the edit changes the SQL, further tables and columns are looked up.
 func (c *compiler) editedTables(
 	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
 ) sqltable.Resolver {
@@ -116,8 +120,8 @@ func (c *compiler) editedTables(
 }
 
 // compileLatest is like compile, but first waits until this node sees all topics, schemas and records that were
-// acknowledged before the call. That matters because a stored query pins what its plan takes from them, such as the
-// newest version of a schema.
+// acknowledged before the call. Stale information would have a lasting effect, because a query stores what it was
+// planned with, such as the newest version of a schema.
 func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
 	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
 		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
@@ -147,7 +151,8 @@ func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text
 	return p, compact.Bytes(), append(w, c.catalogue.Warnings04(ctx, p)...), nil
 }
 
-// versionOf returns the version to store for plan p of the spec text. The caller sets ID, Text, Shard and Formats.
+// versionOf returns the catalogue.Version to store for a spec. text is the compacted spec, and p is its plan. The
+// caller sets ID, Text, Shard and Formats.
 func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v catalogue.Version, err error) {
 	v = catalogue.Version{
 		Spec: text, Zones: p.Zones(), SchemasOf: authz.SchemasOf(ctx), Reads: p.Reads(), Tables: p.SourceTables(),
@@ -161,9 +166,9 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	return v, err
 }
 
-// revalidate recompiles a spec inside a catalogue transaction, if it reads other queries or declarations. The
-// transaction then conflicts with any concurrent change of those inputs. p is the plan from before the transaction, and
-// sequence is catalogue.Catalogue.Sequence from before p was made.
+// revalidate recompiles a spec inside a catalogue transaction, if the spec reads other queries or SQL declarations. The
+// transaction then conflicts with any concurrent change of those inputs. p is the plan that was made before the
+// transaction. sequence is the catalogue's change counter, read before p was made.
 func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
 	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
 		return p, nil
@@ -175,8 +180,8 @@ func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, se
 	return p, c.checkRebuildsOfWriters(ctx, p, body)
 }
 
-// checkRebuildsOfWriters returns an error if a query that p reads is being rebuilt, and the spec in body would not
-// compile against its new version.
+// checkRebuildsOfWriters checks the spec in body, whose plan is p, against the upstream queries that are being rebuilt.
+// It returns an error if the spec would not compile with the new version of such a query.
 func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, body []byte) error {
 	for i, w := range p.Reads() {
 		q, err := c.catalogue.Find(w.Name)
@@ -188,7 +193,7 @@ func (c *compiler) checkRebuildsOfWriters(ctx context.Context, p *plan.Plan, bod
 		}
 		next, _, err := describe(ctx, c.catalogue, q.Rebuild)
 		if err != nil {
-			continue // it cannot run, so it will not replace the current version
+			continue // the new version cannot run, so it will never become current
 		}
 		names := c.names(ctx, nil, authz.SchemasOf(ctx))
 		names.Others = spec.Pinned(slices.Replace(slices.Clone(p.Reads()), i, i+1, *next))

@@ -22,8 +22,8 @@ import (
 )
 
 // editor implements the calls that store or remove the spec of a query; see also edit.go, rebuild.go and resend.go. It
-// only changes the catalogue and creates the topics of sinks. The runner of each node then follows the catalogue. The
-// editor has no state, because catalogue.Catalogue.Change orders concurrent changes.
+// only changes the catalogue and creates the topics of sinks. The runner of each node then starts and stops jobs to
+// match the catalogue. The editor needs no state or lock, because the catalogue serializes concurrent changes.
 type editor struct {
 	clock       engine.Clock
 	topics      engine.Topics
@@ -49,9 +49,9 @@ func errAnotherSpec(name string, differences []string) error {
 // Create adds a query to the catalogue, which starts it. existing is true if a query with the same name and spec
 // already existed; white space, comments and the order of fields are ignored. body is copied.
 //
-// Errors are faults. Besides those of the spec and of the log, there are two conflicts. "query_exists" means that the
-// name is taken by a different spec; the detail "differences" has JSON pointers. "node_leads_no_shard" means that the
-// node requested with OnNode cannot run queries.
+// Errors have a fault.Kind. Besides errors in the spec and errors from writing the catalogue, there are two of kind
+// Conflict. "query_exists" means that a query with this name has a different spec; the detail "differences" lists JSON
+// pointers to the differing parts. "node_leads_no_shard" means that the node requested with OnNode cannot run queries.
 func (ed *editor) Create(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -94,8 +94,9 @@ func (ed *editor) Create(
 	return plan.Name, append(warnings, notMoved...), existing, nil
 }
 
-// newVersion returns the version and the plan for a new spec. The caller sets the ID and the shard. It has to be called
-// inside a catalogue transaction. p, text and sequence are from before that transaction, see compiler.revalidate.
+// newVersion returns the version and the plan for a new spec. It has to be called inside a catalogue transaction. The
+// caller sets the ID and the shard. p and text are the results of compiling body before that transaction, and sequence
+// is the catalogue's change counter from before the compilation. newVersion compiles again if p may be stale.
 func (ed *editor) newVersion(
 	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
 ) (v catalogue.Version, _ *plan.Plan, err error) {
@@ -112,7 +113,8 @@ func (ed *editor) newVersion(
 	return v, p, err
 }
 
-// claim returns the record that decides whether name means the new query or a topic of the same name.
+// claim records whether a topic already has the name of a new query. SQL later uses the claim to decide whether the
+// name refers to the query or to the topic.
 func (ed *editor) claim(ctx context.Context, name string) *catalogue.Claim {
 	topic, _ := ed.topics.Topic(name)
 	return &catalogue.Claim{Topic: topic.ID, Foreign: authz.CheckTable(ctx, name) != nil}
@@ -134,8 +136,8 @@ func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 	}
 }
 
-// originalText returns catalogue.Version.Text for the spec in body. It is empty if body has neither comments nor line
-// breaks.
+// originalText returns the spec in body as the user wrote it, for storing in catalogue.Version.Text. It returns "" if
+// body has neither comments nor line breaks.
 func originalText(body []byte) string {
 	if text := bytes.TrimSpace(body); !bytes.ContainsRune(text, '\n') && bytes.Equal(text, usertext.PlainJSON(text)) {
 		return ""
@@ -143,8 +145,8 @@ func originalText(body []byte) string {
 	return string(body)
 }
 
-// Delete removes a query from the catalogue. Its job is stopped and its logs are deleted
-// afterwards, even if this process ends before. The error is Conflict "query_has_readers" if other queries read it.
+// Delete removes a query from the catalogue. Its job is stopped and its logs are deleted asynchronously, even if this
+// process exits first. The error is Conflict "query_has_readers" if other queries read the query.
 func (ed *editor) Delete(ctx context.Context, name string) error {
 	return ed.catalogue.Alter(ctx, "delete", name, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if err := ed.readerGuard.checkUnread(name); err != nil {

@@ -15,16 +15,19 @@ import (
 	"leat/queries/sql/sqlstate"
 )
 
-// DryRun adds calls to a Service that works on overlays of the documents and topics, and whose queries never run.
+// DryRun provides the extra operations that are needed to simulate changes. It wraps a Service that writes only to
+// in-memory overlays of the documents and topics, and whose queries never run.
 type DryRun struct{ service *Service }
 
-// NewDryRun keeps s from changing brokers and from waiting for jobs. It has to be called before s is used.
+// NewDryRun puts s into dry-run mode, in which it changes nothing on Kafka brokers and does not wait for jobs. It has
+// to be called before s is used.
 func NewDryRun(s *Service) DryRun {
 	s.lifecycle.runsNoJobs, s.compiler.planned, s.compiler.brokers.dryRun = true, plannedTables{}, true
 	return DryRun{s}
 }
 
-// plannedTables has the future definitions of source tables, by topic. A table that will be removed is nil.
+// plannedTables maps topics to the definitions that their source tables would have after the simulated changes. The
+// value is nil for a table that would be removed.
 type plannedTables map[string]*store.Table
 
 // dryRunTables implements spec.SourceTables.
@@ -66,8 +69,8 @@ func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string
 	return err
 }
 
-// brokenDependents describes the views and queries over the given topics that do not compile. The map's keys serve only
-// to compare two results.
+// brokenDependents finds the views and queries that read the given topics and do not compile. The values of the map
+// describe them for the user. The keys serve only to compare the results of two calls.
 func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[string]string, error) {
 	found, all := map[string]string{}, authz.Unrestricted(ctx)
 	note := func(kind, name, reason string, access error) {
@@ -92,7 +95,7 @@ func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[stri
 			return nil, err
 		}
 		old, err := t.service.catalogue.Compile(all, newest(q))
-		if err != nil { // it does not run now either
+		if err != nil { // the query is broken regardless of the change
 			continue
 		}
 		if reason, err := t.service.compiler.checkSpec(all, newest(q), old); err != nil {
@@ -104,8 +107,8 @@ func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[stri
 	return found, err
 }
 
-// DeclarationProblem says why a table or a plain view cannot be read. It returns "" if it can be read, or if that is
-// unknown.
+// DeclarationProblem says why a table or a non-materialized view cannot be read. It returns "" if it can be read, or if
+// the check itself fails.
 func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	err := t.service.compiler.checkView(ctx, name)
 	if err == nil || ctx.Err() != nil || fault.Retryable(err) || fault.KindOf(err) == fault.Forbidden {
@@ -114,8 +117,8 @@ func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	return errorMessage(err)
 }
 
-// QueryProblem describes the source migration that requires an edit of the named query. It returns "" if there is none,
-// or if the query cannot be examined.
+// QueryProblem describes a change of a source table that the named query cannot adapt to unless the user edits it. It
+// returns "" if there is no such change, or if the query cannot be examined.
 func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	q, err := t.service.catalogue.Find(name)
 	if err != nil || authz.CheckQuery(ctx, q) != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {

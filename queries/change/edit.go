@@ -22,8 +22,9 @@ import (
 // last committed epoch. existing is true if the query already had this spec. Then only its comments and white space are
 // updated, and its job keeps running.
 //
-// Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "state_incompatible" if the state does
-// not fit the new spec. The detail "differences" then has JSON pointers to the incompatible parts.
+// Errors have a fault.Kind. Besides errors in the spec, Edit returns NotFound "unknown_query", and Conflict
+// "state_incompatible" if the query cannot keep its state with the new spec. The error's detail "differences" then
+// lists JSON pointers to the incompatible parts of the spec.
 func (ed *editor) Edit(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -58,7 +59,7 @@ func (ed *editor) Edit(
 	return next.Name, append(warnings, oldRows...), existing, nil
 }
 
-// oldRowsWarning returns a warning if the view keeps old rows that lack fields which the edit adds.
+// oldRowsWarning returns a warning if an edit adds output fields that the existing rows of the view will not have.
 func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 	added := fieldsMissingInOldRows(old, edited)
 	if added == nil {
@@ -68,8 +69,8 @@ func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
 }
 
-// fieldsMissingInOldRows returns the fields that an edit adds, if the view keeps rows from before the edit. Groups that
-// never end are the exception, because all their rows are written again.
+// fieldsMissingInOldRows returns the output fields that an edit adds, if rows from before the edit stay in the view. It
+// returns nil for an aggregation whose groups never expire, because that query writes all its rows again.
 func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
 		edited.Parsed.Groups().Endless() {
@@ -83,8 +84,8 @@ func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	return added
 }
 
-// putText stores body as the original text of q's newest version, whose spec stays the same. done is true if the text
-// is unchanged.
+// putText stores body as the user's original text, with its comments and white space, in the newest version of q. The
+// spec itself stays the same. done is true if the text is unchanged, so that there is nothing to store.
 func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error) {
 	e := q.Entry
 	of := &e.Version
@@ -100,8 +101,8 @@ func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error)
 	return false, catalogue.Put(t, e)
 }
 
-// edit updates entry e of q for the spec text, or returns an error if the state does not fit. Each field that it sets
-// and that the state depends on must also be copied by catalogue.Version.WithSpecOf.
+// edit updates e, the catalogue entry of q, with the new spec in text. It returns an error if q cannot keep its state.
+// If edit sets a field that the state depends on, catalogue.Version.WithSpecOf must copy that field too.
 func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Entry, text []byte) error {
 	saved, _, err := checkpoint.Load(ed.docs, q.Shard, q.ID)
 	if err != nil {
@@ -125,14 +126,16 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	// With an emit interval, the job may still buffer changes after this check and before it stops.
+	// waiting means that the state may hold changes that have not been emitted. With an emit interval, assume so: the
+	// job may buffer changes between this check and the time it stops.
 	waiting := saved.HoldsChanges() || old.ChangesEveryMs > 0
 	if bad := plan.Incompatible(old, next, waiting); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query does not fit the new spec because of %s: %s computes it anew",
 			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
-	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) { // release 0.6 may drop rows of a batch that it repeats
+	// After an edit of a sink's "batch" option, a node of release 0.6 may drop rows when it resends a batch.
+	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) {
 		if err := ed.compiler.version.Get().Require(feature.WebhookBatchEdits); err != nil {
 			return fault.New(fault.Conflict, codeIncompatible, "%v", err).With("differences", []string{"/sink"})
 		}

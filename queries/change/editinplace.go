@@ -10,18 +10,19 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// FromNow says whether a Redefinition may apply a new spec to future records only, and keep the rows of the old spec.
+// FromNow says whether a Redefinition may apply a new spec to future records only, and keep the rows that the old spec
+// has produced.
 type FromNow uint8
 
 // The values of FromNow.
 const (
-	FromNowUnavailable FromNow = iota // the caller has no such option
-	FromNowOffered                    // rebuild, but suggest the option in a refusal if it would help
-	FromNowRequested                  // the query is rebuilt only if its state does not fit
+	FromNowUnavailable FromNow = iota // always rebuild; the user's command has no such option
+	FromNowOffered                    // rebuild; if that is refused, suggest the option where it would help
+	FromNowRequested                  // rebuild only if the state is incompatible with the new spec
 )
 
-// editInPlace returns the entry with which q keeps its state under the spec text. ok is false if q has to be rebuilt
-// instead. sameRows is true if the old and the new spec compute the same rows.
+// editInPlace tries to give q the spec in text without a rebuild, and returns the resulting catalogue entry. ok is
+// false if q has to be rebuilt instead. sameRows is true if the old and the new spec compute the same rows.
 func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
 	if !sameRows && c.change.FromNow == FromNowUnavailable {
 		return e, false, nil
@@ -31,7 +32,7 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 	switch requested := c.change.FromNow == FromNowRequested; {
 	case !sameRows && !requested:
 		c.rootEditable = fits
-		return e, false, nil // an error only affects the hint
+		return e, false, nil // err is dropped: the edit was planned only to choose a hint for the user
 	case fits:
 		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
 		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
@@ -41,8 +42,8 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 	return e, fits, err
 }
 
-// planEdit returns the entry of q after an edit, and adds the updated entries of its readers to t. fits is false if q
-// or one of its dependents cannot keep its state.
+// planEdit returns the catalogue entry that q would have after an edit to the spec in text. It adds the updated entries
+// of the downstream queries to t. fits is false if q or one of its dependents cannot keep its state.
 func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catalogue.Entry, fits bool, err error) {
 	e = q.Entry
 	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
@@ -54,14 +55,14 @@ func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catal
 	if err == nil {
 		fits, err = c.editSuitsDependents(q, q.WithEntry(e))
 	}
-	if fault.KindOf(err) == fault.Conflict || isRefusal(err) { // the spec may not fit the pinned schemas
+	if fault.KindOf(err) == fault.Conflict || isRefusal(err) { // the new spec may not match q's stored schemas
 		return e, false, nil
 	}
 	return e, fits, err
 }
 
-// editSuitsDependents reports whether the SQL dependents of q stay correct after an edit. An edit does not rebind them,
-// so it must not change the columns of q if there are any such dependents.
+// editSuitsDependents reports whether the views and queries that name q in SQL stay correct after an edit of q. An edit
+// does not resolve their column references again. So if there are any, the edit must not change the columns of q.
 func (c *cascade) editSuitsDependents(q, edited *catalogue.Query) (bool, error) {
 	views, err := c.compiler.tables.ViewsMentioning(q.Name)
 	if err != nil || views == nil && c.dependencies.QueriesNaming(q.Name) == nil {

@@ -15,7 +15,7 @@ type forecast struct {
 	changes *overlay.Documents
 }
 
-// forecast returns a forecast without changes.
+// forecast returns a new forecast, which is initially equal to the current catalogue.
 func (c *compiler) forecast() *forecast {
 	changes, own := overlay.NewDocuments(c.docs), *c
 	own.catalogue = c.catalogue.Over(changes)

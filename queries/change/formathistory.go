@@ -21,7 +21,7 @@ type formatHistory struct {
 func (h formatHistory) Newest(ctx context.Context, topic string) [][]byte {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
-	_ = h.topics.Barrier(ctx, bus.MetaShard, topic) // a query can be created while a partition is unavailable
+	_ = h.topics.Barrier(ctx, bus.MetaShard, topic) // best effort: an unavailable partition must not block Create
 	return sample.Reader{Topics: h.topics, Records: h.topics}.Newest(topic, sample.MaxRecords)
 }
 

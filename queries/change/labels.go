@@ -8,7 +8,8 @@ import (
 	"leat/queries/plan"
 )
 
-// labelsSeen returns catalogue.Version.LabelsSeen for a new spec: all changes of enum labels so far count as seen.
+// labelsSeen returns, for each source table of p, the schema version of the latest change of its enum labels. A new
+// spec stores the result, so that earlier label changes do not stop the query.
 func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
 	present, err := p.PresentTables(c.currentTables(ctx))
 	for _, t := range present {
@@ -23,8 +24,8 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 	return seen, err
 }
 
-// editedLabelsSeen returns catalogue.Version.LabelsSeen for an edit of version v from plan old to plan next. If the
-// edit does not adapt the spec to a renamed enum label, the result is unchanged, and the query stays stopped.
+// editedLabelsSeen returns the enum label changes that version v accounts for after an edit from plan old to plan next.
+// If the edit does not adapt the spec to a renamed label, the result is v.LabelsSeen, and the query stays stopped.
 func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {

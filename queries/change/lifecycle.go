@@ -31,11 +31,11 @@ type lifecycle struct {
 	runsNoJobs bool // true in a DryRun
 }
 
-// Pause stops the job of a query until Resume, also across restarts. Nothing is lost: the query
-// continues from its last epoch. When Pause returns without an error, the job on this node has
-// ended. Pausing a paused query has no effect.
+// Pause stops the job of a query until Resume is called, even if the node restarts. Nothing is lost: the query
+// continues from its last committed epoch. When Pause returns without an error, the job on this node has ended. Pausing
+// a paused query has no effect.
 //
-// Errors are faults: NotFound "unknown_query" and those of the log.
+// Errors have a fault.Kind: NotFound "unknown_query", or an error from writing the catalogue.
 func (lc *lifecycle) Pause(ctx context.Context, name string) error {
 	paused, err := lc.setPaused(ctx, "pause", name, true)
 	if err != nil {
@@ -49,12 +49,12 @@ func (lc *lifecycle) Pause(ctx context.Context, name string) error {
 	return err
 }
 
-// waitPaused waits until a run of a paused query has ended.
+// waitPaused waits until r, a running job of the paused query, has ended.
 func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run) error {
 	for {
 		changed := lc.catalogue.Changed()
 		if q, err := lc.catalogue.Find(name); err != nil || !q.Paused || !q.Has(r.Query().ID) {
-			return nil // somebody else has changed it since
+			return nil // another caller has resumed, replaced or deleted the query
 		}
 		select {
 		case <-r.Gone():
@@ -67,7 +67,8 @@ func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run)
 	}
 }
 
-// Resume continues a paused query, or retries a failed one from its last epoch. It has no effect on others.
+// Resume continues a paused query, or retries a failed query from its last committed epoch. It has no effect on a query
+// in any other state.
 //
 // A query that failed because unread records were deleted would skip those records when resumed. It must be paused
 // first, so that a repeated Resume request alone never loses rows.
@@ -76,7 +77,8 @@ func (lc *lifecycle) Resume(ctx context.Context, name string) error {
 	return err
 }
 
-// ResumeWarnings returns a warning if Resume would leave a failed query as it is.
+// ResumeWarnings returns a warning if Resume would not retry the failed query, because records were deleted before the
+// query read them.
 func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
 	q, err := lc.catalogue.Find(name)
 	if err != nil || q.Paused || !slices.ContainsFunc(q.Jobs(), lc.lacksRecords) {
@@ -94,7 +96,7 @@ func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
 // lacksRecords reports whether the job of v has failed because unread records were deleted, and has not been resumed
 // since.
 func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
-	if r := lc.runs.Find(v.ID); r != nil { // it may not have stored its failure yet
+	if r := lc.runs.Find(v.ID); r != nil { // ask the local job, which may not have stored its failure yet
 		_, err := r.State()
 		return err != nil && fault.KindOf(err) == fault.OutOfRange && r.Query().Resumes == v.Resumes
 	}
@@ -127,8 +129,8 @@ func (lc *lifecycle) setPaused(
 }
 
 // Restart runs a query again from the start position in its spec, with empty state and with result offsets from 0. Its
-// old logs are deleted as by Delete, after its sink has been swept, if it has one. A rebuild in progress restarts too.
-// The query is placed like a new one, see OnNode.
+// old logs are deleted as by Delete; if it has a sink, that happens after the sweep. A rebuild in progress restarts
+// too. The node is chosen as for a new query: by load, or with OnNode.
 func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		e := q.Entry
@@ -154,8 +156,8 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	return lc.catalogue.Alter(ctx, "restart", name, restart)
 }
 
-// RestartWarnings says what would be lost if a query were restarted now. It returns nil if it cannot find the query,
-// because Restart reports that error.
+// RestartWarnings says which rows would be lost if the query were restarted now. It returns nil if it cannot find the
+// query, because Restart reports that error.
 func (lc *lifecycle) RestartWarnings(ctx context.Context, name string) spec.Warnings {
 	if lc.topics.Barrier(ctx, bus.MetaShard) != nil {
 		return nil

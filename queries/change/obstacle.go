@@ -16,10 +16,12 @@ import (
 
 // This file builds the errors and warnings about the dependents of a change.
 
-// obstacle is a dependent that cannot follow the change.
+// obstacle describes a dependent query or view that prevents a change: it would break, it would lose rows, or the
+// caller may not change it.
 type obstacle struct {
-	query string // "" for a view that is not materialized
-	// err is the error for a strict change. It is nil if the dependent was already broken before the change.
+	query string // name of the dependent query; "" for a view that is not materialized
+	// err is returned to the caller unless Redefinition.Lenient is set. It is nil if the dependent was already broken
+	// before the change.
 	err error
 	// warning is reported if the change is made anyway.
 	warning string
@@ -29,7 +31,8 @@ func (c *cascade) brokenObstacle(dependent string, compileErr error) obstacle {
 	reason := errorMessage(compileErr)
 	return obstacle{
 		err: sqlstate.Errorf(sqlstate.DependentObjectsStillExist, "cannot change %q, because that would break %s: %s",
-			c.change.Name, dependent, reason).WithHint("First change %s so that it fits both definitions, or drop it.", dependent),
+			c.change.Name, dependent, reason).
+			WithHint("First change %s so that it fits both definitions, or drop it.", dependent),
 		warning: fmt.Sprintf("%s does not work with the new definition of %q: %s", dependent, c.change.Name, reason),
 	}
 }
@@ -75,10 +78,10 @@ func (c *cascade) forbiddenObstacle(dependent, outcome string) obstacle {
 	}
 }
 
-// BrokenViews returns a warning for each plain view that mentions query and no longer compiles, because the query has
-// been changed or deleted. It hides the names that the caller may not read.
+// BrokenViews returns a warning for each non-materialized view that mentions the named query and no longer compiles. It
+// is called after the query has been changed or deleted. The warnings omit names that the caller may not read.
 func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
-	views, _ := r.compiler.tables.ViewsMentioning(query) // the change is already stored, so this must not fail
+	views, _ := r.compiler.tables.ViewsMentioning(query) // the change is already stored, so errors are ignored
 	if views == nil {
 		return nil
 	}

@@ -38,14 +38,15 @@ func requestedNode(ctx context.Context) string {
 // their number, which would slow down a script that creates a thousand queries.
 const loadCacheTTL = 2 * time.Second
 
-// placer chooses the shards of queries, see package placement. It is safe for concurrent use.
+// placer chooses the shard, and thus the node, on which a query runs. It collects the current loads, and package
+// placement makes the choice. It is safe for concurrent use.
 type placer struct {
 	docs       Documents
 	catalogue  *catalogue.Catalogue
 	version    feature.Source
 	clock      engine.Clock
-	nodeOf     func(shard uint64) string // Config.NodeOf
-	stateBytes int64                     // Config.StateBytes; assumed to be the same on all nodes
+	nodeOf     func(shard uint64) string // the node that runs the queries of a shard, or ""
+	stateBytes int64                     // a node's memory for query state; assumed equal on all nodes
 
 	mu       iolock.Mutex       // held while the checkpoints of other nodes are read
 	loads    map[string]jobLoad // by the ID of a version
@@ -54,12 +55,12 @@ type placer struct {
 
 // jobLoad is the load of a job, according to its checkpoint.
 type jobLoad struct {
-	busy, memory float64 // see placement.Job
+	busy, memory float64 // the share of time that the job works, and its share of the node's state memory
 	completed    bool
 }
 
-// shardFor chooses the shard for a version that starts without state. It ignores the load of the query named without,
-// whose jobs are about to end. without may be empty.
+// shardFor chooses the shard for a version that starts without state. If without is not empty, it names a query whose
+// jobs are about to end, and whose load is therefore ignored.
 func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 	var shards []placement.Shard
 	var leaders []string
@@ -113,9 +114,10 @@ func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.W
 		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 
-// jobs returns the jobs of all queries except the one named without.
+// jobs returns the shard and the load of every job. It leaves out the jobs of the query whose name is in the parameter
+// without.
 func (p *placer) jobs(without string) (jobs []placement.Job) {
-	list, _ := p.catalogue.All() // a query that cannot be read has no job
+	list, _ := p.catalogue.All() // safe to ignore: a query that cannot be decoded has no job
 	now := p.clock.Now()
 	loads := p.loadsAt(now)
 	for _, q := range list {
@@ -143,7 +145,7 @@ func (p *placer) loadsAt(now time.Time) map[string]jobLoad {
 	}
 	p.loads, p.measured = map[string]jobLoad{}, now
 	for _, shard := range p.docs.UsableShards() {
-		docs, _ := p.docs.Docs(shard, checkpoint.Key("")) // after an error, its jobs count as unmeasured
+		docs, _ := p.docs.Docs(shard, checkpoint.Key("")) // after an error, the shard's jobs count as unmeasured
 		for _, doc := range docs {
 			if c, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err == nil {
 				p.loads[strings.TrimPrefix(doc.Key, checkpoint.Key(""))] = p.loadOf(&c, now)
@@ -155,7 +157,7 @@ func (p *placer) loadsAt(now time.Time) map[string]jobLoad {
 
 func (p *placer) loadOf(c *checkpoint.Checkpoint, now time.Time) jobLoad {
 	f := jobLoad{busy: c.BusyAt(now), completed: c.Completed}
-	if p.stateBytes > 0 { // spilled state counts in full, because it would be faster in memory
+	if p.stateBytes > 0 { // state spilled to disk counts too, because the job would be faster with it in memory
 		f.memory = min(1, float64(c.StateBytes)/float64(p.stateBytes))
 	}
 	return f

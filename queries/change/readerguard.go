@@ -14,13 +14,13 @@ import (
 	"leat/queries/spec"
 )
 
-// readerGuard keeps a change of a query from breaking the queries that read it. It runs inside a catalogue transaction.
-// So a reader that is created concurrently is either seen here, or is itself checked against the changed query. It has
-// no state.
+// readerGuard prevents a change of a query from breaking the downstream queries that read it. Its methods run inside a
+// catalogue transaction. A downstream query that is created concurrently is therefore either seen here, or is itself
+// checked against the changed query. A readerGuard has no state.
 type readerGuard struct {
 	catalogue *catalogue.Catalogue
 	compiler  *compiler
-	readers   func(name string) ([]string, error) // dependencies.Graph.Readers
+	readers   func(name string) ([]string, error) // lists the queries that read the named query
 }
 
 const codeHasReaders = "query_has_readers"
@@ -48,8 +48,9 @@ func errBreaks(reader, reason string) error {
 // revision maps the names of queries to the descriptions that their results will have after a change.
 type revision map[string]*spec.Writer
 
-// applyTo returns a copy of version v of q that reads the descriptions in r, or nil if nothing would change. If sameID
-// is set, a description is only replaced by one of the same version.
+// applyTo returns a copy of v, a version of q, in which the stored descriptions of upstream queries are replaced by
+// those in r. It returns nil if nothing would change. If sameID is set, a description is replaced only if the old and
+// the new one have the same version ID.
 func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 	next, changed := v.Version, false
 	next.Reads = slices.Clone(next.Reads)
@@ -67,9 +68,10 @@ func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 
 func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bus.EncodeDoc(b)) }
 
-// revise propagates the new description of the query changed to its direct and indirect readers. It calls visit for
-// each affected version v that has a job; next is v with the new descriptions, and p is the plan of next. The error is
-// Conflict "query_has_readers" if a reader no longer compiles.
+// revise recompiles the direct and indirect downstream queries of a changed query. edit is true if the change is an
+// edit, and false if it is a rebuild. For each affected version v that has a job, revise calls visit: next is v with
+// updated descriptions of its upstream queries, and p is the plan of next. The error is Conflict "query_has_readers" if
+// a downstream query no longer compiles.
 func (g *readerGuard) revise(
 	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
 ) error {
@@ -85,7 +87,7 @@ func (g *readerGuard) revise(
 	for _, q := range dependents {
 		for _, v := range q.Jobs() {
 			next := r.applyTo(q, v, edit)
-			if next == nil || !edit && v == q && q.Rebuild != nil { // only its new spec will read the new version
+			if next == nil || !edit && v == q && q.Rebuild != nil { // only q.Rebuild will read the rebuilt upstream query
 				continue
 			}
 			var w *spec.Writer
@@ -111,8 +113,8 @@ func (g *readerGuard) revise(
 	return nil
 }
 
-// explainBreak returns the error for reader v, which fails to compile with err after a change. It returns nil if v was
-// already broken before.
+// explainBreak converts err, the compile error of the downstream query v after a change, to an error for the user. It
+// returns nil if v did not compile before the change either.
 func (g *readerGuard) explainBreak(ctx context.Context, v *catalogue.Query, err error) error {
 	if fault.Retryable(err) {
 		return err
@@ -133,7 +135,8 @@ func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query
 	return g.revise(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
 }
 
-// editReaders updates the readers of an edited query with its new description, in transaction t. They keep their state.
+// editReaders stores the new description of an edited query's results in each downstream query, in transaction t. It
+// returns an error if a downstream query cannot keep its state.
 func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
 	var entries []catalogue.Entry
 	err := g.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {

@@ -16,28 +16,28 @@ import (
 )
 
 // A rebuild runs a new version of a query beside the current one, with its own logs and state. It uses the same shard,
-// unless the caller requests another node with OnNode. A rebuild has three steps. Each is a transaction, and any amount
-// of time may pass between them:
+// unless the caller requests another node with OnNode. A rebuild has three phases. Each is a transaction, and any
+// amount of time may pass between them:
 //
 //	Rebuild   puts the new version into the catalogue, so that its job starts
-//	replace   makes it the current one once it has caught up; the job of the old one is stopped
-//	Retire    records the ends of the old logs, after which the rows of the new version follow
+//	replace   makes the new version current once it has caught up; the job of the old version is stopped
+//	Retire    records the end offsets of the old logs; consumers then continue in the logs of the new version
 //
-// The editor performs the first step, and the rebuilder the others. A keyed sink is swept afterwards, see package
-// sweep.
+// The editor performs the first phase, and the rebuilder the other two. Afterwards, package sweep deletes the stale
+// keys from the target of a keyed sink.
 
 // Rebuild changes the spec of a query and computes its results again from the start of the sources. The current version
 // continues to run until the new one has caught up. The spec may be the one that the query already has.
 //
-// The warnings say what the rebuild loses. Deployment scripts resend unchanged specs, so an unchanged spec does not
-// start a rebuild that would lose rows, unless ctx comes from AllowingLoss.
+// The warnings say which rows the rebuild would lose. Deployment scripts resend unchanged specs, so an unchanged spec
+// does not start a rebuild that would lose rows, unless ctx comes from AllowingLoss.
 //
-// If a rebuild is in progress, sending its spec again lets it continue, and existing is true. If it has failed, that
-// restarts it. Sending the spec of the current version cancels the rebuild, unless source tables have changed since. If
-// no rebuild is in progress after the call, one of the warnings says so, see SaysNotRebuilt.
+// If a rebuild with the same spec is in progress, it continues, and existing is true. If that rebuild has failed, it is
+// restarted. Sending the spec of the current version cancels a rebuild in progress, unless source tables have changed
+// since. If no rebuild is in progress after the call, one of the warnings satisfies SaysNotRebuilt.
 //
-// Errors are faults: those of the spec, NotFound "unknown_query", and Conflict "query_has_readers" if the spec would
-// break a query that reads this one.
+// Errors have a fault.Kind. Besides errors in the spec, Rebuild returns NotFound "unknown_query", and Conflict
+// "query_has_readers" if the spec would break a downstream query.
 func (ed *editor) Rebuild(
 	ctx context.Context, body []byte,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -54,7 +54,8 @@ func (ed *editor) Rebuild(
 			return spec.Differences(v.Spec, text) == nil && !ed.isOutdated(ctx, v, next)
 		}
 		building := ed.rebuildOf(q)
-		builds := building != nil && isNext(building) && ed.placer.onRequestedNode(ctx, building) && !corrects04(ctx, next, building)
+		builds := building != nil && isNext(building) && ed.placer.onRequestedNode(ctx, building) &&
+			!corrects04(ctx, next, building)
 		if existing = builds && !ed.statuses.HasFailed(building); existing {
 			return putText(t, q, body)
 		}
@@ -98,7 +99,7 @@ func (ed *editor) Rebuild(
 
 type allowLossKey struct{}
 
-// AllowingLoss returns a context in which Rebuild accepts a loss even for an unchanged spec.
+// AllowingLoss returns a context in which Rebuild starts a rebuild that may lose rows, even if the spec is unchanged.
 func AllowingLoss(ctx context.Context) context.Context {
 	return context.WithValue(ctx, allowLossKey{}, true)
 }
@@ -113,12 +114,12 @@ func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, n
 		return ""
 	}
 	losses, lacksRecords := ed.losses.WithReaders(q, built)
-	moves := built.Shard != q.Shard // a request for another node is not just a resent spec
+	moves := built.Shard != q.Shard // the caller asks to move the query, and is not merely resending its spec
 	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, next, q) {
 		return ""
 	}
-	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) { // it is stuck without a rebuild
-		return ""
+	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) {
+		return "" // the table change has stopped q, and only a rebuild lets it continue
 	}
 	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
 		strings.Join(losses, "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
@@ -129,7 +130,8 @@ const (
 	rebuildCancelled = notRebuilt + ": the query already runs with this spec, so its rebuild with another is cancelled"
 )
 
-// SaysNotRebuilt reports whether a warning of Rebuild says that no rebuild is in progress after the call.
+// SaysNotRebuilt reports whether warning is one of Rebuild's "nothing is rebuilt" warnings. Such a warning means that
+// no rebuild is in progress.
 func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
 
 // isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels. next
@@ -142,14 +144,15 @@ func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 	return err == nil && (ed.tablesHaveChanged(ctx, p) || p.TablesDiffer(next))
 }
 
-// tablesHaveChanged reports whether a migration has changed keys, types or labels that a plan relies on.
+// tablesHaveChanged reports whether a migration of a source table has changed keys, column types or enum labels that p
+// relies on.
 func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 	present, _ := p.PresentTables(ed.compiler.currentTables(ctx)) // after an error there is nothing to compare with
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
-// rebuildOf returns the version that the status of q shows as its rebuild, or nil. Right after a switch, that is the
-// current version, until the logs of the old version have been retired.
+// rebuildOf returns the version that the status of q shows as being rebuilt, or nil. That is normally q.Rebuild. After
+// the new version has become current, it is q itself until the logs of the old version have been closed.
 func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	parts, err := results.PartsOf(ed.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {
@@ -158,7 +161,8 @@ func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	return q.Rebuild
 }
 
-// withoutRebuild returns the entry of q without its rebuild, and adds the cleanup of that rebuild to t.
+// withoutRebuild returns the catalogue entry of q with any rebuild in progress cancelled. It adds the cleanup of the
+// cancelled version to transaction t.
 func (ed *editor) withoutRebuild(t *bus.Txn, q *catalogue.Query) catalogue.Entry {
 	e := q.Entry
 	e.Rebuild = nil

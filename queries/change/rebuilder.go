@@ -18,14 +18,14 @@ import (
 	"leat/queries/status"
 )
 
-// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the steps. When a query has
-// been rebuilt or restarted, it also starts a rebuild of each of its readers. Only the goroutine of runRebuilds uses
-// it.
+// rebuilder advances the rebuilds whose new versions run on this node; rebuild.go lists the phases. When a query has
+// been rebuilt or restarted, the rebuilder also starts a rebuild of each query that reads it. Only the goroutine of
+// runRebuilds uses a rebuilder.
 type rebuilder struct {
 	compiler      *compiler
 	statuses      Statuses
 	follower      *tableFollower
-	tablesChanged <-chan struct{} // Config.TablesChanged
+	tablesChanged <-chan struct{} // signals that a change of a source table has blocked a job
 	node          supervisor.Node
 	topics        engine.Topics
 	docs          Documents
@@ -35,7 +35,8 @@ type rebuilder struct {
 // rebuildPollInterval is the interval between two checks whether a rebuild has caught up.
 const rebuildPollInterval = 250 * time.Millisecond
 
-// stepTimeout limits how long one rebuild may delay the others if its shard has no quorum.
+// stepTimeout limits each call of advanceRebuild, so that a rebuild whose shard has no quorum does not block the other
+// rebuilds.
 const stepTimeout = 5 * time.Second
 
 // runRebuilds advances all rebuilds until ctx ends.
@@ -43,10 +44,11 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 	for ctx.Err() == nil {
 		changed, moved := rb.catalogue.Changed(), rb.node.LeadersChanged()
 		var poll <-chan time.Time
-		list, _ := rb.catalogue.All() // the runner logs entries that cannot be decoded
+		list, _ := rb.catalogue.All() // safe to ignore: the runner logs undecodable catalogue entries
 		for _, q := range list {
 			if !rb.node.Leads(newest(q).Shard) {
-				if rb.node.Leads(q.Shard) { // another node runs the rebuild; this only adds advice to the status
+				// Another node runs the rebuild. The call below only adds advice to the status of the current version.
+				if rb.node.Leads(q.Shard) {
 					_, _ = rb.follower.followTables(ctx, q)
 					poll = rb.node.Clock.After(rebuildPollInterval)
 				}
@@ -70,8 +72,8 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 	}
 }
 
-// advanceRebuild performs the next step of a rebuild if its condition is met. done is true if there are no further
-// steps.
+// advanceRebuild starts, completes or cleans up after a rebuild of q, whichever is due. done is true if nothing is left
+// to do, so that the caller need not poll.
 func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (done bool, err error) {
 	ctx, stop := context.WithTimeout(ctx, stepTimeout)
 	defer stop()
@@ -100,8 +102,8 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	return false, rb.replace(ctx, q)
 }
 
-// retire closes the logs of the replaced version v. It first stops the sinks of the versions in sending from adding
-// rejected rows to the dead-letter log of v.
+// retire closes the logs of version v, which a rebuild has replaced. The sinks of the versions in the list sending may
+// still append rejected rows to v's dead-letter log, so retire stops those appends first.
 func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
 	for _, from := range sending {
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
@@ -114,12 +116,12 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*
 	return engine.Retire(ctx, rb.topics, rb.docs, v.Shard, v.ID)
 }
 
-// rebuildHasCaughtUp reports whether the new version of q is ready to replace the current one. In each partition, it
-// has to be at most a second behind, or at least as far as the current version. It also has to have emitted the results
-// of all that it has read.
+// rebuildHasCaughtUp reports whether the new version of q is ready to replace the current one. In each input partition,
+// the new version must lag by at most a second, or have read at least as far as the current version. It must also have
+// emitted the results for all records that it has read.
 //
-// A producer transaction that was already open when the rebuild began may hold back any number of older records, so it
-// counts as a backlog. Later transactions do not count, because a busy topic always has one open.
+// A producer transaction that was already open when the rebuild began may hide any number of older records, so it
+// counts as lag. Later transactions do not count, because a busy topic always has an open transaction.
 func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	next, err := rb.statuses.StatusOf(q.Rebuild, true)
 	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil || next.Draining {
@@ -145,7 +147,7 @@ func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	return true, nil
 }
 
-// replace makes the new version the current one.
+// replace makes the rebuilt version of q its current version.
 func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 	err := rb.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
@@ -173,8 +175,8 @@ func (rb *rebuilder) replace(ctx context.Context, q *catalogue.Query) error {
 	return nil
 }
 
-// followWriters starts a rebuild of q with the same spec if one of its writers has been rebuilt or restarted, or if one
-// of its tables has been truncated. A rebuild in progress is restarted.
+// followWriters starts a rebuild of q with the same spec if an upstream query has been rebuilt or restarted, or if a
+// table that q reads has been truncated. A rebuild in progress is restarted.
 func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (started bool, err error) {
 	if writer, err := rb.catalogue.Outdated(newest(q)); writer == "" && newest(q).Truncated == nil {
 		return false, err
@@ -182,11 +184,11 @@ func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (sta
 	return true, rb.startRebuild(ctx, q)
 }
 
-// startRebuild starts a rebuild of q with its newest spec, against the current writers and tables.
+// startRebuild starts a rebuild of q with its newest spec, compiled against the current upstream queries and tables.
 func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error {
 	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // the concurrent change triggers another call
+		if err != nil || now.Revision != q.Revision { // q changed concurrently, which makes runRebuilds try again
 			return true, nil
 		}
 		v := newest(now)

@@ -15,7 +15,7 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// This file recompiles the spec of a stored version after its tables or its writers have changed.
+// This file recompiles the spec of a stored version after its tables or its upstream queries have changed.
 
 // successor returns a new version with the given ID and the spec of v. repin fills in the remaining fields.
 func successor(v *catalogue.Query, id string) *catalogue.Version {
@@ -26,9 +26,10 @@ func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return next
 }
 
-// repin pins the current writers, tables, formats, time zones and stateful nodes in next, a new version with the spec
-// of q. The last three are nil if the spec no longer compiles; the job then reports the error. next uses the current
-// SQL declarations if it compiles with them, and otherwise those that q has pinned.
+// repin compiles the spec of q against the current catalogue, and stores in next what the plan depends on: upstream
+// queries, tables, formats, time zone rules and stateful operators. next is a new version with the spec of q. If the
+// spec no longer compiles, the last three are nil, and the job reports the error. If the spec does not compile with the
+// current SQL declarations, repin falls back to the declarations stored with q.
 func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
 	pins, changed, err := c.tables.Redeclared(q)
 	if err != nil {
@@ -44,8 +45,8 @@ func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogu
 	return err
 }
 
-// recompile is like repin, but uses the declarations in pins. It leaves next.Formats nil, because pinning formats may
-// register a schema. It returns exactly one of a plan, a compile error and a transient error.
+// recompile is like repin, but compiles with the SQL table definitions in pins. It leaves next.Formats nil, because
+// filling that field may register a schema. It returns exactly one of a plan, a compile error and a transient error.
 func (c *compiler) recompile(
 	ctx context.Context, q *catalogue.Query, pins *sqltable.Pins, next *catalogue.Version,
 ) (_ *plan.Plan, compileErr, err error) {
@@ -59,13 +60,15 @@ func (c *compiler) recompile(
 	}
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
 	names.SQLTables = pins.Renewed(c.tables.Resolver(ctx, names))
-	if q.SQL != nil { // if the statement no longer binds, keep the old tables; the job detects the change
+	// Start with the old table definitions. They remain if the SQL no longer compiles, and the job then detects that
+	// the tables have changed.
+	if q.SQL != nil {
 		next.Tables, next.SQL = q.Tables, q.SQL
 		for i := range next.Reads {
 			next.SQL = next.SQL.WithWriter(&next.Reads[i])
 		}
 	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
-		next.Tables = parsed.SourceTables // the spec needs their keys to be parsed, even if it does not compile
+		next.Tables = parsed.SourceTables // set even if compiling fails: parsing the spec needs the tables' keys
 	}
 	p, _, problems := names.Compile(ctx, q.Spec)
 	switch refusal := problems.Fault(); {
@@ -76,7 +79,7 @@ func (c *compiler) recompile(
 		return nil, refusal, nil
 	}
 	if pins != q.SQL && q.SchemasOf != nil {
-		parsed, _ := names.Parse(q.Spec) // it has just been compiled
+		parsed, _ := names.Parse(q.Spec) // cannot fail: the spec has just been compiled
 		if compileErr := authz.CheckCreatorMayRead(q, parsed); compileErr != nil {
 			return nil, compileErr, nil
 		}
@@ -86,13 +89,13 @@ func (c *compiler) recompile(
 	return p, nil, nil
 }
 
-// checkView returns the error that binding a SELECT from the named view would give.
+// checkView returns an error if a SELECT from the named view would not compile.
 func (c *compiler) checkView(ctx context.Context, name string) error {
 	return c.tables.CheckView(ctx, c.currentNames(ctx), name)
 }
 
-// currentWriters returns the current descriptions of the queries that version v reads. A query that does not compile
-// keeps its old description, but gets its current ID.
+// currentWriters returns up-to-date descriptions of the upstream queries that version v reads. If an upstream query
+// does not compile, its old description is returned, with the version ID updated.
 func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (spec.Pinned, error) {
 	list := slices.Clone(v.Reads)
 	for i := range list {
@@ -112,7 +115,8 @@ func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalo
 	return list, nil
 }
 
-// widenedPins returns the SQL tables of v, with the column types widened to match v.Tables and v.Reads.
+// widenedPins returns the SQL table definitions stored with v, with updated column types. Each column gets the possibly
+// wider type that it has in v's source tables (v.Tables) or upstream queries (v.Reads). No columns are added.
 func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
 	names := c.names(ctx, v.Formats, v.SchemasOf)
 	names.Tables, names.Semantics, names.Others = v.Tables, v.Semantics(), v.Reads
@@ -124,8 +128,8 @@ func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqlt
 	return v.SQL.Widened(parsed.SQLPins()), nil
 }
 
-// withWidenedStages completes a result of revision.applyTo. SQL also pins the columns of the "with" stages that it
-// reads, so their types have to be widened to match the new descriptions.
+// withWidenedStages returns q with updated column types for the "with" stages that its SQL reads. A query stores these
+// types, so they become stale when revision.applyTo gives q an upstream query with wider columns.
 func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
 	if !q.SQL.HasStages() {
 		return q, nil
@@ -137,13 +141,14 @@ func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_
 	return q.WithVersion(next, q.Role), nil
 }
 
-// continuesWidened is plan.Plan.ContinuesWidened, but also requires that all nodes of the cluster can run p.
+// continuesWidened reports whether plan p can continue with the state of plan old after some columns got wider types.
+// It also requires that all nodes of the cluster can run p.
 func (c *compiler) continuesWidened(p, old *plan.Plan) bool {
 	return p.ContinuesWidened(old) && (!p.KeepsIntegerSums() || c.version.Has(feature.WidenedSums))
 }
 
-// checkSpec returns the reason why the spec of version v does not fit the current tables, or "". It fits if a new query
-// with that spec would be accepted without additional warnings. old is the plan of v.
+// checkSpec returns the reason why the spec of version v is incompatible with the current tables, or "". The spec is
+// compatible if a new query with it would be accepted without additional warnings. old is the plan of v.
 func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
 	names := c.names(ctx, nil, v.SchemasOf)
 	names.Semantics, names.Others = v.Semantics(), v.Reads
@@ -163,9 +168,10 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 	}
 	names.Tables, names.SQLTables = v.Tables, v.SQL
 	_, before, _ := names.Compile(ctx, v.Spec)
-	before = append(before, c.tables.TextWarnings(v)...) // the pinned tables cannot produce these warnings
+	before = append(before, c.tables.TextWarnings(v)...) // compiling with the stored tables omits these warnings
 	for _, w := range warnings {
-		known := slices.ContainsFunc(before, func(b string) bool { return strings.HasPrefix(b, w) }) // b may advise a rebuild
+		// Compare by prefix, because an earlier warning may end with advice to rebuild.
+		known := slices.ContainsFunc(before, func(b string) bool { return strings.HasPrefix(b, w) })
 		if !known && w != next.MarkerWarning() {
 			return "its spec would get a warning: " + w, nil
 		}

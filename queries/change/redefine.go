@@ -20,10 +20,12 @@ import (
 // An existing view must give the same rows as a new view would under the current definitions. So changing a definition
 // also changes the queries that depend on it:
 //
-//  1. The change is applied to a forecast. Each dependent is planned there, in dependency order; see cascade.go.
-//  2. If a dependent breaks or would lose rows, the change is refused. A lenient change skips that dependent instead.
-//  3. One transaction stores the definition and the rebuilds that can start now. Their readers are rebuilt later, after
-//     the switch, and then get the current declarations too; see rebuilder.followWriters.
+//  1. The change is applied to a forecast, which is an in-memory simulation of the catalogue. Each dependent is
+//     planned there, in dependency order; see cascade.go.
+//  2. If a dependent breaks or would lose rows, the change is refused. With Lenient, that dependent is skipped.
+//  3. One transaction stores the definition and the rebuilds that can start now. Queries further downstream are
+//     rebuilt, with the current declarations, after their upstream queries have switched to the new versions; see
+//     rebuilder.followWriters.
 //
 // The transaction conflicts with every other change of the catalogue, so it cannot miss a dependent that is created
 // concurrently. Repeating a change starts only the rebuilds that are missing or have failed.
@@ -31,20 +33,21 @@ import (
 // Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
 type Redefinition struct {
 	Name string
-	// Declare returns the new declaration. present is the existing one, or nil. Declare and Erase may be called several
-	// times. Unless Replace is set, the name must not be in use.
+	// Declare returns the new declaration of a table or a view. present is the existing declaration, or nil. Declare
+	// and Erase may be called several times. Unless Replace is set, Name must not be in use.
 	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
 	Replace bool
-	// Check is optional, and is called with Declare in each attempt. No other change takes effect between that call and
-	// the commit.
+	// Check is an optional precondition for Declare. It is called in each attempt of the catalogue transaction. No
+	// other change takes effect between that call and the transaction's commit.
 	Check func() error
 	// Spec is the new spec of an existing query.
 	Spec []byte
-	// Erase deletes the records of Topic. It is called when the queries that read them have been checked.
+	// Erase deletes the records of Topic. It is called after the queries that read Topic have been checked.
 	Erase func() error
 	Topic string
 
-	// Lenient turns a dependent that cannot follow into a warning.
+	// Lenient makes the change succeed even if a dependent would break or cannot be rebuilt. The result then has a
+	// warning about that dependent.
 	Lenient bool
 	// AllowLoss permits rebuilds that cannot compute all rows again, or that write them to a sink a second time.
 	AllowLoss bool
@@ -71,9 +74,9 @@ type redefiner struct {
 	statuses     Statuses
 }
 
-// Redefine changes a definition and starts the rebuilds that follow from it. It does not wait for them, see Rebuilding.
-// Errors are faults, or have a SQLSTATE: DependentObjectsStillExist if a dependent would break, and
-// ObjectNotInPrerequisiteState if one would lose rows.
+// Redefine changes a definition and starts the rebuilds that the change requires. It does not wait for them; Rebuilding
+// reports which are still pending. Errors have a fault.Kind or a SQLSTATE: DependentObjectsStillExist if a dependent
+// would break, and ObjectNotInPrerequisiteState if a dependent would lose rows.
 func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
 	var basis, declared *sqltable.Definition // the declaration that is replaced, and the new one
 	erased := false
@@ -97,11 +100,13 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	if change.Erase != nil {
 		if err = r.catalogue.ChangeSlowly(ctx, prepare); err != nil && erased {
 			err = sqlstate.Errorf(sqlstate.StatementCompletionUnknown, "records of %q may have been deleted, but its "+
-				"materialized views may still have their rows: %s", change.Name, errorMessage(err)).WithHint("Repeat the statement.")
+				"materialized views may still have their rows: %s", change.Name, errorMessage(err)).
+				WithHint("Repeat the statement.")
 		}
 		return result, err
 	}
-	if change.Declare != nil { // create the topic outside the transaction, which blocks other changes
+	// Preparing a declaration may create its topic. Do that before the transaction, which blocks other changes.
+	if change.Declare != nil {
 		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
 			return result, err
 		}
@@ -113,8 +118,8 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	return result, err
 }
 
-// declare returns the existing declaration and the one to store. basis and declared are the results of the previous
-// attempt, or nil. They are reused if the existing declaration has not changed since.
+// declare returns the existing declaration and the new declaration to store. basis and declared are the two results of
+// the previous call, or nil. They are returned again if the existing declaration has not changed since.
 func (r *redefiner) declare(
 	ctx context.Context, change *Redefinition, basis, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {
@@ -180,15 +185,15 @@ func (c *cascade) replaceSpec() error {
 		return err
 	}
 	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
-	if e.Resumes != q.Resumes { // edited in place, together with its readers
+	if e.Resumes != q.Resumes { // q was edited without a rebuild, and its downstream queries are already updated
 		return catalogue.Put(c.txn, e)
 	}
 	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
 	return c.run()
 }
 
-// entryWithSpec returns the entry of q with text as its newest spec. It starts a rebuild only if the existing state
-// cannot be kept.
+// entryWithSpec returns the catalogue entry of q with text as its newest spec. The entry includes a new rebuild only if
+// the existing state cannot be kept.
 func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.Entry, err error) {
 	reworded := func(v *catalogue.Query) (_ []byte, same bool) {
 		own := spec.Reworded(v.Spec, text)
@@ -204,7 +209,7 @@ func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.En
 	}
 	e = c.editor.withoutRebuild(c.txn, q)
 	own, same := reworded(q)
-	if same { // the rebuild with another spec is cancelled
+	if same { // back to the running spec: only cancel the rebuild in progress
 		e.Spec = own
 		return e, nil
 	}

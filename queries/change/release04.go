@@ -11,15 +11,16 @@ import (
 	"leat/queries/spec"
 )
 
-// dependsOn04 reports whether version v has the semantics of release 0.4, and its results are affected by that
-// release's keys or arithmetic. next is a fresh plan for its spec.
+// dependsOn04 reports whether version v still runs with the semantics of release 0.4, and would give different results
+// with the current rules for keys and arithmetic. next is a fresh plan for the spec of v.
 func dependsOn04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	hasFalseKey := func(w spec.Writer) bool { return w.ExactKey != nil }
 	return v.Semantics().As04() && (v.KeyWarnings() != nil || slices.ContainsFunc(next.Reads(), hasFalseKey) ||
 		next.DiffersFrom04(ctx) != plan.Difference04{})
 }
 
-// corrects04 reports whether plan next gives other results than version v with the same spec, see dependsOn04.
+// corrects04 reports whether rebuilding version v with plan next would correct results that v computes by the rules of
+// release 0.4.
 func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	return next.ExactKeys && dependsOn04(ctx, next, v)
 }
@@ -34,7 +35,7 @@ func retypedSince04(
 	}
 	old, err := queries.Compile(ctx, q)
 	if err != nil {
-		return nil // the rebuild may be the remedy
+		return nil // the old version does not compile, which must not prevent a rebuild
 	}
 	for _, before := range old.Row.Fields {
 		after, err := next.Row.At(codecs.MemberPath(before.Name))

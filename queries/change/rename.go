@@ -13,11 +13,11 @@ import (
 	"leat/queries/spec"
 )
 
-// Rename renames the query from to the name to, which has to be valid. Its versions keep their IDs, and thus their
-// state, results and sink positions. Its readers keep running too.
+// Rename changes the name of a query. The caller has to validate the new name. The query's versions keep their IDs, and
+// thus their state, results and sink positions. Downstream queries keep running too.
 //
-// SQL text is not rewritten, so the caller has to replace the statements that use the old name. Until then, plain views
-// that use it do not work.
+// SQL text is not rewritten, so the caller has to replace the statements that use the old name. Until then,
+// non-materialized views that use the old name do not work.
 func (ed *editor) Rename(ctx context.Context, from, to string) error {
 	if err := ed.compiler.version.Get().Require(feature.RenamedQueries); err != nil {
 		return fault.New(fault.Conflict, codeIncompatible, "%v", err) // not retryable, so that callers can fall back
@@ -44,7 +44,8 @@ func (ed *editor) Rename(ctx context.Context, from, to string) error {
 	})
 }
 
-// checkContinues returns an error unless the caller may change q, and the state of q's jobs fits the entry next.
+// checkContinues checks that the jobs of q can keep their state if next becomes q's catalogue entry. It also returns an
+// error if the caller may not change q.
 func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, next catalogue.Entry) error {
 	if authz.CheckQuery(ctx, q) != nil {
 		return fault.New(fault.Forbidden, "forbidden", "a query that the token does not cover reads it")
@@ -71,8 +72,8 @@ func (ed *editor) IsReproducible(q *catalogue.Query) bool {
 	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
 }
 
-// nameChange rewrites the entries of a renamed query and of its readers. first is the query's original name, see
-// catalogue.Entry.FirstName.
+// nameChange replaces a query's name in catalogue entries: in that of the renamed query, and in those of the queries
+// that read it. first is the name with which the query was created.
 type nameChange struct{ from, to, first string }
 
 func (n nameChange) entry(e catalogue.Entry) catalogue.Entry {
@@ -103,8 +104,8 @@ func (n nameChange) version(v catalogue.Version) catalogue.Version {
 	return v
 }
 
-// withNewNames returns the entry with which q keeps its state under the spec text. ok is false unless text differs only
-// in using the new names of renamed queries.
+// withNewNames handles a new spec, text, whose SQL only refers to renamed upstream queries by their new names. It
+// returns the updated catalogue entry of q, which keeps its state. ok is false if text changes anything else.
 func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool) {
 	if q.Rebuild != nil || q.SQL.OldNames() == nil || !slices.Equal(spec.ChangedMembers(q.Spec, text), []string{"sql"}) {
 		return e, false

@@ -16,17 +16,18 @@ import (
 // Deployment scripts resend all their specs each time they run. That has to succeed even if a spec would now be refused
 // for a new query, because a topic, a schema, a node setting or a validation rule has changed since.
 
-// resend identifies the call that received a resent spec.
+// resend says which operation was called with a spec that the query may already have.
 type resend uint8
 
 const (
-	resendCreate  resend = iota // changes nothing
-	resendEdit                  // stores the text, and ends a rebuild
-	resendRebuild               // like resendEdit, but a rebuild with this spec continues; none is started
+	resendCreate  resend = iota // Create: changes nothing
+	resendEdit                  // Edit: stores the spec's original text, and cancels any rebuild
+	resendRebuild               // Rebuild: like Edit, but a running rebuild with this spec continues
 )
 
-// handleResend finishes a call whose spec did not compile. If the query already has this spec, the call succeeds, and
-// the compile errors become warnings. Otherwise it returns refusal.
+// handleResend finishes a Create, Edit or Rebuild whose spec failed to compile with the error refusal. If the query
+// already has this spec, the call succeeds, and the compile errors become warnings. No rebuild is started. If the spec
+// is new, handleResend returns refusal.
 func (ed *editor) handleResend(
 	ctx context.Context, call resend, body []byte, refusal error,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -72,7 +73,7 @@ func (ed *editor) handleResend(
 	return name, refusalWarnings(refusal), true, nil
 }
 
-// refusalWarnings returns a warning for each problem of a spec.
+// refusalWarnings converts the compile error of a resent spec to warnings, one for each problem.
 func refusalWarnings(refusal error) (warnings spec.Warnings) {
 	const prefix = "the query has this spec already, but a new query with it would be refused: "
 	if f := fault.As(refusal); f != nil {

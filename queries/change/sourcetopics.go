@@ -10,15 +10,15 @@ import (
 	"leat/queries/spec"
 )
 
-// SourceTopics returns the source-owned topics that a query reads, directly or through other queries. The list may have
-// duplicates.
+// SourceTopics returns the topics that a query reads, directly or through other queries, and that a source connector
+// writes. The list may have duplicates.
 func (s *Service) SourceTopics(of *spec.Writer) (topics []bus.Topic, _ error) {
 	err := s.eachSourceTopic(of, func(_ *catalogue.Query, topic bus.Topic) { topics = append(topics, topic) })
 	return topics, err
 }
 
-// HasToFollow reports whether a query, or one upstream of it, has not yet adapted to a change of a source table. It
-// ignores paused queries, and those that cannot be examined.
+// HasToFollow reports whether the given query, or a query upstream of it, has not yet adapted to a change of a source
+// table. It ignores paused queries, and queries that cannot be examined.
 func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 	var readers []*catalogue.Query
 	_ = s.eachSourceTopic(of, func(q *catalogue.Query, topic bus.Topic) {
@@ -36,7 +36,8 @@ func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 	})
 }
 
-// eachSourceTopic calls take for each of SourceTopics, with the query that reads the topic directly.
+// eachSourceTopic calls take for each topic that SourceTopics would return. It also passes the query that reads the
+// topic directly.
 func (s *Service) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, bus.Topic)) error {
 	for names, i := []string{of.Name}, 0; i < len(names); i++ {
 		q, err := s.catalogue.Readable(names[i])

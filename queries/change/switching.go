@@ -19,8 +19,8 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	// Writers are checked before their readers. If a writer switches during the loop, either it or its reader is therefore
-	// still seen as pending.
+	// Upstream queries are checked before the queries that read them. So if an upstream query switches to its new
+	// version during the loop, either it or its reader is still seen as pending.
 	for _, q := range list {
 		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
 			continue
@@ -45,12 +45,12 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	return pending, nil
 }
 
-// WithWriters returns name and the names of all queries that it reads, directly or indirectly.
+// WithWriters returns name, followed by the names of all queries that the named query reads, directly or indirectly.
 func (r *redefiner) WithWriters(name string) []string {
 	names := []string{name}
 	for i := 0; i < len(names); i++ {
 		q, err := r.catalogue.Find(names[i])
-		if err != nil { // it has been deleted, and so is not rebuilt
+		if err != nil { // the query has been deleted, so there is no rebuild to wait for
 			continue
 		}
 		for _, writer := range q.WriterNames() {
@@ -62,7 +62,7 @@ func (r *redefiner) WithWriters(name string) []string {
 	return names
 }
 
-// inDependencyOrder returns the named queries that exist, with writers before their readers.
+// inDependencyOrder returns the named queries, each after the queries that it reads. It skips unknown names.
 func (r *redefiner) inDependencyOrder(names []string) ([]*catalogue.Query, error) {
 	wanted := map[string]bool{}
 	for _, name := range names {
@@ -72,8 +72,8 @@ func (r *redefiner) inDependencyOrder(names []string) ([]*catalogue.Query, error
 	return slices.DeleteFunc(list, func(q *catalogue.Query) bool { return !wanted[q.Name] }), err
 }
 
-// Unsettled returns the names of the queries that do not run with the current definitions yet. It also includes all
-// queries, views and tables that they depend on.
+// Unsettled returns the names of the queries that are being rebuilt, or that still run with an outdated definition. The
+// set also includes all queries, views and tables that these queries depend on.
 func (r *redefiner) Unsettled() (map[string]bool, error) {
 	all, err := r.catalogue.All()
 	byName, names := map[string]*catalogue.Query{}, map[string]bool{}
@@ -104,7 +104,8 @@ func (r *redefiner) Unsettled() (map[string]bool, error) {
 	return names, err
 }
 
-// isSettled reports whether q runs with the current definitions of itself and of its direct inputs.
+// isSettled reports whether q is up to date: it is not being rebuilt, and none of its direct inputs has been redefined,
+// rebuilt or truncated since q was planned.
 func (r *redefiner) isSettled(q *catalogue.Query) bool {
 	writer, err := r.catalogue.Outdated(q)
 	return err == nil && writer == "" && q.Rebuild == nil && q.Truncated == nil && r.compiler.tables.Outdated(q) == ""
@@ -116,8 +117,8 @@ func errRebuildFailed(name, cause string) error {
 		"change, or go back to the earlier definition.")
 }
 
-// AwaitSwitch waits until at least one of the named queries is no longer Rebuilding, and returns the remaining ones. If
-// ctx ends first, it returns them all, without an error.
+// AwaitSwitch waits until Rebuilding no longer lists at least one of the named queries, and returns the queries that
+// are still pending. If ctx ends first, it returns all of them, without an error.
 func (r *redefiner) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
 	const failureCheck = 50 * time.Millisecond // failures and retired logs do not change the catalogue, so poll
 	if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {

@@ -19,17 +19,17 @@ import (
 	"leat/queries/spec"
 )
 
-// A job stops when a source table no longer fits its plan, so the query keeps its last result. The node that runs the
-// job then takes the first of these steps that applies:
+// When a source table changes so that it no longer matches the plan of a job, the job stops, and the query keeps its
+// last result. The node that runs the job then takes the first of these actions that applies:
 //
 //   - If the change does not affect existing rows, the query adopts the new table definition and keeps its state, see
 //     adopt.go. Examples are a column that it only passes through, a longer varchar, and a new enum label.
 //   - If the spec still has the same meaning and recomputing the results loses nothing, the query is rebuilt.
-//   - If the state fits the new type, the query keeps it, and only later rows get the new type.
+//   - If the state is compatible with the new column type, the query keeps its state. Only later rows get that type.
 //   - Otherwise the status says what the user has to edit.
 
-// tableFollower takes the steps above for the jobs of this node. Only the goroutine of the rebuilder calls it, so this
-// node never adapts a query and advances its rebuild at the same time.
+// tableFollower adapts the queries of this node to changes of their source tables, as described above. Only the
+// goroutine of the rebuilder calls it, so this node never adapts a query and advances its rebuild at the same time.
 type tableFollower struct {
 	runs         runner.Runs
 	readerGuard  *readerGuard
@@ -49,7 +49,8 @@ func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 	return nil
 }
 
-// followTables reacts to a change of q's source tables. changed is true if the entry of q may have been updated.
+// followTables adapts q if a change of its source tables has blocked its job, or else adds advice for the user to its
+// status. changed is true if the catalogue entry of q may have been updated.
 func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
 	if v := newest(q); tf.blockedMonitor(v) != nil {
@@ -84,7 +85,7 @@ func (tf *tableFollower) followChange(ctx context.Context, q, v *catalogue.Query
 	change := old.ChangeOfTables(present, false)
 	obstacle, subject := "it names that value", monitor.SubjectOf(q)
 	switch {
-	case change.Effect == tablechange.Unaffected: // it has been undone
+	case change.Effect == tablechange.Unaffected: // the table change has been undone
 		return "", nil
 	case change.MixesLabels:
 		return fmt.Sprintf("it reads old records too, which keep their label, so name both labels in the %s with %s",

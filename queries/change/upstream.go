@@ -15,12 +15,12 @@ import (
 	"leat/queries/spec"
 )
 
-// A source {"query": NAME} that is not a stage reads the result log of another query. That upstream query is called the
-// writer, and the downstream one the reader. The reader stores a description of the writer's version, see spec.Writer.
-// When the writer gets a new version, the reader is rebuilt, see followWriters. Changes that would break a reader are
-// refused, see readerguard.go.
+// A query can read the result log of another query, with {"query": NAME} as a source in its spec, unless NAME is one of
+// its own stages. The upstream query is called the writer, and the downstream query the reader. The reader stores a
+// spec.Writer, which describes the version that it reads. When the writer gets a new version, followWriters rebuilds
+// the reader. readerGuard refuses changes that would break a reader.
 
-// queryResolver implements spec.Others with the queries of the catalogue.
+// queryResolver implements spec.Others. It looks up upstream queries in the catalogue.
 type queryResolver struct {
 	topics    engine.Topics
 	catalogue *catalogue.Catalogue
@@ -30,7 +30,7 @@ type queryResolver struct {
 // Writer implements spec.Others.
 func (o queryResolver) Writer(name, reader string) (*spec.Writer, error) {
 	q, err := o.catalogue.Find(name)
-	if fault.KindOf(err) == fault.NotFound { // it may just have been created through another node
+	if fault.KindOf(err) == fault.NotFound { // another node may just have created the query
 		if err = o.topics.Barrier(o.ctx, bus.MetaShard); err == nil {
 			q, err = o.catalogue.Find(name)
 		}
@@ -45,8 +45,9 @@ func (o queryResolver) Writer(name, reader string) (*spec.Writer, error) {
 		return nil, err
 	}
 	if chain := o.catalogue.Chain(name, reader); chain != nil {
-		return nil, fault.New(fault.Invalid, spec.CodeInvalid, `queries cannot read each other in a cycle, and here %s reads `+
-			`%s: let one of them read a topic, or another query`, reader, strings.Join(chain, " reads "))
+		return nil, fault.New(fault.Invalid, spec.CodeInvalid,
+			`queries cannot read each other in a cycle, and here %s reads `+
+				`%s: let one of them read a topic, or another query`, reader, strings.Join(chain, " reads "))
 	}
 	w, _, err := describe(o.ctx, o.catalogue, q)
 	if err != nil && !fault.Retryable(err) {
@@ -57,7 +58,7 @@ func (o queryResolver) Writer(name, reader string) (*spec.Writer, error) {
 
 // Names implements spec.Others. It lists the queries that the spec may read.
 func (o queryResolver) Names() (names []string) {
-	list, _ := o.catalogue.All() // an entry that cannot be decoded cannot be read either
+	list, _ := o.catalogue.All() // safe to ignore: no spec can read a query that cannot be decoded
 	for _, q := range list {
 		if authz.CheckQuery(o.ctx, q) == nil {
 			names = append(names, q.Name)
@@ -66,8 +67,8 @@ func (o queryResolver) Names() (names []string) {
 	return names
 }
 
-// pinnedResolver implements spec.Others. It prefers the versions that a query already reads, and looks up all other
-// names.
+// pinnedResolver implements spec.Others for an existing query. For the upstream queries that it already reads, the
+// stored descriptions are returned. All other names are looked up in the catalogue.
 type pinnedResolver struct {
 	pinned spec.Pinned
 	queryResolver
@@ -81,7 +82,8 @@ func (e pinnedResolver) Writer(name, reader string) (*spec.Writer, error) {
 	return e.queryResolver.Writer(name, reader)
 }
 
-// describe returns the description that the readers of version v store, and the plan of v.
+// describe compiles version v. It returns the description of v's results that downstream queries store, and the plan of
+// v.
 func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (*spec.Writer, *plan.Plan, error) {
 	p, err := queries.Compile(ctx, v)
 	if err != nil {
@@ -99,5 +101,5 @@ func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Qu
 	return &w, p, nil
 }
 
-// newest returns the version that is being built, or else the current one.
+// newest returns the version of q that a rebuild is computing, or the current version if there is no rebuild.
 func newest(q *catalogue.Query) *catalogue.Query { return cmp.Or(q.Rebuild, q) }
