@@ -10,7 +10,7 @@ import (
 // Node is one step of a plan, as the JSON form shows it.
 type Node struct {
 	ID     string         `json:"id"`
-	Stage  string         `json:"stage,omitempty"` // absent for the steps of the query itself
+	Stage  string         `json:"stage,omitempty"` // the name of the step's stage; absent for the main query
 	Kind   string         `json:"kind"`
 	Text   string         `json:"text"`
 	Inputs []string       `json:"inputs"`
@@ -18,7 +18,7 @@ type Node struct {
 	*Figures
 }
 
-// Sorted returns the node whose ID is last and all nodes that it depends on. Each node comes after its inputs.
+// Sorted returns the node with the given ID, last, and all nodes that it depends on. Each node comes after its inputs.
 func Sorted(all []Node, last string) (sorted []Node) {
 	added := map[string]bool{}
 	var add func(id string)

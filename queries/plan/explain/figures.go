@@ -7,13 +7,13 @@ import (
 	"leat/queries/spec"
 )
 
-// Figures are the runtime statistics of a step: its counters since the query was created, and its current status.
+// Figures are the runtime statistics of a plan step: its counters since the query was created, and its current status.
 type Figures struct {
 	RowsIn     int64    `json:"rows_in"`
 	RowsOut    int64    `json:"rows_out"`
-	Busy       *float64 `json:"busy"` // share of time, from 0 to 1; null for sinks
+	Busy       *float64 `json:"busy"` // fraction of time spent working, from 0 to 1; null for sinks
 	StateBytes int64    `json:"state_bytes"`
-	Watermark  *int64   `json:"watermark"` // of its output; null before the first event time
+	Watermark  *int64   `json:"watermark"` // the output watermark; null before the first event time
 }
 
 // Summary returns the figures as one line of text.

@@ -11,8 +11,8 @@ import (
 	"leat/queries/spec"
 )
 
-// The delay of a record is the time from its event to its append. Short delays indicate live records, for which
-// "max_delay" is the right setting. Long delays indicate a file or a backfill.
+// The delay of a record is its append time minus its event time. Short delays indicate live records, for which
+// "max_delay" is the right setting. Long delays indicate historical data, such as an imported file.
 
 // The values that are recommended for "max_delay", in ms. Records with longer delays do not count as live.
 const shortDelayMs, longDelayMs = 5000, 60_000
@@ -32,13 +32,15 @@ func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
 	return delays
 }
 
-// awaitedTopics returns the topic sources whose watermark rows may wait for, in this query or a downstream one.
+// awaitedTopics returns the sources whose watermark can delay rows, in this query or in a downstream query. It leaves
+// out the sources that read another query's results.
 func (l *Linter) awaitedTopics() []*Source {
 	return slices.DeleteFunc(slices.Clone(l.Sources), func(s *Source) bool { return s.Writer != nil || s.Apart })
 }
 
-// WaitRemedy advises how to release the rows that wait for idle partitions. The advice covers all sources, so that one
-// change is enough. It needs Topics, and uses Records to find out whether the records are live.
+// WaitRemedy returns advice for the user on how to keep idle partitions from holding back the watermark, and thus the
+// results. The advice covers all sources, so that one change is enough. l.Topics must be set. If l.Records is set,
+// records are sampled to tell live data from historical data.
 func (l *Linter) WaitRemedy(ctx context.Context) string {
 	var sources []*Source
 	longest, sampled := int64(0), false
@@ -81,15 +83,15 @@ func (l *Linter) writerOf(ctx context.Context, s *Source) string {
 	return l.Writers.WriterOf(ctx, s.Topic)
 }
 
-// readDirectly is the remedy for a topic that another query writes. "max_delay" would be wrong there, because rows
-// would be late whenever the writer falls behind.
+// readDirectly advises reading the upstream query named writer instead of the topic that it writes. Advising
+// "max_delay" would be wrong here, because rows would be late whenever the upstream query falls behind.
 func readDirectly(query advice.Subject, topic, writer string) string {
 	source := fmt.Sprintf(`{"query": %q}`, writer)
 	if query.IsSQL {
 		source = fmt.Sprintf("the view %q", writer)
 	}
-	return fmt.Sprintf("to follow the watermark of the query that writes topic %q, read %s instead, with %s", topic, source,
-		query.Rebuild())
+	return fmt.Sprintf("to follow the watermark of the query that writes topic %q, read %s instead, with %s",
+		topic, source, query.Rebuild())
 }
 
 func topicsOf(sources []*Source) (topics []string) {

@@ -22,9 +22,10 @@ import (
 
 // Writers knows which queries write to which topics.
 type Writers interface {
-	// Passes reports whether a reader can ignore an empty partition, because it follows the query that writes it.
+	// Passes reports whether an empty partition does not hold back the watermark, because queries that read it use the
+	// watermark of the query that writes it.
 	Passes(ctx context.Context, topic string, partition int32) bool
-	// WriterOf returns the name of the query whose results are all that a topic contains, or "" if there is none.
+	// WriterOf returns the name of the query that wrote all records of the topic, or "" if there is no such query.
 	WriterOf(ctx context.Context, topic string) string
 }
 
@@ -33,51 +34,54 @@ type Linter struct {
 	Topics  sample.Topics
 	Records output.Reader // nil skips the checks that sample records
 	Writers Writers       // nil means that no query writes to a topic
-	Limited bool          // see spec.Environment.Limited
+	Limited bool          // the query runs once, to the end of its input, with a limit on its state
 
-	Query   *lower.Query // with the types of its topics
-	Row     *codecs.Type // of the output rows
+	Query   *lower.Query // type-checked against the schemas of its topics
+	Row     *codecs.Type // the type of the output rows
 	Sinks   []sink.Sink
-	Stages  []*Stage  // each after the stages that it reads
-	Sources []*Source // the sources of all stages that read topics, by sourcebind.Source.Index
-	// CouldPairOnArrival means that only inner joins wait for the watermark, and that none of them emits pairs early.
+	Stages  []*Stage  // in dependency order
+	Sources []*Source // the topic sources of all stages, indexed by sourcebind.Source.Index
+	// CouldPairOnArrival means that the query would not wait for the watermark if its joins emitted matches as soon as
+	// rows arrive. That is so if only inner joins wait, and none of them emits on arrival yet.
 	CouldPairOnArrival bool
 }
 
 // Stage describes a stage of the plan.
 type Stage struct {
-	Spec    *lower.Query // nil for a stage that a rewrite has added
+	Spec    *lower.Query // nil for a stage that the planner has added
 	Final   bool
 	Sources []*Source
 	Start   spec.Start // where its first source starts, according to the spec
-	// SpanMs is how far event time must advance past a row until the stage releases the row. JoinSpanMs is the share of
-	// its joins in that.
+	// SpanMs is how far event time must advance past a row before the stage emits the row. JoinSpanMs is the part of
+	// SpanMs that is due to the stage's joins.
 	SpanMs, JoinSpanMs int64
-	// AwaitedEvent is what happens when the watermark advances, such as "window closes".
+	// AwaitedEvent is a phrase for warnings that says what happens when the watermark advances, such as "window
+	// closes".
 	AwaitedEvent string
 }
 
 // Source describes a source of a stage.
 type Source struct {
-	*sourcebind.Source          // nil unless it reads a topic
-	From               []*Stage // the stages that it reads
+	*sourcebind.Source          // nil unless the source reads a topic
+	From               []*Stage // the earlier stages that the source reads
 
-	Awaited            bool // a step of this stage or a later one waits for its watermark
-	Apart              bool // it does not hold back the watermark, see plan.Source.Apart
-	FollowsLogTime     bool // its watermark follows from append times alone
-	NeedsEachPartition bool // its watermark advances only if all partitions get records
-	IsTable            bool // it is read as a table, with or without "ttl"
-	Versioned          bool // it is a table on the right side of a stream join
+	Awaited            bool // an operator of this or a later stage waits for the source's watermark
+	Apart              bool // the source does not hold back the query's watermark
+	FollowsLogTime     bool // the watermark is computed from append times alone
+	NeedsEachPartition bool // the watermark advances only if all partitions get records
+	IsTable            bool // the source is read as a table, with or without "ttl"
+	Versioned          bool // the source is a table on the right side of a stream join
 	// TTLMs is how long the rows of a versioned table are valid. It is 0 for other sources.
 	TTLMs int64
-	// DropsUnmatched means that it is the right side of an inner join or a semi join.
+	// DropsUnmatched means that the source is the right side of an inner join or a semi join, which drops left rows
+	// without a match.
 	DropsUnmatched bool
-	// EventTimes returns the event times of records, without the invalid ones.
+	// EventTimes decodes the event times of the given records. It skips records whose event time is invalid.
 	EventTimes func(ctx context.Context, records []log.Record) []dataflow.Time
 }
 
-// PlanWarnings returns the warnings about a new plan that follow from its spec and from the offsets of its topics.
-// sinkWarnings are inserted before those about the last stage.
+// PlanWarnings returns the warnings about a new plan that need only its spec and the offsets of its topics, and not the
+// records. The given sinkWarnings are included, before the warnings about the last stage.
 func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (warnings spec.Warnings) {
 	query := l.subject()
 	remedy := sync.OnceValue(func() string { return l.WaitRemedy(ctx) })
@@ -118,7 +122,8 @@ func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
 	return warnings
 }
 
-// emptyStaticWarnings warns if the static side of a join is empty, which usually means that it has not been loaded yet.
+// emptyStaticWarnings warns if a join reads one side only once (with "until"), and that topic is empty. Usually the
+// topic has not been loaded yet.
 func (l *Linter) emptyStaticWarnings(in *Stage, query advice.Subject) (warnings spec.Warnings) {
 	for _, s := range in.Sources {
 		empty := s.Source != nil && s.Static && !l.Limited
@@ -134,7 +139,8 @@ func (l *Linter) emptyStaticWarnings(in *Stage, query advice.Subject) (warnings 
 	return warnings
 }
 
-// idleWarnings warns if only some topics of a query have "idle_advance". Those that follow the log time need none.
+// idleWarnings warns if some topics of a query have "idle_advance" and others lack it. Topics whose watermark is
+// computed from append times do not need the option.
 func (l *Linter) idleWarnings(query advice.Subject) spec.Warnings {
 	advances := func(s *Source) bool { return s.IdleAdvance }
 	stands := func(s *Source) bool { return !s.IdleAdvance && !s.Static && !s.FollowsLogTime }
@@ -150,7 +156,8 @@ func (l *Linter) idleWarnings(query advice.Subject) spec.Warnings {
 	return spec.Warnings{query.OptionName("idle_advance") + " has no effect unless " + all + " have it"}
 }
 
-// unemittedGroupWarnings warns about running groups that are emitted only when they expire, or never.
+// unemittedGroupWarnings warns about an aggregation without windows that emits each group only when the group expires,
+// or never.
 func unemittedGroupWarnings(q *lower.Query) spec.Warnings {
 	const changesToSee = `"emit": "changes" writes the current rows`
 	switch {

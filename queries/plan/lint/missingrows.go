@@ -11,8 +11,9 @@ import (
 	"leat/queries/spec"
 )
 
-// MissingRows warns about each table that would lack rows if the query began now. Compaction causes no warning, because
-// it loses no rows and does not change the first offset of a partition.
+// MissingRows warns about each input table that would be incomplete if the query began now, because records were
+// deleted or "start" skips them. Compaction does not count as deletion: it loses no rows and does not change the first
+// offset of a partition.
 func (l *Linter) MissingRows() (warnings spec.Warnings) {
 	const missing = "so the table lacks the rows that have not changed since"
 	for _, s := range l.Sources {
@@ -38,7 +39,7 @@ func (l *Linter) MissingRows() (warnings spec.Warnings) {
 		left := l.stageOf(s).Start
 		switch {
 		case s.Start.Kind == spec.StartTimestamp && left.Kind == spec.StartTimestamp &&
-			left.Timestamp-s.Start.Timestamp >= ttl: // the earlier rows have expired
+			left.Timestamp-s.Start.Timestamp >= ttl: // the skipped rows would have expired anyway
 		case skipped:
 			warnings = append(warnings, fmt.Sprintf(`"start" skips records of topic %q, %s; leave it out for a table`,
 				s.Topic, missing))
@@ -51,7 +52,8 @@ func (l *Linter) MissingRows() (warnings spec.Warnings) {
 	return append(warnings, l.MissingVersions()...)
 }
 
-// MissingVersions warns about each table in as_of whose history may be incomplete.
+// MissingVersions warns about each table that SQL reads with as_of, if compaction may have removed earlier versions of
+// its rows.
 func (l *Linter) MissingVersions() (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		if s.SQLTable != nil && s.TTLMs > 0 && l.isCompacted(s.Topic) {
@@ -66,14 +68,15 @@ func (l *Linter) MissingVersions() (warnings spec.Warnings) {
 func (l *Linter) isCompacted(name string) bool {
 	topic, _ := l.Topics.Topic(name)
 	for number := range topic.Partitions {
-		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 { // an error is reported when it is read
+		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 { // the job reports any error when it reads
 			return true
 		}
 	}
 	return false
 }
 
-// missingResults returns the warnings of MissingRows for a source that reads another query.
+// missingResults warns if s reads another query whose earliest results have been deleted, or lack the event times that
+// this query needs.
 func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
 	w := s.Writer
 	at, err := l.Topics.Partition(s.Topic, 0)

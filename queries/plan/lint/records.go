@@ -23,7 +23,8 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	s := l.Sources[from.Index].Sampled()
 	s.Query, s.Table = l.subject(), l.Sources[from.Index].SQLTable
 	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
-	// Whole output records come from the first source. If their fields are known, package sinkbind has checked the names.
+	// A query that outputs whole records takes them from its first source, so that source must have the fields that the
+	// sinks' options name. If the output fields are known, package sinkbind has already checked the names.
 	for k := 0; k < len(l.Sinks) && q == l.Query && i == 0 && q.Rows.Members == nil; k++ {
 		for _, n := range l.Sinks[k].Needs {
 			if !slices.Contains(q.Rows.Added(), n.Value.Str) {
@@ -55,8 +56,8 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 	return list
 }
 
-// CheckNewQuery warns where a new query does not seem to match the records of its topics. Without Records, it checks
-// only the kinds of the topics.
+// CheckNewQuery warns where a new query does not seem to match the records of its topics. If l.Records is nil, it only
+// checks that each topic is read in a way that suits its kind.
 func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
@@ -79,8 +80,8 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader().Outer, true)))
 }
 
-// CheckRunningQuery returns the warnings that come and go as the topics grow. These are the TableGaps, and warnings
-// about the newest change events in envelopes, for example about a renamed column.
+// CheckRunningQuery returns the warnings that can appear or disappear as records arrive. They cover the joins that
+// TableGaps finds, and problems in the newest change data capture events, such as a renamed column.
 func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
@@ -90,7 +91,8 @@ func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings)
 	return append(warnings, gapWarnings(l.TableGaps(ctx))...)
 }
 
-// CheckRecords returns warnings about names, values and times that the query expects and the given records do not have.
+// CheckRecords checks the query against the records that the function given returns for each topic. It warns if they
+// lack the field names, kinds of values or event times that the query expects.
 func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []log.Record) (warnings spec.Warnings) {
 	records := func(topic string) (values [][]byte) {
 		for _, r := range given(topic) {
@@ -104,7 +106,7 @@ func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []lo
 		}
 	}
 	values, _ := l.checkValueKinds(ctx, records, false)
-	withoutRecords := *l // adds only the warnings that follow from the spec
+	withoutRecords := *l // this copy adds only the warnings that need no records
 	withoutRecords.Records = nil
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, given, true)), withoutRecords.CheckNewQuery(ctx))
 }
@@ -115,13 +117,15 @@ func (l *Linter) ExpectsKinds() bool {
 	return slices.ContainsFunc(l.Query.All, expects)
 }
 
-// CheckValueKinds warns about unexpected kinds of values in the newest records. Unless settled is true, later records
-// may change the warnings. It needs Topics and Records.
+// CheckValueKinds warns if values in the newest records are of a different kind (string, number, array and so on) than
+// the query expects. settled is true if later records cannot lead to further warnings. l.Topics and l.Records must be
+// set.
 func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, settled bool) {
 	return l.checkValueKinds(ctx, l.reader().Last, false)
 }
 
-// checkValueKinds calls sample.Values.Notice for every stage.
+// checkValueKinds is like CheckValueKinds, but checks the given records. If isNew is set, it adds the warnings for a
+// new query that need no records.
 func (l *Linter) checkValueKinds(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {

@@ -27,9 +27,9 @@ func (l *Linter) InfersFloats() bool {
 	return slices.ContainsFunc(l.Sources, func(s *Source) bool { return s.inferredFloats() != nil })
 }
 
-// CheckRounding warns about each column that was inferred as a float, if the newest records have numbers with too many
-// digits for that. added is the largest number of records that any partition has received since the last call. It needs
-// Topics and Records.
+// CheckRounding warns about each column whose type was inferred as a float, if the newest records have numbers that a
+// float would round. added is the largest number of records that any partition has received since the last call.
+// l.Topics and l.Records must be set.
 func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		paths, table := s.inferredFloats(), s.SQLTable
@@ -38,7 +38,7 @@ func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.
 		}
 		topic, _ := l.Topics.Topic(s.Topic)
 		records := l.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
-		raw := *s.Source // without SQLTable, it decodes the numbers as they are written
+		raw := *s.Source // a copy without SQLTable decodes numbers without converting them to floats
 		raw.SQLTable = nil
 		columns := raw.Decode(ctx, paths, records)
 		for i := 0; columns != nil && i < len(paths); i++ {

@@ -10,8 +10,8 @@ import (
 	"leat/queries/spec"
 )
 
-// TableGaps finds the joins of a running query whose table has no valid rows at the event times of the stream. It needs
-// Topics and Records.
+// TableGaps finds the stream-table joins of a running query in which the table has no valid rows at the event times of
+// the stream. l.Topics and l.Records must be set.
 func (l *Linter) TableGaps(ctx context.Context) []sample.TableGap {
 	return l.tableGaps(ctx, l.reader().Outer, false)
 }
@@ -73,7 +73,7 @@ func sideTimes(ctx context.Context, of *Source, records func(string) []log.Recor
 	return t
 }
 
-// maySkip reports whether r may lie before the "start" of the source.
+// maySkip reports whether the query may skip record r, because r may precede the source's "start" position.
 func (s *Source) maySkip(r log.Record) bool {
 	if s.Info.Mirrored {
 		r.TimeMs = r.TimestampMs()

@@ -10,7 +10,7 @@ import (
 )
 
 // watermarkWarnings warns about the sources of a stage whose watermark would not advance, or would advance too far.
-// remedy returns the result of WaitRemedy.
+// remedy returns the advice to append to a warning about a stalled watermark.
 func (l *Linter) watermarkWarnings(
 	ctx context.Context, in *Stage, query advice.Subject, remedy func() string,
 ) (warnings spec.Warnings) {
@@ -45,8 +45,8 @@ func (l *Linter) emptyPartitions(ctx context.Context, s *Source) (empty []string
 	return empty
 }
 
-// WriterWarnings returns warnings for other queries that read this one. They name the empty partitions that hold back
-// its watermark.
+// WriterWarnings returns warnings to show for downstream queries that read this query. They name the input topics whose
+// empty partitions hold back this query's watermark.
 func (l *Linter) WriterWarnings(ctx context.Context) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		if l.emptyPartitions(ctx, s) != nil {

@@ -19,8 +19,9 @@ type Brokers interface {
 	Formats(query string, to *sink.Target) sink.Formats
 }
 
-// bindBroker checks a sink with a connection, and resolves its formats. It sends no requests for a query with pins,
-// because a stored query must be able to run while the registry is down.
+// bindBroker checks a sink that writes to an external Kafka broker, and resolves its formats. It sends no requests for
+// a query whose formats are already stored (b.Pins), because an existing query must be able to run while the schema
+// registry is down.
 func (b *binder) bindBroker(s *sink.Sink) {
 	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.query.Flawed {
 		return

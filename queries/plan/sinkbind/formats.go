@@ -54,12 +54,12 @@ func (b *binder) addFormat(f codecs.RowFormat) {
 	}
 }
 
-// formatFor returns the format in which a sink writes rows of type row. written converts a row type to the type of the
-// record's value or key.
+// formatFor returns the format in which a sink writes rows of the given type. The function written converts a row type
+// to the type of the record's value or key.
 //
-// It first tries without the types from envelopes, and uses those only if that fails. They change with the table, so
-// they must not cause an existing schema to be refused. The types within a statement's jsonb columns are treated
-// likewise.
+// formatFor first ignores the column types that come from change data capture envelopes, and uses them only if that
+// attempt fails. These types change when the upstream table does, so they must not cause an existing schema to be
+// refused. The types inside the jsonb columns of a SQL query are treated likewise.
 func (b *binder) formatFor(
 	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, written func(*codecs.Type) *codecs.Type,
 ) (f codecs.RowFormat, err error) {
@@ -188,8 +188,9 @@ func (b *binder) fieldNode(path string) *spec.Node {
 	return nil
 }
 
-// checkExtensionFields calls NoteMissingField for the rows of a statement. When the query is created, a jsonb column
-// fits any message. Without this check, the sink would later skip every row whose jsonb has an extension.
+// checkExtensionFields checks whether the sink's schema has fields for the Protobuf extensions in the rows of a SQL
+// query, and passes the answer to NoteMissingField. The ordinary type check misses this, because it accepts a jsonb
+// column for any message. The sink would then skip every row whose jsonb value has an extension.
 func (b *binder) checkExtensionFields(formats sink.Formats, format codecs.FormatSpec) {
 	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
 		return

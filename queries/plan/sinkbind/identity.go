@@ -9,7 +9,8 @@ import (
 	"leat/queries/sink"
 )
 
-// rowIdentity returns the fields by which a consumer can identify output rows. It is for queries whose rows change.
+// rowIdentity returns the output fields that uniquely identify a row. In a query whose rows change, a consumer needs
+// them to tell which row an update or a deletion refers to.
 func (b *binder) rowIdentity() *sink.Identity {
 	id, members := &sink.Identity{}, b.query.Rows.Members
 	whole := members == nil || b.query.Rows.WholePairs()

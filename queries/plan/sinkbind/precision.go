@@ -14,7 +14,7 @@ import (
 )
 
 // PrecisionWarnings warns about times that are truncated to milliseconds although the sink could store more digits. row
-// is the type of the output rows. The sources must have been laid out.
+// is the type of the output rows. The Paths of the sources must already be set.
 func PrecisionWarnings(
 	b *sourcebind.Binding, sinks []sink.Sink, row *codecs.Type, sources []*sourcebind.Source,
 ) (warnings spec.Warnings) {

@@ -25,7 +25,7 @@ import (
 // Config is what Bind needs besides the query. The fields without a comment are documented in plan.Names and
 // plan.Semantics.
 type Config struct {
-	Kinds               sink.Kinds // parses the field "sink"
+	Kinds               sink.Kinds // parses the field "sink" of the spec
 	Topics              sample.Topics
 	Formats             sink.Formats
 	Brokers             Brokers
@@ -33,30 +33,31 @@ type Config struct {
 	Pins, SchemasOf     []string
 	Settings            expr.Settings // for the expressions in keys
 	Existing, Records06 bool
-	// NoteMissingField is called with whether the sink's schema lacks a field for some part of the output rows. That
-	// happens only for SQL whose sources have Protobuf extensions. It may be nil.
+	// NoteMissingField, if not nil, is told whether the sink's schema lacks a field for some part of the output rows.
+	// It is called only for SQL queries whose sources have Protobuf extensions.
 	NoteMissingField func(missing bool)
 }
 
 // Result has the bound sinks of a query.
 type Result struct {
 	Sinks      []sink.Sink
-	RowFormats []codecs.RowFormat // for the results, in the order of sink.Target.SetPins
+	RowFormats []codecs.RowFormat // the formats of the result sink: for its values, then for its keys
 	Warnings   spec.Warnings      // for the author of a new query
-	Notices    spec.Warnings      // see plan.Plan.Notices
+	Notices    spec.Warnings      // further warnings, which become part of plan.Plan.Notices
 }
 
-// binder checks the sinks of a query against its tree.
+// binder checks the sinks of a query against the query's operator tree.
 type binder struct {
 	Config
 	Result
 	*spec.Reporter
 	ctx     context.Context
 	sources *sourcebind.Binding
-	query   *lower.Query // with the types of its topics
+	query   *lower.Query // type-checked against the schemas of its topics
 }
 
-// Bind binds the sinks of a query whose sources have been bound. It adds its problems to those of sources.
+// Bind resolves the keys and formats of a query's sinks. sources is the result of sourcebind.Bind for the same query.
+// Problems are reported to sources.Reporter.
 func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Result {
 	b := &binder{Config: config, Reporter: sources.Reporter, ctx: ctx, sources: sources, query: sources.Query}
 	b.bindSinks()
@@ -71,8 +72,8 @@ func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	return config.parseSinks(q, r), r.Problems()
 }
 
-// DetailUse says which codecs.Detail the results of a parsed query can use. typedCaller means that the caller of the
-// query stores them in typed columns.
+// DetailUse says whether the results of a parsed query go to a destination that can store a codecs.Detail, such as the
+// sub-millisecond digits of a time. typedCaller is true if the caller of the query stores the results in typed columns.
 func DetailUse(kinds sink.Kinds, q *lower.Query, typedCaller bool) sourcebind.DetailUse {
 	if q.Flawed || q.Sink == nil {
 		return sourcebind.DetailUse{Columns: typedCaller && !q.Flawed}
@@ -166,8 +167,9 @@ func (b *binder) bindSinks() {
 	}
 }
 
-// refuseOwned refuses a sink to a topic that a source owns. It accepts a stored query, because the source may have
-// taken the name later. In that case only the sink fails, and the query keeps running.
+// refuseOwned reports a problem if sink s writes to a topic that belongs to a source connector. An existing query is
+// exempt, because the connector may have been created after the query. In that case only the sink fails, and the query
+// keeps running.
 func (b *binder) refuseOwned(s *sink.Sink) {
 	topic, _ := b.Topics.Topic(s.Topic)
 	if topic.Source() == "" || b.Existing {
@@ -199,6 +201,6 @@ func (b *binder) warnLongNames(s *sink.Sink) {
 
 // TargetCheck decides where a query may write.
 type TargetCheck interface {
-	// Check returns an error if this node would not write the rows of a query to a target.
+	// Check returns an error if this node does not allow the named query to write to the target.
 	Check(query string, to sink.Target) error
 }

@@ -55,8 +55,8 @@ func (b *binder) checkUniqueKey() {
 	}
 }
 
-// neededParts returns the indexes of the identity columns that a sink key must include. The other columns are null in
-// every row, or only distinguish two rows whose keys are null.
+// neededParts returns the indexes in b.query.Identity() of the columns that a sink key must include to be unique. It
+// omits columns that are null in every row, and columns that only distinguish two rows whose keys are null.
 func (b *binder) neededParts() (parts []int) {
 	nulls := b.query.Rows.Nulls()
 	for part, c := range b.query.Identity() {
@@ -67,8 +67,8 @@ func (b *binder) neededParts() (parts []int) {
 	return parts
 }
 
-// elementsOf splits a key part that is an array, such as [id, line], into its elements. It returns any other part as it
-// is.
+// elementsOf splits a sink key expression that is an array, such as [id, line], into its elements. For any other
+// expression, the result contains only key itself.
 func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 	if key.Expr == "" || slices.Contains(b.query.Rows.Members, key.Text) {
 		return []spec.Field{key}
@@ -87,21 +87,23 @@ func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 	return fields
 }
 
-// isOutsideIdentity reports whether a field of whole joined rows is not one of their identity columns.
+// isOutsideIdentity reports whether field is not one of the columns that uniquely identify a row. It applies to queries
+// that output whole joined rows.
 func (b *binder) isOutsideIdentity(field spec.Field) bool {
 	return !slices.ContainsFunc(b.query.Identity(), func(of relation.Column) bool {
 		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
 	})
 }
 
-// covers reports whether an output field is, or contains, the identity column with index part.
-func (b *binder) covers(field spec.Field, part int) bool {
+// covers reports whether an output field carries the i-th of the columns that uniquely identify a row,
+// b.query.Identity()[i]. The field may be that column, or an array that contains it.
+func (b *binder) covers(field spec.Field, i int) bool {
 	rows, identity := b.query.Rows, b.query.Identity()
 	if rows.Members == nil || rows.WholePairs() {
-		return field.Expr == "" && identity[part].Path.Equal(field.Path) && b.preserves(identity[part])
+		return field.Expr == "" && identity[i].Path.Equal(field.Path) && b.preserves(identity[i])
 	}
 	name := field.Text
-	if !slices.Contains(rows.Members, name) && field.Expr == "" { // see bindKey
+	if !slices.Contains(rows.Members, name) && field.Expr == "" { // as in bindKey, a literal name takes precedence
 		name = rowformat.ColumnName(field.Path)
 	}
 	if !slices.Contains(rows.Members, name) {
@@ -117,17 +119,19 @@ func (b *binder) covers(field spec.Field, part int) bool {
 	}
 	return slices.ContainsFunc(e.Tree.Underlying().Elements(), func(element *expr.Expr) bool {
 		column, is := element.IsField()
-		return is && has(column, part)
+		return is && has(column, i)
 	})
 }
 
-// preserves reports whether whole rows still have the identity column c at its path. A step may have overwritten it.
+// preserves reports whether a query that outputs whole rows leaves the key column c intact at its path. A plan step,
+// such as a lookup, may have overwritten the column.
 func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
-// acceptedBy04 reports whether release 0.4 accepted one of keys as the identity column part of whole records, merely
-// because the paths are equal. If so, it adds a warning that a step has overwritten the field.
+// acceptedBy04 reports whether the sink key must be accepted for compatibility with release 0.4. That release was
+// satisfied if one of keys had the same path as the identifying column, even if a lookup had overwritten the field. If
+// the key is accepted, acceptedBy04 adds a warning about the overwritten field.
 func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	same := func(key spec.Field) bool { return key.Expr == "" && part.IsField() && key.Path.Equal(part.Path) }
 	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
@@ -139,8 +143,8 @@ func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
 	return true
 }
 
-// keyAdvice returns the advice that ends the message about a sink key that lacks the identity column part. needed lists
-// all columns that the key must have.
+// keyAdvice returns the advice to append to the error about a sink key that is not unique. part is the index in
+// b.query.Identity() of the column that the key lacks. needed lists the indexes of all columns that the key must have.
 func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	identity := b.query.Identity()
 	switch {
@@ -177,7 +181,7 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	return text
 }
 
-// sqlKeyAdvice is like keyAdvice for a query with "sql".
+// sqlKeyAdvice advises how to make the sink key of a SQL query unique. needed is as for keyAdvice.
 func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	query, option := advice.For(b.query.Name, b.query.Query, b.query.SQLPins()), `"key"`
 	if query.IsSQL {
@@ -198,7 +202,7 @@ func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	return "write " + query.Spell(advice.Set(option, key))
 }
 
-// readsTopOne reports whether the query reads a "top" that keeps one row for each value of "per".
+// readsTopOne reports whether the query reads a stage whose "top" keeps only one row for each group in "per".
 func (b *binder) readsTopOne() bool {
 	from := b.query.Sources[0].From
 	if b.query.Join != nil || b.query.Window != nil || len(from) != 1 {
@@ -209,8 +213,8 @@ func (b *binder) readsTopOne() bool {
 
 var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
-// keyFields returns an output field for each of the identity columns in parts. selects has the entries that must be
-// added to "select" so that these fields exist.
+// keyFields proposes the output fields for a unique sink key, one for each index into b.query.Identity() in parts.
+// selects lists the entries that the user must add to "select" so that these fields exist.
 func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
 	identity, members := b.query.Identity(), b.query.Rows.Members
 	for _, part := range parts {
@@ -227,7 +231,7 @@ func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, sel
 		fields = append(fields, field)
 	}
 	lacks := func(f spec.Field) bool { return f.Text == "" }
-	replaces := b.query.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" has to have all parts
+	replaces := b.query.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" must list every key field
 	if replaces {
 		members = b.defaultFields()
 	}
@@ -264,8 +268,8 @@ func fieldNamed(name string) spec.Field {
 	return spec.Field{Text: name, Path: codecs.MemberPath(name)}
 }
 
-// keyText returns the JSON for a sink's "key" that consists of fields. A topic key without a schema cannot be a list,
-// so it becomes an array expression.
+// keyText returns the JSON value of a sink's "key" option that consists of the given fields. The key of a topic sink
+// without a key schema cannot be a JSON list, so several fields are then written as one array expression.
 func keyText(to *sink.Sink, fields []spec.Field) string {
 	var texts, paths []string
 	for _, f := range fields {
@@ -280,9 +284,9 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 	return "[" + strings.Join(texts, ", ") + "]"
 }
 
-// testedSide returns the name of the join side that has the identity column part, if the filter requires a field of
-// that side to be null. Otherwise it returns "". Such a filter is often meant to select unmatched rows, but does not
-// prove it.
+// testedSide detects a filter that is probably meant to select the unmatched rows of a join. It finds the join side
+// that supplies the column b.query.Identity()[part], and returns that side's name if the filter requires one of its
+// fields to be null. Otherwise it returns "". Such a filter does not prove that a row is unmatched.
 func (b *binder) testedSide(part int) string {
 	if b.query.Join == nil || b.query.Rows.Grouped || b.query.FiltersLeft() {
 		return ""

@@ -11,14 +11,15 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// DecoderOf returns a new decoder for the given fields of the records. The second result is the same decoder if it must
-// be prepared for each batch, and otherwise nil.
+// DecoderOf returns a new decoder for the given fields of the records. If the decoder needs a call of Prepare before
+// each batch, to load schemas, the second result is the same decoder as a FramedDecoder. Otherwise the second result is
+// nil.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	return s.decoderWith(paths, codecs.Prefilter{})
 }
 
-// PrefilteredDecoder is like DecoderOf, but skips work for the rows that p drops. It requires ConvertsColumns, or a
-// Format that is a codecs.PrefilteringFormat.
+// PrefilteredDecoder is like DecoderOf, but saves work on the rows that the filter p rejects. It may be called only if
+// ConvertsColumns is true, or if Format is a codecs.PrefilteringFormat.
 func (s *Source) PrefilteredDecoder(paths []codecs.Path, p codecs.Prefilter) (codecs.Decoder, codecs.FramedDecoder) {
 	if s.ConvertsColumns() {
 		return s.decoderWith(paths, p)

@@ -7,7 +7,8 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// sourceFormat resolves the format of a source. It sets q.Details if the sink can use details that this format has.
+// sourceFormat resolves the format of a source. It sets q.Details if the sink can store extra information
+// (codecs.Detail) that this format provides, such as the sub-millisecond digits of times.
 func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.Format, error) {
 	allowed := (b.Details.Records || b.Details.Columns) && !s.Debezium && b.allowsDetails()
 	q.Details = allowed && b.Details.Records
@@ -25,8 +26,8 @@ func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 	return b.Formats.Source(b.ctx, *q)
 }
 
-// allowsDetails reports whether values may carry a codecs.Detail. They may not if release 0.6 could have to read the
-// state of the query.
+// allowsDetails reports whether decoded values may carry a codecs.Detail. Release 0.6 cannot read state with such
+// values, so a query that must stay compatible with that release gets them only if it is stateless.
 func (b *Binding) allowsDetails() bool {
 	q := b.parsed
 	return !b.Records06 || !q.HasStages() && !q.Rows.OverTables() && !slices.ContainsFunc(q.Rows.Chain(), mayHaveState)

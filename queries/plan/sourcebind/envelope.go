@@ -19,13 +19,13 @@ func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 		return nil
 	}
 	o := &debezium.Options{Flat: s.Envelope == spec.EnvelopeConnect, Stream: s.Table == nil}
-	// A query that reads _id["$oid"] converts such values itself.
+	// If the query's text names a MongoDB type wrapper, as in _id["$oid"], the decoder must not unwrap such values.
 	b.parsed.At.Texts(func(text string) { o.Kept |= debezium.WrappersIn(text) })
 	return o
 }
 
-// bindEnvelope sets the types that expressions see for the rows in an envelope. The format of s must be resolved
-// already. last means that the last stage reads s.
+// bindEnvelope sets the types that expressions see for the rows in a change data capture envelope. The format of s must
+// be resolved already. last is true if the query's last stage reads s.
 func (b *Binding) bindEnvelope(s *topicSource, last bool) {
 	if s.Debezium {
 		s.FormatID += " in debezium"

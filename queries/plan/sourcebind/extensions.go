@@ -18,7 +18,8 @@ func (b *Binding) ProtobufFeatures() (hasAny, hasExtensions bool) {
 	return hasAny, hasExtensions
 }
 
-// StatementReadsAny reports whether a statement or a generated column may read inside an Any.
+// StatementReadsAny reports whether the query's SQL, or a generated column of its tables, may read a field inside a
+// Protobuf Any.
 func (b *Binding) StatementReadsAny() bool {
 	if b.Query.Statement == nil {
 		return false

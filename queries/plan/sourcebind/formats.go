@@ -58,8 +58,8 @@ func (b *Binding) bindFormat(s *topicSource) {
 	}
 }
 
-// formatID returns a string that identifies how a topic is decoded. A pin that names a subject determines the format
-// alone, so the other options are then left out.
+// formatID returns a string that identifies how a topic is decoded. If f.Pin() names a schema registry subject, that
+// alone determines the format, so the "format" and "schema" options are left out.
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {

@@ -15,9 +15,10 @@ import (
 type History interface {
 	// Newest returns the values of the last records of a topic, oldest first.
 	Newest(ctx context.Context, topic string) [][]byte
-	// Outer returns the first and the last records of a topic, see sample.Reader.Outer.
+	// Outer returns a sample of records from the beginning and the end of a topic.
 	Outer(topic string) []log.Record
-	// Pin returns the format pin of a stored query that reads or writes topic without naming a message.
+	// Pin returns the stored identifier of the format (codecs.Format.Pin) with which an existing query reads or writes
+	// the topic. It ignores sources that name their Protobuf message explicitly.
 	Pin(query, topic string) (pin string, found bool)
 }
 
@@ -70,7 +71,8 @@ func (b *Binding) hints(topic string) *codecs.MessageHints {
 	}
 }
 
-// MessageNode returns the option "message" of a source or a sink if err is about that option, and otherwise nil.
+// MessageNode returns the spec node of the option "message" in a source or a sink, if err is about that option.
+// Otherwise it returns nil.
 func MessageNode(of *spec.Node, err error) *spec.Node {
 	if fault.CodeOf(err) != codecs.CodeNoMessage {
 		return nil
@@ -78,8 +80,8 @@ func MessageNode(of *spec.Node, err error) *spec.Node {
 	return of.Member("message")
 }
 
-// MessageNotices warns if the inferred Protobuf message differs from that of the stored query, or if no record
-// confirms it.
+// MessageNotices warns if the Protobuf message that was inferred for the topic differs from the message that the stored
+// query reads. It also warns if no recent record confirms the inferred message.
 func (s *Source) MessageNotices() (notices []string) {
 	if s.replacedMessage != "" {
 		notices = append(notices, fmt.Sprintf(`topic %q is now read as %s instead of %s; the option "message" selects `+

@@ -19,10 +19,12 @@ func typeName(f codecs.Format) string {
 	return ""
 }
 
-// typeHint encodes a type name, which may be "", as an element of codecs.MessageHints.Named.
+// typeHint encodes the name of a record type as a path, so that it can be passed along with the field paths in
+// codecs.MessageHints.Named. name may be "".
 func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
 
-// requiredType returns the record_type() that every reader of the topic of s filters for, or "" if there is none.
+// requiredType returns the record type that the query selects from the topic of s by filtering on record_type(). It
+// returns "" unless all sources that read the topic filter for the same type.
 func (b *Binding) requiredType(s *topicSource) string {
 	switch {
 	case s.SQLTable != nil:
@@ -52,7 +54,8 @@ func typeRequiredBy(f *spec.Filter) string {
 	return expr.RequiredType(f.Expr)
 }
 
-// replacedMessage computes Source.replacedMessage. The format of s must have been resolved from q.
+// replacedMessage returns the name of the Protobuf message that the stored version of the query reads, if a different
+// message has now been inferred for s. Otherwise it returns "". The format of s must have been resolved from q.
 func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
 		return ""
@@ -69,9 +72,10 @@ func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	return typeName(before)
 }
 
-// SinkHints returns the hints for choosing the message of a sink whose rows have type row. If the query did not choose
-// the record type of a source, that type becomes a hint only for a copy in Protobuf. An Avro sink gets no such hint,
-// because its union can then take records of several types.
+// SinkHints returns the hints for choosing the Protobuf message or Avro record that a sink writes. row is the type of
+// the output rows. The record type of a source is a hint if the query selects that type explicitly. Otherwise it is a
+// hint only for a Protobuf sink, and only if the type was inferred or the query copies the records. An Avro sink gets
+// no such implicit hint, so that a union schema can take records of several types.
 func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
 	hints := b.hints(format.Topic)
 	if hints == nil {
@@ -92,7 +96,8 @@ func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.
 	return hints
 }
 
-// isCopy reports whether row has exactly the fields of the format, which may be nil.
+// isCopy reports whether row has the same field names as the records of the given format. It returns false if the
+// format is nil.
 func isCopy(row *codecs.Type, of codecs.Format) bool {
 	if of == nil {
 		return false

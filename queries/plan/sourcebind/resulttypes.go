@@ -7,9 +7,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// PassedTypes returns two variants of a statement's row type that use the source schemas. In all, every column that is
-// passed through unchanged has its type from the schema. In nested, only the jsonb columns have, because SQL does not
-// know their structure.
+// PassedTypes returns two variants of the row type of a SQL query. In the first, every column that is passed through
+// unchanged has its type from the source's schema. In the second, only jsonb columns have their type from the schema,
+// because SQL does not know their structure.
 func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 	all, nested = sqlRow(q), sqlRow(q)
 	for i, t := range q.PassedTypes(b.SchemaType) {
@@ -101,8 +101,8 @@ func (b *Binding) ResultType() *codecs.Type {
 	return b.Query.Rows.RowType()
 }
 
-// ResultTypeWithoutEnvelopes returns the type that the output rows would have if the row types in envelopes were
-// unknown. It returns nil if they are unknown anyway.
+// ResultTypeWithoutEnvelopes returns the type that the output rows would have without the column types that come from
+// change data capture envelopes. It returns nil if no envelope supplies such types.
 func (b *Binding) ResultTypeWithoutEnvelopes() *codecs.Type {
 	if !b.hasRowTypes {
 		return nil

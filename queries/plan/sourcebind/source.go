@@ -25,44 +25,49 @@ type Source struct {
 	Start    spec.Start
 	UntilEnd bool // reading stops at the end offsets that the partitions had when the query began
 	Table    bool // the topic is read as a table, without "ttl"
-	// Static means that the rows precede all event times, see relation.Reach.Static. It implies UntilEnd.
+	// Static means that all rows count as older than any event time, as for reference data that a join loads once. It
+	// implies UntilEnd.
 	Static       bool
-	ByPrimaryKey bool // the topic is read as a table whose key is the primary key of Described
-	NamesKey     bool // "table" has an explicit "key"
+	ByPrimaryKey bool // the topic is read as a table, keyed by the database table's primary key
+	NamesKey     bool // the spec's "table" option has an explicit "key"
 
 	Format     codecs.Format     // nil = plain JSON, without a schema ID
 	FormatID   string            // sources of one topic with the same FormatID decode its records in the same way
 	KeyFormat  recordkey.Format  // nil = the record keys have no schemas
-	Debezium   bool              // the records have an envelope
+	Debezium   bool              // the records have a change data capture envelope
 	Options    *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
-	Message    string            // the option "message"
-	Details    bool              // see codecs.FormatSpec.Details
+	Message    string            // the Protobuf message named by the option "message"
+	Details    bool              // the decoder attaches a codecs.Detail to values that need one
 	UnpacksAny bool              // the schema has a Protobuf Any, and the decoder unpacks it
-	HasLines   bool              // Format is a linerecord.Format
+	HasLines   bool              // the records are lines of text, and Format is a linerecord.Format
 
-	Instants           codecs.Instants // format of event times
-	ByTimestamp        bool            // the event times default to Kafka's timestamps
-	MaxDelay           int64           // the longest time from an event to its append; 0 = event times move the watermark
-	MaxOutOfOrderness  int64
-	MaxAhead           int64 // how far past its append time a record may be and still move the watermark; 0 = no limit
+	Instants          codecs.Instants // format of event times
+	ByTimestamp       bool            // the event times default to Kafka's timestamps
+	MaxDelay          int64           // the watermark trails the append time by this; 0 = it trails the event times
+	MaxOutOfOrderness int64
+	// MaxAhead is how far a record's event time may exceed its append time and still advance the watermark. 0 means no
+	// limit.
+	MaxAhead           int64
 	AllowedLateness    int64
 	IdleTimeout        int64    // 0 = partitions are never treated as idle
 	IdleAdvance        bool     // event time advances with the clock while all partitions are idle
-	ReplacedByMaxDelay []string // see spec.ReplacedByMaxDelay
+	ReplacedByMaxDelay []string // the options of this source that cannot be combined with "max_delay"
 
-	// The columns of the decoded batches. Bind leaves them empty, and package plan sets them when it lays out the query.
+	// These fields describe the columns of the decoded batches. Bind leaves them empty. Package plan sets them once it
+	// knows which fields the query reads.
 	Paths     []codecs.Path         // column i has the field Paths[i]
-	Meta      []dataflow.MetaColumn // the columns after those of Paths
+	Meta      []dataflow.MetaColumn // columns with record metadata, which follow the columns of Paths
 	EventTime int                   // the column with the event time, or operators.AppendTime
 
 	// replacedMessage is the Protobuf message that the stored version of the query reads, if a different one is now
 	// inferred.
 	replacedMessage string
-	generatedFrom   []dataflow.MetaColumn // see sqltable.Definition.RecordParts
-	columnZone      *time.Location        // for times without a zone in the columns of SQLTable; nil = UTC
+	generatedFrom   []dataflow.MetaColumn // the record metadata that the generated columns of SQLTable read
+	columnZone      *time.Location        // the zone assumed for zoneless times in SQLTable's columns; nil = UTC
 }
 
-// Unbound returns the settings of a source without its format, which only Bind resolves.
+// Unbound returns a Source with the settings from the spec s. Its format is not set, because only Bind resolves
+// formats.
 func Unbound(s *spec.Source) Source {
 	return Source{
 		Topic: s.Topic, Writer: s.Writer, Start: s.Start, UntilEnd: s.UntilEnd, Table: s.Table != nil,
@@ -73,7 +78,8 @@ func Unbound(s *spec.Source) Source {
 	}
 }
 
-// RecordParts returns the record attributes that the query reads, directly or through generated columns.
+// RecordParts returns the record metadata, such as the key or headers, that the query reads directly or through
+// generated columns.
 func (s *Source) RecordParts() []dataflow.MetaColumn {
 	if s.generatedFrom == nil {
 		return s.Meta
@@ -99,7 +105,8 @@ func (s *Source) DecodesKeys() bool {
 	return slices.ContainsFunc(s.RecordParts(), dataflow.MetaColumn.DecodesKeys)
 }
 
-// FieldNames returns Paths as text, without the whole record and the fields of an envelope. The result is not nil.
+// FieldNames returns the fields in Paths as text. It omits the path of the whole record, and the envelope's own
+// metadata fields. The result is not nil.
 func (s *Source) FieldNames() []string {
 	names := make([]string, 0, len(s.Paths))
 	for _, path := range s.Paths {

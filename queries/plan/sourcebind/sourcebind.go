@@ -1,5 +1,5 @@
 // Package sourcebind binds the sources of a query to their topics. It resolves the format of each topic and the types
-// of its fields, lowers the query with those types, and creates the decoders for the records.
+// of its fields, builds the query's operator tree with those types, and creates the decoders for the records.
 package sourcebind
 
 import (
@@ -21,7 +21,7 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Formats resolves the formats of topics. Its errors are faults, of kind Invalid if the spec is wrong.
+// Formats resolves the formats of topics. Its errors have a fault.Kind, which is Invalid if the spec is wrong.
 type Formats interface {
 	Source(ctx context.Context, q codecs.FormatSpec) (codecs.Format, error)
 }
@@ -44,7 +44,8 @@ type Config struct {
 	KeySchemas                     []string
 	KeySubjects                    map[string]recordkey.Subjects
 
-	// Details says which codecs.Detail the decoders have to keep.
+	// Details says whether the decoders have to keep extra information about values (codecs.Detail), such as the
+	// sub-millisecond digits of times.
 	Details DetailUse
 	// UnpackAny makes the decoders unpack each Protobuf Any.
 	UnpackAny bool
@@ -52,11 +53,13 @@ type Config struct {
 	NamedFields func() map[string][]codecs.Path
 	// DescribesTable means that the query is compiled only to find the columns of a table.
 	DescribesTable bool
-	// Request says who reads that table, and which of its columns. It may be nil.
+	// Request applies with DescribesTable. It names the query that reads the table, and the columns that this query
+	// uses. It may be nil.
 	Request *sqltable.Request
 }
 
-// DetailUse says what the results are written to, and so which codecs.Detail they can use.
+// DetailUse says what kind of destination the results are written to. That determines which extra information about
+// values (codecs.Detail) is worth decoding.
 type DetailUse struct {
 	Records bool // Avro or Protobuf records, which use all details
 	Columns bool // typed columns, which use the details of times and floats
@@ -66,28 +69,30 @@ type DetailUse struct {
 type Binding struct {
 	Config
 	*spec.Reporter                  // collects the problems that are found
-	Query          *lower.Query     // with the types of its topics
+	Query          *lower.Query     // type-checked against the schemas of its topics
 	Zones          codecs.ZoneRules // the rules of all time zones that the query names
 
 	ctx    context.Context
 	parsed *lower.Query
 
-	topics  []*spec.Source       // see spec.Query.Topics
+	topics  []*spec.Source       // the sources that read topics, in all stages
 	sources map[int]*topicSource // by index in topics
 
-	// withoutRowTypes ignores the row types in the envelopes that the last stage reads. hasRowTypes reports that some
-	// of them are known. See ResultTypeWithoutEnvelopes.
+	// If withoutRowTypes is set, binding treats the row types in the change data capture envelopes of the last stage as
+	// unknown. Binding sets hasRowTypes if at least one of those types is known. Both serve ResultTypeWithoutEnvelopes.
 	withoutRowTypes, hasRowTypes bool
 }
 
-// Bind binds the sources of a parsed query. It also accepts a query that has problems, and finds further ones.
+// Bind binds the sources of a parsed query. The query may already have problems; Bind then reports any further problems
+// that it finds.
 func Bind(ctx context.Context, config Config, parsed *lower.Query) *Binding {
 	b := &Binding{Config: config, ctx: ctx, parsed: parsed}
 	b.lower()
 	return b
 }
 
-// lower lowers the parsed query with the types of its topics. It sets Query, Zones and Reporter.
+// lower builds the operator tree of the parsed query, using the field types of its topics. It sets Query, Zones and
+// Reporter.
 func (b *Binding) lower() {
 	b.Reporter, b.Zones = b.parsed.Reporter(), maps.Clone(b.parsed.Zones)
 	b.topics, b.sources = b.parsed.Topics(), map[int]*topicSource{}

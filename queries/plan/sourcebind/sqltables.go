@@ -27,7 +27,7 @@ func (s *Source) ReadsTable(d *sqltable.Definition) bool {
 	return s.SQLTable == d && s.ConvertsColumns()
 }
 
-// TableName returns the name of the table by which SQL reads the source, or "" if a spec reads it.
+// TableName returns the name of the SQL table that the source reads, or "" if the source is not read through SQL.
 func (s *Source) TableName() string {
 	if s.SQLTable == nil {
 		return ""
@@ -35,12 +35,13 @@ func (s *Source) TableName() string {
 	return s.SQLTable.Name
 }
 
-// SetColumns sets Paths and Meta. It extends FormatID where the decoded cells depend on the columns that are read.
+// SetColumns sets Paths and Meta. If the result of decoding depends on which columns are read, it also appends a suffix
+// to FormatID, so that sources which decode differently have different IDs.
 func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
 	s.Paths, s.Meta = paths, meta
 	if s.ConvertsColumns() { // which records are refused depends on the columns that are read
 		s.FormatID += " as " + s.SQLTable.Signature(paths)
-	} else if s.exactPaths() != nil { // a spec would decode different cells from the same records
+	} else if s.exactPaths() != nil { // a non-SQL query would round these numbers, so it needs a different ID
 		s.FormatID += " with all digits"
 	}
 }
@@ -53,7 +54,8 @@ func (s *Source) FormatIDOf(paths []codecs.Path) string {
 	return strings.TrimSuffix(s.FormatID, s.SQLTable.Signature(s.Paths)) + s.SQLTable.Signature(paths)
 }
 
-// typeColumns makes expressions see the SQL types to which the decoder converts the columns of a table.
+// typeColumns sets the field types that expressions see to the SQL column types of s.SQLTable. The decoder converts the
+// values to these types.
 func (s *topicSource) typeColumns() {
 	d, fields := s.SQLTable, &s.fields
 	s.generatedFrom = d.RecordParts()

@@ -8,12 +8,14 @@ import (
 	"leat/queries/spec"
 )
 
-// TimeIndex finds records by append time, or by Kafka's timestamp in a mirror. Its errors are faults.
+// TimeIndex looks up the offset in a partition that corresponds to a time. It uses the append times of the records, or
+// their Kafka timestamps if the topic is a mirror. Its errors have a fault.Kind.
 type TimeIndex interface {
 	OffsetAtTime(topic string, p int32, ms int64) (log.Offset, error)
 }
 
-// StartIn returns the offset in partition p at which a query that begins now would start to read.
+// StartIn resolves the source's "start" option to an offset in partition p. The result is where a query would begin to
+// read if it were created now.
 func (s *Source) StartIn(topics TimeIndex, p bus.Partition) (log.Offset, error) {
 	switch s.Start.Kind {
 	case spec.StartLatest:

@@ -14,23 +14,25 @@ import (
 	"leat/queries/spec/lower"
 )
 
-// A database source writes each table to a topic, see spec.SourceTable. A query decodes the rows with the types that
-// the table had when the query was planned, see package tablechange. A value of a different type is left unconverted.
+// A database source writes each table to a topic, which a spec.SourceTable describes. A query decodes the rows with the
+// column types that the table had when the query was planned. A value of a different type is left unconverted. Package
+// tablechange classifies later changes of the table.
 
-// hasPrimaryKey reports whether s reads a database table as a table, keyed by its primary key.
+// hasPrimaryKey reports whether s reads the topic of a database table in table mode (not as a stream of changes), keyed
+// by the table's primary key.
 func hasPrimaryKey(s *spec.Source) bool {
 	return s.Described != nil && s.Table != nil && len(s.Described.Key) > 0 && slices.EqualFunc(lower.DeclaredKey(s),
 		s.Described.Key, func(f spec.Field, name string) bool { return f.Expr == "" && rowformat.ColumnName(f.Path) == name })
 }
 
-// bindDatabaseTable binds a source that reads a table of a database source.
+// bindDatabaseTable sets the format and the field types of s, whose topic is a copy of a database table.
 func (b *Binding) bindDatabaseTable(s *topicSource) {
 	fields, table := &s.fields, s.Described
 	var present *codecs.Type
 	if b.PresentTypes && b.Tables != nil {
 		if now, err := b.Tables.SourceTable(table.Topic); err != nil {
 			b.AddFault(s.spec.At, err)
-		} else if now != nil && s.spec.Table != nil { // when read as a table, all rows fit the planned types
+		} else if now != nil && s.spec.Table != nil { // in table mode, all rows have the types of the plan
 			present = tablechange.WithDigitsOf(table, now)
 		} else if now != nil {
 			present = now.Row

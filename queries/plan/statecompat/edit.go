@@ -11,8 +11,8 @@ import (
 )
 
 // Incompatible returns JSON pointers to the edited parts of a spec that prevent the query from keeping its state. It
-// returns nil if the stages are the same, and each has only changes that a single-stage query would be allowed to have.
-// waiting means that the state may have rows that have not been emitted yet.
+// returns nil if both plans have the same stages, and each stage has only edits that would be allowed in a single-stage
+// query. waiting is true if the state may hold rows that have not been emitted yet.
 func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	alike := slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
 		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, sameConversion) &&
@@ -24,7 +24,7 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 			return s.Name == after.Name && s.Final == after.Final && s.Spec != nil
 		})
 		switch q := after.Spec; {
-		case after.Implicit, q == nil: // a generated stage changes only with the stage that it was made for
+		case after.Implicit, q == nil: // the planner derived this stage from another one, which is checked instead
 		case at < 0:
 			pointers = append(pointers, q.At.Pointer())
 		default:
@@ -43,26 +43,28 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 			}
 		}
 	}
-	// Even an unedited stage may now store different columns, because it passes on only what later stages use.
+	// Even an unedited stage may now store different columns, because a stage passes on only the columns that later
+	// stages use.
 	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.sameStateLayout(old) {
 		return pointers
 	}
-	if changed == nil { // stages have begun or ceased to share the scan of a topic
+	if changed == nil { // the only difference is in which stages share the scan of a topic
 		return []string{"/with"}
 	}
 	return changed // these edits make other stages store different fields
 }
 
-// keepsState reports whether a stage keeps its state when the spec field named member changes. hasSchema means that the
-// schema of a sink may be derived from the stage's rows.
+// keepsState reports whether a stage can keep its state when one field of its spec is edited. member is the name of
+// that field. hasSchema is true if the schema of a sink may be derived from the stage's rows.
 func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	switch member {
 	case "results", "max_state_bytes", "max_disk_bytes":
 		return true
-	case "emit": // only the interval between changes may differ
+	case "emit": // the emit interval may change, but not whether the query emits changes
 		return old.Rows.IsTable() == next.Rows.IsTable() && !addsPairsTo06(old, next)
 	case "having":
-		return !old.Rows.IsTable() // with changes, the state also has the rows that may have to be withdrawn
+		// A query that emits changes also stores the rows that passed "having", so that it can withdraw them.
+		return !old.Rows.IsTable()
 	}
 	if old.Rows.OverTables() || next.Rows.OverTables() || !slices.EqualFunc(old.Sources, next.Sources, sameConversion) {
 		return false
@@ -109,8 +111,8 @@ func sameRanking(old, next *Ranking) bool {
 	return true
 }
 
-// sameOutputInputs reports whether the top-N rows of a stream that old has stored contain the fields from which next
-// computes its output. That matters only for rows that have not been emitted yet.
+// sameOutputInputs reports whether the rows stored by the top-N operator of old have all the columns from which next
+// computes its output. This matters only for a top-N over a stream, and only for rows that have not been emitted yet.
 func sameOutputInputs(old, next *Stage) bool {
 	if !next.Rows.RanksStream() {
 		return true
@@ -126,7 +128,8 @@ func sameConversion(a, b *sourcebind.Source) bool {
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny
 }
 
-// addsPairsTo06 reports whether an edit asks for pairs on arrival, which a stage with Joins06 would ignore.
+// addsPairsTo06 reports whether an edit asks a stream join to emit matches as soon as rows arrive, although the join
+// uses the state format of release 0.6. Such a join would ignore the request and wait for the watermark.
 func addsPairsTo06(old, next *Stage) bool {
 	return next.Joins06 && !next.Rows.IsTable() && next.AsksForEarlyPairs && !old.AsksForEarlyPairs
 }

@@ -19,8 +19,8 @@ func (p *Plan) SameInputs(old *Plan) bool {
 	})
 }
 
-// SameCollations reports whether the enums and citext columns that the query reads still compare as its state expects.
-// old is as for SameInputs.
+// SameCollations reports whether the enum and citext columns that the query reads still have the ordering and equality
+// with which its state was built. old is the plan of the same spec before its upstream queries were edited.
 func (p *Plan) SameCollations(old *Plan) bool {
 	return old.IsStateless() || slices.EqualFunc(old.Sources, p.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || b.SQLTable == nil || a.SQLTable.ComparesLike(b.SQLTable, a.Paths)

@@ -28,7 +28,8 @@ func (p *Plan) TablesDiffer(other *Plan) bool {
 	if a == nil || b == nil {
 		return false
 	}
-	retyped := func(s *sourcebind.Source) bool { // different size estimates may have reordered the sources
+	// Match sources by topic, not by position: different size estimates may have changed the join order.
+	retyped := func(s *sourcebind.Source) bool {
 		return !slices.ContainsFunc(other.Sources, func(o *sourcebind.Source) bool {
 			return o.Topic == s.Topic && sameColumnTypes(s, o)
 		})
@@ -44,7 +45,7 @@ func (p *Plan) readsSameTables(other *Plan) bool {
 	return p.Query.SQLPins().ReadAlike(other.Query.SQLPins()) && slices.EqualFunc(p.Sources, other.Sources, same)
 }
 
-// sameColumnTypes reports whether the columns that a reads have the same SQL types in b.
+// sameColumnTypes reports whether the columns that source a reads have the same SQL types in source b.
 func sameColumnTypes(a, b *sourcebind.Source) bool {
 	if a.SQLTable == nil || b.SQLTable == nil {
 		return a.SQLTable == b.SQLTable
@@ -52,8 +53,8 @@ func sameColumnTypes(a, b *sourcebind.Source) bool {
 	return sqltable.TypedAlike(a.SQLTable, b.SQLTable, a.Paths)
 }
 
-// sameSteps reports whether the statements of two plans have the same steps. It ignores sources, and the steps whose
-// IDs are in except.
+// sameSteps reports whether the SQL statements of two plans compile to the same plan steps. It ignores the steps that
+// read sources, and the steps whose IDs are in except.
 func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 	nodes := func(p *Plan) (list []explain.Node) {
 		for _, s := range p.Stages {
@@ -68,8 +69,9 @@ func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 	return reflect.DeepEqual(nodes(p), nodes(other))
 }
 
-// continuesStatement reports whether a query keeps its state when "sql" changes. As in a spec, the filter and the
-// output of a stream may change, and so may HAVING unless rows have to be withdrawn.
+// continuesStatement reports whether a query can keep its state when its SQL text is edited. The rules are those for a
+// JSON spec: a query over a stream may change its WHERE clause and its select list. It may also change HAVING, unless
+// it has to withdraw rows.
 func (p *Plan) continuesStatement(old *Plan) bool {
 	if p.Query.Statement == nil || old.Query.Statement == nil {
 		return false
@@ -106,7 +108,8 @@ func sameDecoding(a, b *sourcebind.Source) bool {
 		(a.SQLTable == nil || a.SQLTable.ReadsRecordsLike(b.SQLTable))
 }
 
-// SameIdleOptions reports whether the tables of two plans have the same idle options. It requires SameComputation.
+// SameIdleOptions reports whether the tables of two plans have the same options for idle partitions. It may be called
+// only if SameComputation is true.
 func (p *Plan) SameIdleOptions(old *Plan) bool {
 	return slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || a.SQLTable.HasPaceOf(b.SQLTable)

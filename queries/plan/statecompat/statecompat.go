@@ -12,15 +12,15 @@ import (
 	"leat/queries/spec/lower"
 )
 
-// Plan describes what the state and the results of a plan depend on.
+// Plan has the parts of a query plan that determine its stored state and its results.
 type Plan struct {
-	Query      *lower.Query // with the types of its topics
-	Row        *codecs.Type // of the output rows
+	Query      *lower.Query // type-checked against the schemas of its topics
+	Row        *codecs.Type // the type of the output rows
 	Sinks      []sink.Sink
-	Changes    bool                 // the query also emits rows that are not final
+	Changes    bool                 // the query emits rows that it may later update or withdraw
 	Sources    []*sourcebind.Source // the topics of all stages
-	Stages     []*Stage             // each after the stages that it reads
-	Aggregates []*expr.Aggregate    // of all groups and window functions
+	Stages     []*Stage             // in dependency order
+	Aggregates []*expr.Aggregate    // the aggregates of all groupings and window functions
 	// StatefulNodes returns the stateful operators in graph order. It fails if the plan cannot be built.
 	StatefulNodes func() ([]StatefulNode, error)
 }
@@ -28,33 +28,33 @@ type Plan struct {
 // Stage describes a stage of a plan.
 type Stage struct {
 	relation.Stage
-	Rows    *relation.Node       // the root of its tree
-	Spec    *lower.Query         // nil for a stage that a rewrite has added
-	Sources []*sourcebind.Source // those that read other stages have no Topic
+	Rows    *relation.Node       // the root of the stage's operator tree
+	Spec    *lower.Query         // nil for a stage that the planner has added
+	Sources []*sourcebind.Source // a source that reads another stage has an empty Topic
 	Steps   []explain.Node
 	Columns []string // the names of the columns before grouping, by position
-	Stored  []string // equal to Columns if a step stores whole rows, and otherwise nil
-	// OutputInputs are the positions of the columns from which the stage computes values for its readers.
+	Stored  []string // equal to Columns if an operator keeps whole rows in its state; otherwise nil
+	// OutputInputs are the positions in Columns of the columns from which the stage computes its output.
 	OutputInputs      []int
-	Ranking           *Ranking // nil without a relation.TopN
+	Ranking           *Ranking // nil unless the stage has a top-N operator
 	HasJoin           bool
-	AsksForEarlyPairs bool // one of its joins is relation.Join.Early
-	Joins06           bool // see plan.Semantics
+	AsksForEarlyPairs bool // a join is asked to emit matches on arrival, without waiting for the watermark
+	Joins06           bool // stream joins use the state format of release 0.6
 }
 
-// Ranking describes the top-N step of a stage.
+// Ranking describes the top-N operator of a stage.
 type Ranking struct {
 	relation.TopN
 	ByExprs, PerExprs []string // the expressions of By and Per, as text
-	Plain             bool     // see top.Config.IsPlain
-	// PerWindow means that ungrouped rows are ranked in windows. The state then has only the top rows of each open
-	// window, so they cannot be ranked in another way.
+	Plain             bool     // keeps a small, fixed number of rows, without an offset or ties
+	// PerWindow means that the stage ranks the input rows of each window, without aggregating them. The state then has
+	// only the top rows of each open window, so an edit cannot change the ranking.
 	PerWindow bool
 }
 
 func (p *Plan) last() *Stage { return p.Stages[len(p.Stages)-1] }
 
-// IsStateless reports whether each result follows from a single record.
+// IsStateless reports whether the query needs no state, because it computes each result from a single record.
 func (p *Plan) IsStateless() bool {
 	nodes, err := p.StatefulNodes()
 	return err == nil && len(nodes) == 0 && !p.Changes

@@ -12,8 +12,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// When a column gets a wider type, the same spec gets a new plan. With lower.Traits.StaticTypes, that plan may have
-// different operators. If they are the same, the query can keep its state.
+// When a column gets a wider type, the same spec gets a new plan. If column types select the casts and aggregates
+// (lower.Traits.StaticTypes), the new plan may have different operators. The query can keep its state if the operators
+// stay the same.
 
 // SurvivesWidening reports whether a query can keep the state of old, which is the plan of the same spec before some
 // columns got wider types.
@@ -54,7 +55,8 @@ func readsSameRecords(old, s *sourcebind.Source) bool {
 	})
 }
 
-// aggregateStates describes what the aggregates of all stages store. SQL packs the values of some types into bytes.
+// aggregateStates returns a string for each aggregate that identifies the format of its state. The string includes
+// whether the arguments are bytes, because SQL encodes the values of some types as bytes.
 func (p *Plan) aggregateStates() (list []string) {
 	isPacked := func(e *expr.Expr) bool { return e != nil && e.Type().Kinds.Has(codecs.Bytes) }
 	for _, a := range p.Aggregates {
@@ -63,11 +65,12 @@ func (p *Plan) aggregateStates() (list []string) {
 	return list
 }
 
-// A quotient with up to 16 digits before the decimal point has at least 4 after it, whatever the scale of its operands.
+// The result of a numeric division with up to 16 digits before the decimal point has at least 4 digits after it,
+// whatever the scale of the operands.
 const quotientWhole, quotientScale = 16, 4
 
-// canRetract reports whether a statement computes the same results from the stored rows as old did. Otherwise it could
-// not retract the results that old emitted.
+// canRetract reports whether p computes exactly the same results from the stored rows as the old plan did. Otherwise p
+// could not retract the results that the old plan emitted.
 func (p *Plan) canRetract(old *Plan) bool {
 	readsTable := slices.ContainsFunc(p.Sources, func(s *sourcebind.Source) bool { return s.Table })
 	if !p.Changes && !readsTable {
