@@ -13,21 +13,21 @@ import (
 	"leat/queries/monitor"
 )
 
-// How long a computed age is cached. Computing it costs several times as much as reading a row by its key. A stale age
-// expires sooner, so that new rows are not reported as stale.
+// How long the computed age of a result is cached. Computing an age costs several times as much as reading a row by
+// key. The age of a stale result expires sooner, so that a result that has caught up is not still reported as stale.
 const (
 	freshAgeTTL = 200 * time.Millisecond
 	staleAgeTTL = 10 * time.Millisecond
 )
 
-// ageCache has the last computed age of each view that has been read. It is safe for concurrent use.
+// ageCache caches the age of the result of each view that has been read. It is safe for concurrent use.
 type ageCache struct {
 	byName sync.Map // of *ageCacheEntry
 }
 
 type ageCacheEntry struct {
 	computing iolock.Mutex
-	last      atomic.Pointer[computedAge] // nil before the first has been computed
+	last      atomic.Pointer[computedAge] // nil until an age has been computed
 }
 
 type computedAge struct {
@@ -50,7 +50,8 @@ func (ar *ageReader) Stale(name string) *monitor.Stale {
 	return withOutage(ar.StaleOf(q), outage)
 }
 
-// StaleOf is like Stale, but ignores outages. It is for SQL statements, which check their shards themselves.
+// StaleOf is like Stale, but ignores unavailable shards. It is for SQL statements, which check the availability of
+// their shards themselves.
 func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	entry, ok := ar.cache.byName.Load(q.Name)
 	if !ok {
@@ -65,7 +66,7 @@ func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 		return last.stale(now)
 	case now.Sub(last.expires) > time.Second:
 		v.computing.Lock()
-	case !v.computing.TryLock(): // another call is about to replace it
+	case !v.computing.TryLock(): // another goroutine is already recomputing the age
 		return last.stale(now)
 	}
 	defer v.computing.Unlock()

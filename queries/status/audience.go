@@ -17,9 +17,9 @@ import (
 // errors and messages without the names of the queries, topics and transactions that the token does not cover. A nil
 // *Audience may see everything.
 //
-// Names are removed from finished messages, because messages are cached, stored and written by other nodes before the
-// client is known. So a message has to refer to another object as `query "name"`, `view "name"`, `topic "name"` or
-// `transaction "name"`, and an error has to list the queries that it names in the detail "readers".
+// Redaction works on formatted messages, because messages are cached, stored, or written by other nodes before the
+// client is known. So a message must refer to another object as `query "name"`, `view "name"`, `topic "name"` or
+// `transaction "name"`, and an error must list the queries that it names in its "readers" detail.
 type Audience struct {
 	Touched func(query string) (authz.Touched, error)
 	// CoversQuery reports whether the token covers a query that touches the given topics and subjects.
@@ -44,8 +44,9 @@ var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?)
 var command = regexp.MustCompile(`(MATERIALIZED VIEW |[A-Z] /queries/|leat query [a-z-]+ |WHERE name = ')` +
 	`((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+)(?:\.+[\w-]+)*)`)
 
-// argument matches the name of a topic or a transactional ID in a call of package howto.
-var argument = regexp.MustCompile(`([A-Z] /broker/topics/|/retention \{"topic":"|/abort \{"transactional_id":")([\w.-]+)`)
+// argument matches a topic name or a transactional ID in an API call that a message recommends (see package howto).
+var argument = regexp.MustCompile(
+	`([A-Z] /broker/topics/|/retention \{"topic":"|/abort \{"transactional_id":")([\w.-]+)`)
 
 // Text returns message with hidden names replaced by words such as "another query".
 func (a *Audience) Text(message string) string {
@@ -83,7 +84,7 @@ func (a *Audience) Text(message string) string {
 	})
 }
 
-// Texts applies Text to each message.
+// Texts returns a copy of messages in which each is redacted by Text.
 func (a *Audience) Texts(messages []string) []string {
 	messages = slices.Clone(messages)
 	for i := range messages {
@@ -92,7 +93,7 @@ func (a *Audience) Texts(messages []string) []string {
 	return messages
 }
 
-// Wait applies Text to a wait, which may be nil.
+// Wait returns a copy of w with its message and advice redacted. It returns nil if w is nil.
 func (a *Audience) Wait(w *monitor.Wait) *monitor.Wait {
 	if w == nil {
 		return nil
@@ -102,7 +103,7 @@ func (a *Audience) Wait(w *monitor.Wait) *monitor.Wait {
 	return &shown
 }
 
-// Stale applies Text to the cause of a stale result. s may be nil.
+// Stale returns a copy of s with its cause redacted. It returns nil if s is nil.
 func (a *Audience) Stale(s *monitor.Stale) *monitor.Stale {
 	if s == nil {
 		return nil
@@ -132,8 +133,8 @@ func (a *Audience) Status(s Status) Status {
 	return s
 }
 
-// Error replaces an error that names a hidden reader. The whole message is replaced, because it may also quote the spec
-// of that reader.
+// Error redacts err if it names a downstream query that the client may not see. The whole message is replaced, because
+// it may also quote that query's spec.
 func (a *Audience) Error(err error) error {
 	f := fault.As(err)
 	if f == nil {

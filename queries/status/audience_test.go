@@ -35,7 +35,8 @@ func TestAudienceOfCalls(t *testing.T) {
 			continue // Audience does not hide these
 		}
 		for name, want := range map[string]string{"shop.a-1": "shop.a-1", "pay.a-1": howto.Placeholder} {
-			if got := shopAudience().Text(row.Call.For(name, "2")); strings.Contains(call, "%s") && got != row.Call.For(want, "2") {
+			got := shopAudience().Text(row.Call.For(name, "2"))
+			if strings.Contains(call, "%s") && got != row.Call.For(want, "2") {
 				t.Errorf("the call for %s is %s", name, got)
 			}
 		}
@@ -52,7 +53,8 @@ func TestAudienceOfAStatus(t *testing.T) {
 			Readers: []string{prefix + "reader"}, Partitions: []PartitionStatus{{HeldBy: hold}}, Error: wait.Message,
 			Waiting: []monitor.Wait{wait}, Warnings: []string{wait.Message},
 			Stale: &monitor.Stale{Wait: monitor.Wait{Advice: fmt.Sprintf(
-				`query %q reads its results; run "leat query edit %[1]s" or CREATE OR REPLACE MATERIALIZED VIEW %[1]s.`, prefix+"reader")}},
+				`query %q reads its results; run "leat query edit %[1]s" or CREATE OR REPLACE MATERIALIZED VIEW %[1]s.`,
+				prefix+"reader")}},
 		}
 		s.Rebuild = new(s)
 		before := string(bus.EncodeDoc(s))

@@ -12,7 +12,7 @@ import (
 	"leat/queries/runner/failurerecord"
 )
 
-// addDependencies adds the readers of q to its status, and warnings about the upstream queries that it reads.
+// addDependencies adds to status s the names of q's downstream queries, and warnings about q's upstream queries.
 func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	if q.Role == catalogue.Current {
 		if s.Readers, err = sr.config.Readers(q.Name); err != nil {
@@ -20,7 +20,7 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 		}
 	}
 	if q.Reads != nil && q.Parsed.Rows.OverTables() && s.Checkpoint.Generation == 0 && s.State == runner.StateRunning {
-		s.CatchingUp = &checkpoint.CatchUp{} // the runner waits for its writers to catch up
+		s.CatchingUp = &checkpoint.CatchUp{} // q has not started: it waits for its upstream queries to catch up
 	}
 	for i := range q.Reads {
 		w, err := sr.catalogue.Find(q.Reads[i].Name)
@@ -51,7 +51,8 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	return nil
 }
 
-// addSourceWait adds a warning to the reader's status s if writer, or a query upstream of it, is waiting for a source.
+// addSourceWait adds a warning to s, the status of a downstream query, if the upstream query writer or any query
+// further upstream is waiting for a source.
 func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
 	seen := map[string]bool{writer.Name: true}
 	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
@@ -60,7 +61,7 @@ func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
 		if err != nil || saved.Whole == nil || q.Paused { // only a query that runs in rounds waits for a cut
 			continue
 		}
-		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // its own status has the error
+		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // an error is reported in q's own status
 		if text, ok := report.ExplainToReader(q.Name); ok {
 			if !slices.Contains(s.Warnings, text) {
 				s.Warnings = append(slices.Clip(s.Warnings), text)

@@ -18,7 +18,7 @@ const (
 	maxSamples     = int(time.Hour / sampleInterval)
 )
 
-// Sample has the counters of a query at one time. They are those of checkpoint.RowCounts.
+// Sample holds the counters of a query at one point in time. checkpoint.RowCounts describes the row counters.
 type Sample struct {
 	TimeMs       int64 `json:"time_ms"`
 	In           int64 `json:"in"`
@@ -40,8 +40,8 @@ type history struct {
 	samples map[string][]Sample // by id of the query
 }
 
-// History returns the samples of a query, oldest first; the last one has the current counters. A query that was created
-// in the last hour begins with zeros, so that a chart also shows the rows that it read before the first sample.
+// History returns the samples of a query, oldest first. The last sample holds the current counters. For a query created
+// in the last hour, a zero sample is prepended, so that a chart also shows the rows read before the first real sample.
 func (h *history) History(name string) ([]Sample, error) {
 	q, err := h.catalogue.Find(name)
 	if err != nil {

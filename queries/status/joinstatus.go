@@ -9,13 +9,13 @@ import (
 
 // JoinStatus counts the rows for which a stream join has found no match so far.
 type JoinStatus struct {
-	Step          string `json:"step"` // ID in the plan
+	Step          string `json:"step"` // ID of the join's plan step
 	UnmatchedLeft int64  `json:"unmatched_left"`
 	// UnmatchedRight is absent for semi joins, anti joins and joins with a table.
 	UnmatchedRight *int64 `json:"unmatched_right,omitempty"`
 }
 
-// joinStatus returns the counts of all joins that have any, sorted by step.
+// joinStatus returns the counts of unmatched rows for all joins that report them, sorted by plan step ID.
 func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
 	for _, step := range slices.Sorted(maps.Keys(saved.Steps)) {
 		rows := saved.Steps[step].Unmatched
@@ -32,7 +32,7 @@ func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
 	return joins
 }
 
-// unmatchedRows returns the sum of all counts.
+// unmatchedRows returns the total number of unmatched rows on both sides of all joins.
 func unmatchedRows(joins []JoinStatus) (rows int64) {
 	for _, j := range joins {
 		rows += j.UnmatchedLeft

@@ -20,8 +20,8 @@ import (
 )
 
 // WhyNoRows explains to a client that has read all results why there is no next row. It returns nil if the query has
-// completed with rows. It also returns nil if the status cannot be read, because the client's other calls report that
-// error.
+// completed and produced at least one row. It also returns nil if the status cannot be read, because the client's other
+// calls report that error.
 func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	q, err := sr.catalogue.Find(name)
 	if err != nil {
@@ -35,10 +35,11 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == runner.StatePaused:
 		return new(monitor.PausedWait(name))
-	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()): // otherwise NoRows advises
+	// If there are no results yet and the query waits for a quiet partition, monitor.NoRows below gives the advice.
+	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()):
 		return &s.Waiting[held]
 	}
-	ctx = readscope.WithLocalMetadata(ctx) // an empty view must not wait for a majority
+	ctx = readscope.WithLocalMetadata(ctx) // reading an empty view must not wait for a raft quorum
 	compiled, err := sr.planOf(ctx, q)
 	if err != nil {
 		return nil
@@ -74,7 +75,8 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	return new(monitor.NoRows(p))
 }
 
-// writerRemedy implements monitor.Progress.WriterRemedy.
+// writerRemedy returns advice on how to keep idle partitions from holding back the watermarks of the given
+// plan's upstream queries. It implements monitor.Progress.WriterRemedy.
 func (sr *Reader) writerRemedy(ctx context.Context, names plan.Names, reader *plan.Plan) string {
 	var remedies []string
 	for _, writer := range monitor.WritersByEventTime(ctx, sr.catalogue, reader) {
@@ -83,7 +85,7 @@ func (sr *Reader) writerRemedy(ctx context.Context, names plan.Names, reader *pl
 	return strings.Join(remedies, "; ")
 }
 
-// planOf returns the plan of a query. It is compiled only if the query does not run on this node.
+// planOf returns the plan of q. It reuses the job's plan if q runs on this node, and otherwise compiles q.
 func (sr *Reader) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, error) {
 	if r := sr.config.Runs.Find(q.ID); r != nil {
 		if p := r.Monitor().Plan(); p != nil {
@@ -93,8 +95,8 @@ func (sr *Reader) planOf(ctx context.Context, q *catalogue.Query) (*plan.Plan, e
 	return sr.catalogue.Compile(ctx, q)
 }
 
-// sourcePartitions pairs each partition in all with its source in the plan. all has to be in the order of the plan's
-// sources.
+// sourcePartitions pairs each partition status with the plan input that the partition belongs to. The statuses must be
+// in the order of compiled.Sources.
 func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monitor.Partition) {
 	source := -1
 	for _, p := range all {

@@ -11,7 +11,7 @@ import (
 
 // Health tells which shards this node cannot serve.
 type Health interface {
-	// Outages never blocks.
+	// Outages returns the shards that this node cannot serve, with the reasons. It never blocks.
 	Outages() map[uint64]bus.Serving
 	// ServingChanged returns a channel that is closed soon after Outages has changed.
 	ServingChanged() <-chan struct{}
@@ -20,8 +20,8 @@ type Health interface {
 	Locate(topic string, partition int32) (bus.Location, bool)
 }
 
-// Outage is like Stale, but considers only shards that this node cannot serve. Its result can therefore differ between
-// nodes.
+// Outage reports the named query's result as stale if it depends on a shard that this node cannot serve, and otherwise
+// returns nil. Unlike the other causes that Stale reports, an outage can differ between nodes.
 func (ar *ageReader) Outage(name string) *monitor.Stale {
 	if ar.health == nil {
 		return nil
@@ -46,7 +46,8 @@ func (ar *ageReader) OutageChanged() <-chan struct{} {
 	return ar.health.ServingChanged()
 }
 
-// readsShard reports whether q has an input in shard, directly or through queries whose names are not in visited.
+// readsShard reports whether q reads a partition in shard, directly or through upstream queries. It skips the queries
+// in visited.
 func (ar *ageReader) readsShard(q *catalogue.Query, shard uint64, visited map[string]bool) bool {
 	if q.Parsed == nil || visited[q.Name] {
 		return false
@@ -69,8 +70,8 @@ func (ar *ageReader) readsShard(q *catalogue.Query, shard uint64, visited map[st
 	return false
 }
 
-// withOutage combines the results of StaleOf and Outage. An outage takes precedence as the cause, because the other
-// cause is derived from outdated data.
+// withOutage combines the results of StaleOf and Outage. If there is an outage, it is reported as the cause, because
+// the cause from StaleOf is then based on outdated data.
 func withOutage(stale, outage *monitor.Stale) *monitor.Stale {
 	if outage == nil {
 		return stale

@@ -14,8 +14,9 @@ import (
 	"leat/queries/results/output"
 )
 
-// Plan returns the plan of a query with the statistics of its last epoch, in the format json, text or mermaid. The
-// format "types" gives the codecs.StoredType of its rows instead. Plan may wait for the schema registry.
+// Plan returns the plan of a query, annotated with the statistics of its last epoch. format is "json", "text" or
+// "mermaid". With the format "types", Plan instead returns the type of the query's rows as a codecs.StoredType. Plan
+// may wait for the schema registry.
 func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error) {
 	q, err := sr.catalogue.Find(name)
 	if err != nil {
@@ -52,7 +53,7 @@ func (sr *Reader) Plan(ctx context.Context, name, format string) ([]byte, error)
 	return nil, fault.New(fault.Invalid, "invalid_parameter", "format is json, text or mermaid, not %q", format)
 }
 
-// stepStats returns the statistics of the steps in a query's plan. sinks has the status of the sinks that have started.
+// stepStats returns the statistics of each plan step of q. sinks holds the status of the sinks that have started.
 func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]explain.Figures, error) {
 	saved, _, err := sr.LatestCheckpoint(q)
 	if err != nil {
@@ -81,14 +82,14 @@ func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]
 		if err != nil {
 			return nil, err
 		}
-		earlier := parts.Last().Base // rows of earlier versions, which the steps do not count
+		earlier := parts.Last().Base // rows of earlier versions, which the plan's statistics exclude
 		list[plan.SinkStep(s.Log)] = explain.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
 	}
 	return list, nil
 }
 
-// InferredMessages returns the Protobuf message types that version v has inferred for its inputs, by topic. It omits a
-// type that is the first in its file, and returns nil if v does not compile.
+// InferredMessages returns the Protobuf message types inferred for the inputs of version v, by topic. It omits a type
+// that is the first message in its .proto file. It returns nil if v does not compile.
 func (sr *Reader) InferredMessages(ctx context.Context, v *catalogue.Query) map[string]string {
 	if !slices.ContainsFunc(v.Formats, func(pin string) bool { return formats.PinnedMessage(pin) != "" }) {
 		return nil

@@ -28,7 +28,7 @@ type progressReader struct {
 	buffers sync.Pool
 }
 
-// addCheckpoint adds the information from the checkpoint.
+// addCheckpoint fills in the fields of s that are derived from q's checkpoint.
 func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *checkpoint.Checkpoint, withAges bool) {
 	if saved.Completed && s.State != runner.StateFailed {
 		s.State = runner.StateCompleted
@@ -60,7 +60,7 @@ func (r *progressReader) addCheckpoint(s *Status, q *catalogue.Query, saved *che
 	}
 }
 
-// stateSize returns the size of the state according to the checkpoint saved.
+// stateSize returns the state sizes recorded in a checkpoint.
 func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 	s := StateSize{StateBytes: saved.StateBytes, StateMemoryBytes: saved.StateBytes}
 	if k := saved.Keyed; k != nil {
@@ -75,9 +75,9 @@ func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 	return s
 }
 
-// isStalled reports whether a query has committed nothing for a long time, although it has a backlog or no checkpoint
-// yet. It needs no report from the node that should run the query. The time before this node started does not count,
-// because the whole cluster may have been down.
+// isStalled reports whether a query has committed no epoch for a long time, although it has a backlog or no checkpoint
+// yet. The check works even if the node that should run the query publishes no report. Time before this node started is
+// not counted, because the whole cluster may have been down.
 func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
 	since := max(saved.MeasuredMs, s.CreatedMs, r.startedAt.UnixMilli())
@@ -111,7 +111,9 @@ func (r *progressReader) deletedRecordWarnings(partitions []PartitionStatus) (wa
 
 // futureWatermarkWarnings warns about watermarks that are more than a day in the future, because rows with correct
 // event times are then late.
-func (r *progressReader) futureWatermarkWarnings(q *catalogue.Query, partitions []PartitionStatus) (warnings spec.Warnings) {
+func (r *progressReader) futureWatermarkWarnings(
+	q *catalogue.Query, partitions []PartitionStatus,
+) (warnings spec.Warnings) {
 	limit := r.clock.Now().UnixMilli() + (24 * time.Hour).Milliseconds()
 	for _, p := range partitions {
 		if p.Watermark != nil && *p.Watermark > limit && len(warnings) < engine.MaxWarnings {
@@ -124,14 +126,16 @@ func (r *progressReader) futureWatermarkWarnings(q *catalogue.Query, partitions 
 	return warnings
 }
 
-// partitions returns the status of all input partitions. A partition holds back the query's watermark if its own
-// watermark is the lowest. An idle partition counts only if it is strictly lower than all active ones, as when its idle
-// marker waits for a confirmation from Kafka.
-func (r *progressReader) partitions(sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool) []PartitionStatus {
+// partitions returns the status of all input partitions. A partition is marked as holding back the query's watermark if
+// its own watermark is the lowest. An idle partition is marked only if its watermark is strictly lower than those of
+// all active partitions. That happens, for example, while Kafka has yet to confirm that the partition is idle.
+func (r *progressReader) partitions(
+	sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool,
+) []PartitionStatus {
 	list := []PartitionStatus{}
 	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
 	lowest, active := dataflow.MaxTime, dataflow.MaxTime
-	for i := range min(len(sources), len(saved.Sources)) { // they differ if the state does not fit the plan
+	for i := range min(len(sources), len(saved.Sources)) { // lengths differ if the checkpoint does not match the plan
 		topic := sources[i].Topic
 		described, _ := r.topics.Topic(topic)
 		for number, p := range saved.Sources[i].Partitions {
@@ -184,7 +188,7 @@ func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgre
 	return min(offsets, now.Deleted(s.Offset)+visible), held
 }
 
-// age returns the age of the first record at or after the offset from, or 0 if it is unknown.
+// age returns the age of the first record with an offset >= from, or 0 if the age is unknown.
 func (r *progressReader) age(topic string, p int32, from log.Offset) (ms int64) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {

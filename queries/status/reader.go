@@ -17,10 +17,10 @@ import (
 	"leat/queries/sql/sqlcatalog"
 )
 
-// Topics is the replicated log. Errors are faults.
+// Topics is the replicated log. Its errors have a fault.Kind.
 type Topics interface {
 	engine.Topics
-	// Lag returns how many records can be read from offset from up to p.Next.
+	// Lag returns the number of readable records in the offset range [from, p.Next).
 	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
 }
 
@@ -43,12 +43,13 @@ type Config struct {
 	Readers func(name string) ([]string, error)
 	// DescribeCopy describes the local copy of the keyed state of a version. It may be nil.
 	DescribeCopy func(id string) CopyStatus
-	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
+	// SourceProgress returns the state and latest cut of the named source. If it is nil, no result is reported as
+	// stale.
 	SourceProgress func(name string) (source.Progress, error)
 }
 
-// Reader makes the status of a query from its documents and logs, and from its run if that is on this node. It is
-// safe for concurrent use.
+// Reader builds the status of a query from the query's documents and logs. If the query runs on this node, Reader also
+// consults its runner.Run. It is safe for concurrent use.
 type Reader struct {
 	*ageReader // reports stale results
 	*history   // keeps samples of the counters

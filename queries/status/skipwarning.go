@@ -19,8 +19,8 @@ func skipWarning(query string, s *SinkStatus) string {
 		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
 }
 
-// otherTypeAdvice returns a suffix for skipWarning if the last skipped row may come from a record of an unexpected
-// message type.
+// otherTypeAdvice returns advice to append to skipWarning if the last skipped row may come from a record of an
+// unexpected message type. Otherwise it returns "".
 func otherTypeAdvice(q *catalogue.Query, s *SinkStatus) string {
 	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !strings.HasPrefix(s.LastSkip.Reason, "member ") {
 		return ""

@@ -14,23 +14,23 @@ import (
 // SQLStatus describes the "sql" field of a query, for clients that cannot parse SQL.
 type SQLStatus struct {
 	Columns []SQLColumn `json:"columns"`
-	Topics  []string    `json:"topics,omitempty"`  // that it reads
-	Queries []string    `json:"queries,omitempty"` // that it reads
-	// Window is "fixed" or "session" if the rows are those of windows.
+	Topics  []string    `json:"topics,omitempty"`  // read by the statement
+	Queries []string    `json:"queries,omitempty"` // read by the statement
+	// Window is "fixed" or "session" if the query aggregates by windows, and otherwise empty.
 	Window string `json:"window,omitempty"`
-	Waits  bool   `json:"waits,omitempty"` // rows wait for the watermark
+	Waits  bool   `json:"waits,omitempty"` // rows are emitted only once the watermark passes them
 }
 
 // SQLColumn is a column of the results.
 type SQLColumn struct {
 	Name string `json:"name"`
 	Type string `json:"type"`
-	// Role is set if the rows are groups. It is "group", "window_start" or "window_end", the function name for a plain
-	// aggregate call, or "aggregate" for an expression over aggregates.
+	// Role is set if the query aggregates. It is "group" for a grouping key, "window_start" or "window_end" for a
+	// window bound, the function name for a plain aggregate call, or "aggregate" for an expression over aggregates.
 	Role string `json:"role,omitempty"`
 }
 
-// sqlStatus returns nil for a query without "sql".
+// sqlStatus describes the SQL statement of q. It returns nil if q's spec has no "sql" field.
 func sqlStatus(q *plan.Query) *SQLStatus {
 	if q.Statement == nil {
 		return nil
@@ -59,7 +59,7 @@ func sqlStatus(q *plan.Query) *SQLStatus {
 	return s
 }
 
-// roleOf returns SQLColumn.Role for an expression over groups.
+// roleOf returns the SQLColumn.Role of e, an output expression of the aggregation groups.
 func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	role, reads := "group", e.Reads()
 	for _, call := range groups.Calls {
@@ -67,7 +67,7 @@ func roleOf(e relation.Expr, groups relation.Aggregate) string {
 			continue
 		}
 		if e.Yields(call.Column) {
-			return strings.TrimPrefix(call.Function.Fn, "numeric_") // the sum of bigint
+			return strings.TrimPrefix(call.Function.Fn, "numeric_") // sum(bigint) is called numeric_sum internally
 		}
 		if slices.Contains(reads, call.ID) {
 			role = "aggregate"
@@ -82,7 +82,7 @@ func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	return role
 }
 
-// addDefinitions adds the warnings that q runs with an outdated definition, or shares its name with a topic.
+// addDefinitions adds a warning to s if q runs with an outdated definition, and another if a topic has q's name.
 func (sr *Reader) addDefinitions(s *Status, q *catalogue.Query) {
 	s.Outdated = sr.config.Tables.Outdated(q)
 	if s.Outdated == "" && s.Rebuild != nil && s.Rebuild.State == runner.StateFailed && q.SQL != nil {

@@ -25,33 +25,36 @@ import (
 	"leat/queries/spec"
 )
 
-// The age of a result is computed from replicated data only, so that every node reports the same. A result is as old as
-// its oldest input:
+// The age of a result is computed from replicated data only, so that every node reports the same age. A result is as
+// old as its oldest input:
 //
-//   - A fully applied input is as old as the latest cut of its source, or as the result of the query that writes it.
+//   - A fully applied input is as old as the latest cut of its source, or as the result of its upstream query.
 //     Checkpoint.WholeMs cannot be used for this, because an idle query commits no epochs.
 //   - A table that is being copied or has stopped is as old as the last cut that included it.
-//   - A mirror of a Kafka topic is as old as the oldest confirmation of its partitions.
+//   - A mirror of a Kafka topic is as old as the last time at which all its partitions were known to be caught up.
 //   - An input with unapplied changes is as old as the first of them.
 //   - A topic with a long-running open transaction is as old as that transaction.
 //
-// A query has an age only if it reads, directly or indirectly, a topic of a source or a topic with such a transaction.
+// A query has an age only if it reads, directly or indirectly, a topic of a source or a topic with a long-running open
+// transaction.
 
-// age is the age of one result.
+// age describes how far the result of one query lags behind its inputs, and why.
 type age struct {
-	tracked bool  // the query has an age; if not, the other fields are zero
+	tracked bool  // an age can be computed for this query; if false, the other fields are zero
 	first   bool  // the query has no result yet
-	asOfMs  int64 // see monitor.Stale
-	// cause is zero if the result is fresh. If the cause lies in an upstream query, query is the name of that query.
+	asOfMs  int64 // the result reflects all changes up to this time
+	// cause is why the result is stale, or zero if it is fresh. If the cause lies in an upstream query, the field query
+	// holds that query's name.
 	cause monitor.Wait
 	query string
-	// source is the most important cause that concerns a whole source.
+	// source is the most important of the causes that affect a source as a whole, rather than one of its tables.
 	source monitor.Wait
-	// stalled is monitor.Stale.Stalled. It also reflects causes in upstream queries.
+	// stalled is true if some cause keeps this query or an upstream query from applying the changes in its inputs.
 	stalled bool
 }
 
-// reportCause is like addCause, but leaves source and stalled unchanged.
+// reportCause makes cause the reported cause if it is more important than the current one. Unlike addCause, it leaves
+// a.source and a.stalled unchanged.
 func (a *age) reportCause(cause monitor.Wait, query string) {
 	if cause.Precedes(a.cause) {
 		a.cause, a.query = cause, query
@@ -66,7 +69,7 @@ func (a *age) addCause(cause monitor.Wait, query string) {
 	a.stalled = a.stalled || cause.Stalls()
 }
 
-// stale returns nil if the query has no result yet, or if its result is fresh.
+// stale converts a to a monitor.Stale. It returns nil if the query has no result yet, or if its result is fresh.
 func (a *age) stale(now time.Time) *monitor.Stale {
 	if a.cause.Reason == "" || a.first {
 		return nil
@@ -106,7 +109,7 @@ func (ar *ageReader) newAgeCalculator() *ageCalculator {
 	}
 }
 
-// mayFollowSource reports whether a query reads a source, or another query, which may read one.
+// mayFollowSource reports whether q may depend on a source: it reads either a source's topic or an upstream query.
 func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
 	return ar.sourceProgress != nil && q.Parsed != nil && (len(q.Reads)+len(q.Tables) > 0 ||
 		slices.ContainsFunc(q.Parsed.Topics(), func(s *spec.Source) bool {
@@ -127,7 +130,7 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 		return a
 	}
 	saved, version, err := checkpoint.Load(g.docs, q.Shard, q.ID)
-	if err != nil || version == 0 || saved.Completed { // after an error, the view and the status fail too
+	if err != nil || version == 0 || saved.Completed { // err is reported by reads of the view and the status
 		return a
 	}
 	a.asOfMs = g.now.UnixMilli()
@@ -156,8 +159,8 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 	return a
 }
 
-// ownCause says why q does not apply the changes of its inputs, or returns the zero Wait. behind is the age of the
-// first unapplied change.
+// ownCause returns the reason why q itself is not applying the changes in its inputs, or the zero Wait if there is
+// none. behind is the age of the first unapplied change.
 func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
@@ -178,7 +181,7 @@ func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoin
 	return report.BehindCause(q.Name)
 }
 
-// input is what a query reads: a topic, or the results of another query.
+// input is one input of a query: a topic, or the results of an upstream query.
 type input struct {
 	*plan.Source
 	query *catalogue.Query
@@ -202,8 +205,8 @@ func (in *input) applied() log.Offset {
 	return p.Offset
 }
 
-// addInput merges the age of input in into a, with the cause if the input is stale. It returns the time of the input's
-// first unapplied change, or 0 if there is none.
+// addInput merges the age of one input into a, and records the cause if the input is stale. It returns the time of the
+// input's first unapplied change, or 0 if there is none.
 func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
 	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
@@ -226,7 +229,8 @@ func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err erro
 	if !slices.ContainsFunc(in.query.Tables, func(t spec.SourceTable) bool { return t.Topic == in.Topic }) {
 		return 0, nil
 	}
-	// The topic has been deleted, together with its source or because its table was removed. The query fails then.
+	// The topic has been deleted, either with its source or because its table was removed from the source. This makes
+	// the query fail.
 	a.tracked, a.asOfMs = true, min(a.asOfMs, in.saved.MeasuredMs)
 	name := (&bus.Topic{Name: in.Topic, Owned: true}).Source()
 	p, err := g.source(name)
@@ -251,7 +255,7 @@ func (g *ageCalculator) source(name string) (*source.Progress, error) {
 	return &p, nil
 }
 
-// addTable is addInput for the topic of a source.
+// addTable does the work of addInput for a topic that a source copies from a database table.
 func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	name := topic.Source()
 	p, err := g.source(name)
@@ -272,7 +276,8 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 	if err != nil {
 		return 0, err
 	}
-	// The time of the last round is a safe fallback for an unknown time, though it may be much too early.
+	// If the time at which the table dropped out of the source's cuts is unknown, use the time of the query's last
+	// round. That is safe, though it may be much too early.
 	lastRoundMs := in.saved.MeasuredMs
 	if in.saved.WholeMs != 0 {
 		lastRoundMs = p.LocalMs(in.saved.WholeMs)
@@ -289,20 +294,20 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 		return 0, nil
 	}
 	first, ok := g.firstUnapplied(in)
-	if !ok { // compaction has removed it
+	if !ok { // compaction has removed the record
 		return lastRoundMs, nil
 	}
 	committed, _ := first.Headers.Get([]byte(store.HeaderTime))
 	if t, err := time.Parse(time.RFC3339Nano, string(committed)); err == nil {
 		return min(first.TimeMs, p.LocalMs(t.UnixMilli())), nil
 	}
-	if ms := in.saved.WholeMs; ms != 0 && ms <= table.LeftMs { // the record is part of a repeated copy
+	if ms := in.saved.WholeMs; ms != 0 && ms <= table.LeftMs { // the record comes from copying the table again
 		return min(first.TimeMs, leftMs), nil
 	}
 	return first.TimeMs, nil
 }
 
-// addMirror is addInput for the topic of a Kafka source.
+// addMirror does the work of addInput for a mirror of a Kafka topic.
 func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	p, err := g.source(topic.Source())
 	if err != nil {
@@ -324,13 +329,13 @@ func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unapplied
 	return unappliedMs, nil
 }
 
-// addWriter is addInput for the results of another query.
+// addWriter does the work of addInput for the results of an upstream query.
 func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 	writer, err := g.catalogue.Find(in.Writer.Name)
 	if err != nil {
 		return 0, err
 	}
-	if writer.ID != in.Writer.ID { // the input ended when the writer got a new version
+	if writer.ID != in.Writer.ID { // the input ended when the upstream query switched to a new version
 		entry, err := g.docs.Doc(bus.MetaShard, catalogue.EntryPrefix+writer.Name)
 		if err != nil || len(in.Writer.Sources) == 0 {
 			return 0, err
@@ -374,7 +379,7 @@ func (g *ageCalculator) firstUnapplied(in *input) (first log.Record, ok bool) {
 	return first, ok && first.Offset == from
 }
 
-// addStale sets s.Stale. If a source is the cause, it is also added to s.Waiting.
+// addStale sets s.Stale. If a source causes the staleness, that cause is also added to s.Waiting and s.Warnings.
 func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	g := ar.newAgeCalculator()
 	a := g.of(q)
@@ -388,13 +393,15 @@ func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	}
 }
 
-// failedRebuildCause describes a reader whose rebuild for the new version of its writer has failed with the error
-// problem.
-func failedRebuildCause(topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string) monitor.Wait {
+// failedRebuildCause explains why the query reader is stale: its upstream query (writer) has a new version, and
+// rebuilding reader against that version has failed. problem is the rebuild's error message.
+func failedRebuildCause(
+	topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string,
+) monitor.Wait {
 	var renames []string
 	for i := range writer.Tables {
 		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)
-		if now == nil { // the renames are optional
+		if now == nil { // the hint about renamed columns is optional
 			continue
 		}
 		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {

@@ -28,7 +28,8 @@ import (
 type Status struct {
 	Name  string `json:"name"`
 	State string `json:"state"` // running, paused, completed, failed
-	// Node is the name of the node that runs the query, or would if it were running. It is absent while there is none.
+	// Node is the name of the node that runs the query, or would run it if it were not stopped. It is absent while the
+	// query's shard has no known leader.
 	Node       string               `json:"node,omitempty"`
 	Rows       checkpoint.RowCounts `json:"rows"`
 	Partitions []PartitionStatus    `json:"partitions"`
@@ -36,10 +37,10 @@ type Status struct {
 	// CatchingUp is present while a query over tables holds back its output to work through a backlog, and while it then
 	// emits the resulting rows.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
-	Draining   bool                `json:"-"`                   // see checkpoint.Checkpoint.Draining
-	Restoring  bool                `json:"restoring,omitempty"` // it is loading its state, as after a node start
+	Draining   bool                `json:"-"`                   // rows released by the watermark are still to be emitted
+	Restoring  bool                `json:"restoring,omitempty"` // loading its state, e.g. after a node restart
 	Sinks      []SinkStatus        `json:"sinks,omitempty"`
-	Busy       float64             `json:"busy"`              // fraction of the time in which the steps are working
+	Busy       float64             `json:"busy"`              // fraction of time spent processing rows
 	Readers    []string            `json:"readers,omitempty"` // the queries that read its results
 	Now        *NowStatus          `json:"now,omitempty"`     // absent if the query does not use now()
 	StateSize
@@ -48,11 +49,11 @@ type Status struct {
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`
 	DeadBytes    int64 `json:"dead_letter_bytes"`
-	// ViewWarning says that the view keeps growing with new keys. It is also in Warnings.
+	// ViewWarning warns that the view keeps growing with new keys. The same text is in Warnings.
 	ViewWarning string `json:"view_warning,omitempty"`
-	// Outdated says that the query runs with an old definition of itself or of an input. It is also in Warnings.
+	// Outdated warns that the query runs with an old definition of itself or of an input. The same text is in Warnings.
 	Outdated string `json:"outdated,omitempty"`
-	// NameWarning says that a topic has the same name as the query. It is also in Warnings.
+	// NameWarning warns that a topic has the same name as the query. The same text is in Warnings.
 	NameWarning string `json:"name_warning,omitempty"`
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
@@ -67,18 +68,20 @@ type Status struct {
 	Table bool `json:"table,omitempty"`
 	// Changes says that a result may replace or withdraw an earlier one, as in a table or with "emit": "changes".
 	Changes bool `json:"changes,omitempty"`
-	// Text is the spec as it was written. It is absent if that had neither comments nor line breaks, and in lists.
+	// Text is the spec as the user wrote it. It is absent if the spec had neither comments nor line breaks, and in the
+	// results of List.
 	Text string `json:"text,omitempty"`
-	// ResultsFrom is the offset of the first result of the current spec, if a rebuild has replaced an earlier one.
+	// ResultsFrom is the offset of the first result of the current version, if a rebuild has replaced an earlier
+	// version.
 	ResultsFrom log.Offset `json:"results_from,omitempty"`
-	// Rebuild is the version that is to replace this one.
+	// Rebuild is the status of the version that is being built to replace this one, or nil.
 	Rebuild *Status `json:"rebuild,omitempty"`
 
 	Touched authz.Touched `json:"-"`
 }
 
-// NowStatus has the value of now() in a query. An idle query commits no epochs, so its value is that of the last
-// change.
+// NowStatus holds the value of now() in a query. An idle query commits no epochs, so the value is the time at which the
+// query last changed.
 type NowStatus struct {
 	TimeMs int64  `json:"time_ms"`
 	DueMs  *int64 `json:"due_ms,omitempty"` // when a row next enters or leaves the result; absent if none will
@@ -92,26 +95,27 @@ type StateSize struct {
 	// StateDiskBytes is the size of the keys and values that can be read from disk, which "max_disk_bytes" limits.
 	StateDiskBytes int64 `json:"state_disk_bytes"`
 	StateMisses    int64 `json:"state_misses"`            // reads from disk, since the query was created
-	StateSpilled   bool  `json:"state_spilled,omitempty"` // some of it is only on disk
-	// StateWarning says that the state is close to a limit at which the query fails. It is also in Warnings.
+	StateSpilled   bool  `json:"state_spilled,omitempty"` // part of the state is on disk only
+	// StateWarning warns that the state is close to a limit at which the query fails. The same text is in
+	// Status.Warnings.
 	StateWarning string `json:"state_warning,omitempty"`
 }
 
 // CopyStatus describes this node's local copy of the keyed state. The values may be a few seconds old.
 type CopyStatus struct {
 	DiskBytes int64 `json:"bytes"`    // size of its files
-	Lag       int64 `json:"lag"`      // records of the log that a job would have to read at its start
-	Rebuilds  int64 `json:"rebuilds"` // how often it was discarded since the node started
+	Lag       int64 `json:"lag"`      // records of the state log that a starting job would have to replay
+	Rebuilds  int64 `json:"rebuilds"` // number of times the copy was discarded since the node started
 }
 
 // PartitionStatus is the progress of a query in one input partition.
 //
-// Lag is the number of records up to the end of the partition, or up to the stop offset of a bounded run. LagMs is the
-// age of the first of these, by append time. Holds is true if the partition holds back the query's watermark. Idle is
-// true if its watermark is ignored, because it had no new records for the idle timeout.
+// Lag is the number of unread records, up to the end of the partition or the stop offset of a bounded run. LagMs is the
+// age of the first unread record, by append time. Holds is true if the partition holds back the query's watermark. Idle
+// is true if the partition's watermark is ignored, because no record has arrived within the idle timeout.
 type PartitionStatus struct {
 	Topic     string `json:"topic"`
-	Query     string `json:"query,omitempty"`  // the upstream query, if the topic has its results
+	Query     string `json:"query,omitempty"`  // the upstream query whose results the topic holds, if any
 	Source    string `json:"source,omitempty"` // the source that owns the topic, see package source
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
@@ -120,12 +124,13 @@ type PartitionStatus struct {
 	Watermark *int64 `json:"watermark"` // null before the first event time
 	Holds     bool   `json:"holds"`
 	Idle      bool   `json:"idle"`
-	// FollowsLogTime is true if the watermark advances with log time, without new records, whenever a row waits for it.
+	// FollowsLogTime is true if the watermark can advance without new records: it follows log time whenever a row is
+	// waiting for the watermark.
 	FollowsLogTime bool `json:"follows_log_time,omitempty"`
-	// HeldBy is the open transaction that withholds further records. Lag does not count these.
+	// HeldBy is the open producer transaction that blocks reading further records. Lag excludes the blocked records.
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
 
-	guided bool // see checkpoint.PartitionProgress
+	guided bool // only idle markers advance the watermark; see checkpoint.PartitionProgress.Guided
 }
 
 // CheckpointStatus describes the last committed epoch.
@@ -188,7 +193,8 @@ func (sr *Reader) Get(ctx context.Context, name string) (Status, error) {
 	return sr.fullStatus(ctx, q)
 }
 
-// fullStatus is like StatusOf, but also reads input records, for the age of the backlog and for warnings.
+// fullStatus is like StatusOf, but also reads input records, to compute the age of the backlog and to refresh warnings
+// about the records.
 func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
 	for _, v := range q.Jobs() {
 		if r := sr.config.Runs.Find(v.ID); r != nil {
@@ -198,10 +204,10 @@ func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, e
 	return sr.StatusOf(q, true)
 }
 
-// List returns the status of all queries, by name. A query whose status cannot be read is listed with the reason: as
-// waiting if one of its shards is unavailable, and otherwise as failed.
+// List returns the status of all queries, sorted by name. If a query's status cannot be read, the query is listed with
+// the error. It appears as waiting if one of its shards is unavailable, and otherwise as failed.
 func (sr *Reader) List(ctx context.Context) []Status {
-	queries, _ := sr.catalogue.All() // the runner logs entries that cannot be decoded
+	queries, _ := sr.catalogue.All() // the runner logs catalogue entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
 		list = append(list, sr.Listed(ctx, q))
@@ -304,8 +310,8 @@ func (sr *Reader) HasFailed(v *catalogue.Query) bool {
 	return err == nil && s.State == runner.StateFailed
 }
 
-// LatestCheckpoint is like checkpoint.Load, but includes the progress that a job on this node has not committed.
-// The result shares its slices and maps with other callers.
+// LatestCheckpoint returns q's checkpoint. If q's job runs on this node, the result includes progress that the job has
+// not committed yet. The result shares its slices and maps with other callers.
 func (sr *Reader) LatestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error) {
 	stored, err := sr.config.Checkpoints.Load(sr.docs, q.Shard, q.ID)
 	if stored != nil {
@@ -317,8 +323,8 @@ func (sr *Reader) LatestCheckpoint(q *catalogue.Query) (c checkpoint.Checkpoint,
 	return c, version, err
 }
 
-// addWaits adds the status of the sinks, and the reasons why they or the query are not advancing. r is nil if the query
-// does not run on this node.
+// addWaits adds to s the status of the sinks, and the reasons why the query or its sinks are not advancing. r is nil if
+// the query does not run on this node.
 func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *checkpoint.Checkpoint) (err error) {
 	var now monitor.Report
 	switch {
@@ -365,8 +371,8 @@ func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *
 	return err
 }
 
-// isJustClaimed reports whether a job has recently written the checkpoint of q. A new job does that before it restores
-// the state, possibly before it has published a report.
+// isJustClaimed reports whether q's checkpoint was written recently. A starting job writes the checkpoint to claim the
+// query, before it restores the state and possibly before it publishes its first report.
 func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
 	doc, err := sr.docs.Doc(q.Shard, checkpoint.Key(q.ID))
 	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
@@ -380,7 +386,7 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 	}
 	s.ResultsFrom = parts.Last().Base
 	replacing := q.Rebuild
-	if parts.Last().Topic != output.Results.Topic(q.ID) { // the old version has not been retired yet
+	if parts.Last().Topic != output.Results.Topic(q.ID) { // the replaced version's log has not ended yet
 		replacing = q.WithVersion(q.Version, catalogue.Building)
 	}
 	if replacing == nil {
@@ -391,8 +397,8 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 	return err
 }
 
-// sinkStatus returns the status of the sinks that have started or have an error. The keys of errors are the results of
-// monitor.SinkKey.
+// sinkStatus returns the status of the sinks that have started or have an error. The map errors holds the sinks' error
+// messages, keyed by monitor.SinkKey.
 func (sr *Reader) sinkStatus(q *catalogue.Query, errors map[string]string) ([]SinkStatus, error) {
 	var list []SinkStatus
 	for _, to := range q.Sinks {

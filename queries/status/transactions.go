@@ -25,8 +25,8 @@ func (in *blockingTxn) add(topic string, h *bus.Hold) {
 	}
 }
 
-// isOld reports whether the transaction has been open long enough for a warning. A healthy producer nearly always has a
-// recent one.
+// isOld reports whether the transaction has been open long enough for a warning. A recently opened transaction is
+// normal: a healthy producer nearly always has one.
 func (in blockingTxn) isOld(now time.Time) bool {
 	return in.Hold != nil && now.Sub(time.UnixMilli(in.StartedMs)) >= monitor.StaleAfter
 }
@@ -43,8 +43,8 @@ func (in blockingTxn) wait() *monitor.Wait {
 	return &w
 }
 
-// awaitedTransaction returns the oldest transaction that q waits for. It may also be in the input of an upstream query
-// whose results or sink topic q reads.
+// awaitedTransaction returns the oldest open producer transaction that holds back q. The transaction may be in an input
+// of q, or in an input of an upstream query whose results or sink topic q reads.
 func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blockingTxn) {
 	if s.State != runner.StateRunning {
 		return in
@@ -68,8 +68,8 @@ func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blocking
 	return in
 }
 
-// writersOf returns the queries whose results or sink topics q reads continuously. It omits those that cannot be read,
-// because their own status reports that error.
+// writersOf returns the upstream queries whose results or sink topics q reads continuously. It omits a query whose
+// catalogue entry cannot be read, because that query's own status reports the error.
 func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	if q.Parsed == nil {
 		return nil
