@@ -17,15 +17,16 @@ const (
 	maxFeedBytes   = 64 << 20
 )
 
-// buffers divides the pool memory.QueryBuffers. Sinks have their own part, so that they do not wait for jobs.
+// buffers divides the pool memory.QueryBuffers among jobs, sinks and feeds. Sinks have a separate share, so that they
+// never wait for jobs to release memory.
 type buffers struct {
 	pool        *memory.Pool
 	jobs, sinks *admission.Controller
 	feeds       *feeds.Cache
 }
 
-// newBuffers also limits the buffers by c.StateBytes, because a node with a low state limit is meant to use little
-// memory.
+// newBuffers divides the buffer pool of c.Memory. It also caps the buffers according to c.StateBytes, because a node
+// with a low state limit is meant to use little memory.
 func newBuffers(c *Config) buffers {
 	pool, limit := c.Memory.Pool(memory.QueryBuffers), max(cmp.Or(c.StateBytes, memory.Unlimited), minBufferBytes)
 	return buffers{

@@ -28,8 +28,8 @@ import (
 
 // CrashLog stores a list of version IDs that survives a crash of the process.
 type CrashLog interface {
-	// Crash returns how the previous process crashed, such as "ran out of memory", and its last list. The list is empty if
-	// that process was stopped, or was killed for an unknown reason.
+	// Crash returns the cause of the previous process's crash, such as "ran out of memory", and the list that the
+	// process last set. The list is empty if the process shut down normally, or was killed for an unknown reason.
 	Crash() (cause string, ids []string)
 	// Set replaces the list. It takes ownership of ids.
 	Set(ids []string)
@@ -38,26 +38,29 @@ type CrashLog interface {
 const (
 	isolateAfter = 2
 	pauseAfter   = 3
-	// pauseAllAfter is the count at which a query is paused even if it was not the only one listed.
+	// pauseAllAfter is the crash count at which a query is paused even if other queries were in the CrashLog too.
 	pauseAllAfter = 6
 )
 
 const (
-	// settleInterval is how often runs are polled. It is also how long a run stays listed after it has caught up.
+	// settleInterval is how often the guard checks whether a run has caught up. It is also how long a run stays in the
+	// CrashLog afterwards.
 	settleInterval = 250 * time.Millisecond
-	// maxCatchUpTime is the time after which a run is removed from the list although it is still behind.
+	// maxCatchUpTime is the time after which a run is removed from the CrashLog even if it has not caught up.
 	maxCatchUpTime = 10 * time.Minute
-	// isolationWait is the longest that an isolated query waits for other runs to catch up, counted from the last start of
-	// a run. It doubles with each further crash.
+	// isolationWait limits how long a query that must start alone waits for other runs to catch up. The time is counted
+	// from the most recent start of any run. The limit doubles with each further crash.
 	isolationWait = 30 * time.Second
 )
 
-// isolated reports whether the version with the given ID has to start alone. c may be nil.
+// isolated reports whether the version with the given ID has crashed nodes so often that it must start alone, while no
+// other query is catching up. c may be nil.
 func isolated(c *catalogue.Crashes, id string) bool {
 	return c != nil && c.ID == id && c.Count >= isolateAfter
 }
 
-// DescribeCrashes returns a warning if q has to start alone, or an error message if it is paused because of crashes.
+// DescribeCrashes describes the effect of repeated node crashes on q. It returns a warning if q must wait to start
+// until no other query is catching up, or an error message if q has been paused.
 func DescribeCrashes(q *catalogue.Query) (warning, problem string) {
 	c := q.Crashes
 	if !isolated(c, q.ID) && (c == nil || !c.Paused) {
@@ -69,25 +72,26 @@ func DescribeCrashes(q *catalogue.Query) (warning, problem string) {
 		return what + "; the query starts when no other one is catching up", ""
 	}
 	remedy := "report the crash and change the query"
-	if strings.Contains(c.Cause, "memory") { // the catalogue has only the text, which may be from an older release
+	if strings.Contains(c.Cause, "memory") { // the cause is stored only as text, possibly by an older release
 		remedy = "change the query, give the node more memory, or start it with a lower --max-state-bytes"
 	}
 	return "", fmt.Sprintf(`paused because %s; %s, then run %s`, what, remedy, howto.ResumeQuery.For(q.Name))
 }
 
-// crashGuard decides when the runs of a node start. It is safe for concurrent use.
+// crashGuard breaks crash loops by delaying or pausing the queries that may have crashed the node. It is safe for
+// concurrent use.
 type crashGuard struct {
 	node      supervisor.Node
 	topics    engine.Topics
-	owner     string   // Config.Owner
+	owner     string   // identifies this process; see Config.Owner
 	crashes   CrashLog // may be nil
 	catalogue *catalogue.Catalogue
 	cause     string
-	suspects  []string      // IDs of the versions that were listed when the previous process crashed
-	counted   chan struct{} // closed once that crash is counted in the catalogue
+	suspects  []string      // version IDs in the CrashLog when the previous process crashed
+	counted   chan struct{} // closed once the suspects' crash counts are updated in the catalogue
 
 	mu         sync.Mutex
-	catchingUp []string // IDs, in the order in which their runs started
+	catchingUp []string // version IDs, in the order in which their runs started
 	lastStart  time.Time
 }
 
@@ -111,7 +115,7 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 		if err := g.catalogue.Change(ctx, g.addCrash); err != nil {
 			return err
 		}
-		return g.topics.Barrier(ctx, bus.MetaShard) // the runs that wait read the new counts
+		return g.topics.Barrier(ctx, bus.MetaShard) // so that runs waiting in admit see the new counts
 	})
 	if !counted {
 		return
@@ -175,8 +179,9 @@ func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err erro
 	return len(t.Puts) == 0, nil
 }
 
-// watch admits run r, and keeps it in the crash log until it has caught up. From then on it resets the query's crash
-// count. It returns when the run is stopped. The caller has to call unregister after the run has ended.
+// watch lets run r start when its turn comes, and keeps r in the crash log until it has caught up. After that, it
+// resets the query's crash count whenever the catalogue has one. It returns when r is stopped. The caller must call
+// unregister after r has ended.
 func (g *crashGuard) watch(r *Run) {
 	if g.crashes == nil {
 		close(r.admitted)
@@ -204,7 +209,7 @@ func (g *crashGuard) watch(r *Run) {
 	}
 }
 
-// admit waits until run r may start, and registers it. It returns false if the run must not start.
+// admit waits until run r may start, and adds r to the crash log. It returns false if r must not start.
 func (g *crashGuard) admit(r *Run) bool {
 	id, c := r.query.ID, r.query.Crashes
 	if slices.Contains(g.suspects, id) {
@@ -238,8 +243,8 @@ func (g *crashGuard) admit(r *Run) bool {
 	return false
 }
 
-// register adds a run to the crash log. It returns false instead if other runs are listed and the last of them started
-// less than maxWait ago.
+// register adds a run to the crash log and returns true. If another run is in the log and the most recent start was
+// less than maxWait ago, it does nothing and returns false.
 func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

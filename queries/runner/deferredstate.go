@@ -16,12 +16,14 @@ import (
 	"leat/queries/runner/failurerecord"
 )
 
-// During a backlog, a checkpoint may be a few seconds ahead of the saved state, see checkpoint.DeferredState. A job
-// saves its state when it is stopped. If it crashes or fails instead, another job has to recompute the state, from the
-// records since the last save and with the spec that processed them. That happens as soon as the query has failed or is
-// paused. Until it has succeeded, ReplayGuard keeps these records from being deleted.
+// While a job works through a backlog, it defers saving its state, so its checkpoint may be a few seconds ahead of the
+// saved state (see checkpoint.DeferredState). A job that is stopped saves its state first. If it crashes or fails
+// instead, another job must recompute the state by replaying the records since the last save, with the spec that
+// originally processed them. The replay starts as soon as the query has failed or is paused. Until it succeeds,
+// ReplayGuard keeps those records from being deleted.
 
-// originOf returns engine.Config.Origin for a version.
+// originOf encodes the spec of version q as engine.Config.Origin, so that the same plan can be compiled again later to
+// recompute deferred state.
 func originOf(q *catalogue.Query) json.RawMessage {
 	return bus.EncodeDoc(catalogue.Version{}.WithSpecOf(&q.Version))
 }
@@ -43,12 +45,13 @@ func (u *Runner) saveDeferred(
 		return err
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
-	config.Plan, config.StateNumbers, config.Origin, config.Owner = p, original.StateNumbers, origin, config.Owner+saveOwner
+	config.Plan, config.StateNumbers, config.Origin = p, original.StateNumbers, origin
+	config.Owner += saveOwner
 	return engine.NewJob(config).SaveDeferred(ctx)
 }
 
-// saveAfterFailure saves the state of version q after its job has failed permanently. attempt is the number of that
-// job.
+// saveAfterFailure saves the state of version q after its job has failed permanently. attempt is the attempt number of
+// the failed job.
 func (u *Runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attempt int) {
 	save := func() (err error) {
 		defer u.node.Recover(fmt.Sprintf("saving the state of query %q", q.Name), &err)
@@ -59,8 +62,8 @@ func (u *Runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attem
 	}
 }
 
-// saveTask returns the task that saves the state of a paused version if its job could not, for example because it was
-// paused right after a crash.
+// saveTask returns a task that saves the deferred state of the paused version q. The task is needed if q's job could
+// not save the state, for example because q was paused right after a crash.
 func (u *Runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 	save := func(ctx context.Context) {
 		attempt := 0
@@ -92,7 +95,7 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 		return err
 	}
 	saved, _, err := checkpoint.Load(u.docs, q.Shard, q.ID)
-	// Saving may be what crashes the node, so a save that was interrupted is not started again.
+	// The save itself may have crashed the node, so an interrupted save is not started again.
 	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
 		attempt == 1 && strings.HasSuffix(saved.Owner, saveOwner) {
 		return err

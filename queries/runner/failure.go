@@ -35,8 +35,9 @@ func (u *Runner) recordFailure(r *Run, err error) {
 	}
 }
 
-// generation returns the last generation that this node has claimed. If it has claimed none, it returns the generation
-// that it found at the start. own is false if another node has claimed a later one.
+// generation returns the job generation under which a failure of r is recorded. Each job increments the generation in
+// the checkpoint when it claims the query, so this is the generation of this node's last job, or the one found at the
+// start if no job got that far. own is false if another node has claimed the query since.
 func (u *Runner) generation(r *Run) (generation uint64, own bool) {
 	found := r.found.Load()
 	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)

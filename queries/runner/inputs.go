@@ -32,9 +32,9 @@ func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return nil
 }
 
-// awaitCaughtUp waits until the upstream queries of version v have caught up. It works from the top of the chain down,
-// so each query has to process what its own upstream queries have written by then. A query that caught up once and is
-// now paused or failed does not block its readers. done has the IDs that were already visited.
+// awaitCaughtUp waits until the upstream queries of version v have caught up. It starts with the queries furthest
+// upstream, so that each query must also process what its own inputs wrote while catching up. A query that caught up
+// once and is now paused or failed does not block its readers. done holds the version IDs already visited.
 func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, done map[string]bool) error {
 	for i := range v.Reads {
 		w := &v.Reads[i]
@@ -46,7 +46,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesFingerprint(q) {
-				return false, nil // it has adopted new columns, which its results do not have yet
+				return false, nil // q's source tables have new columns that are not yet in its results
 			}
 			if saved.Completed || q.Parsed == nil || q.Paused || failurerecord.Exists(u.docs, q) {
 				return saved.CatchUp == nil, nil
@@ -57,7 +57,8 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 				}
 				r.monitor.AwaitsWriter(w.Name)
 			}
-			// A query over a source may be blocked at an older cut. Its readers can start from that cut.
+			// An upstream query that follows a database source may be blocked at an older cut. Downstream queries can
+			// start from that cut, so they do not wait for the backlog.
 			return saved.CatchUp == nil && (saved.FollowsSource() || saved.HasRead(backlog)), err
 		})
 		r.monitor.AwaitsWriter("")
@@ -116,9 +117,10 @@ func errOutdated(writer string) error {
 	return fault.New(fault.Unavailable, "not_ready", "query %q has just been rebuilt or restarted", writer)
 }
 
-// openSources waits until the job of r can read its upstream queries, and returns its topics and writers. A query over
-// tables also waits until they have caught up, because it must not emit results of half a table. So does a rebuild at
-// its first start, because it must not replace the current version before it has all rows.
+// openSources waits until the job of r can read its upstream queries, and returns the job's access to its input topics
+// and to those queries. In two cases it also waits until the upstream queries have caught up. A query over tables must
+// not emit results for a partial table. And a rebuild that starts for the first time must not replace the current
+// version before it has all rows.
 func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, eventtime.Writers, error) {
 	ctx := r.Context()
 	if p.Tables || starts && r.query.Role == catalogue.Building {
@@ -144,8 +146,9 @@ func (w jobWriters) Writer(ctx context.Context, source int) (eventtime.Writer, e
 	return w.OfJob.Writer(ctx, source)
 }
 
-// ignoreIfOutdated returns the job's error err, unless the query has been deleted, or an upstream query has been
-// rebuilt or restarted. Then err is only a consequence and not a failure, so it blocks until the run is stopped.
+// ignoreIfOutdated normally returns the job's error err. But if the query has been deleted, or an upstream query has
+// been rebuilt or restarted, err is only a side effect and must not fail the query. In that case ignoreIfOutdated
+// blocks until the run is stopped.
 func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	if err == nil {
 		return nil
@@ -159,8 +162,8 @@ func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	return context.Cause(r.Context())
 }
 
-// tablesFingerprint returns a hash of the keys and columns of the source tables that version v reads at cuts, directly
-// or through other queries. It is empty if there are none.
+// tablesFingerprint returns a hash of the keys and columns of the database tables that version v reads at consistent
+// cuts, directly or through other queries. It returns "" if there are no such tables.
 func tablesFingerprint(v *catalogue.Query) string {
 	var shapes []any
 	for _, s := range v.Parsed.Topics() {
@@ -178,8 +181,8 @@ func tablesFingerprint(v *catalogue.Query) string {
 	return fmt.Sprintf("%016x", hash.Sum64())
 }
 
-// awaitMirrors runs before the first checkpoint of a query. If the query needs a start or end offset in a mirror, it
-// waits until that mirror has all records of its Kafka topic.
+// awaitMirrors waits until the mirrors that p reads have caught up with their Kafka topics. It waits only for mirrors
+// in which the query must look up a start or end offset. It is called before the query's first checkpoint.
 func (u *Runner) awaitMirrors(r *Run, p *plan.Plan) error {
 	defer r.monitor.AwaitsMirror(bus.Topic{})
 	for i := range p.Sources {

@@ -56,7 +56,8 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	config := sink.Config{
 		ID: v.ID, Shard: v.Shard, Sink: to, End: end, Logs: u.topics, Docs: u.docs,
 		DeadLetters: r.query.ID, RunShard: r.query.Shard, FirstName: v.FirstName,
-		Spaces: u.config.Spaces, Driver: u.config.Driver(&to.Target), Name: v.Name, Patience: &sink.Patience{}, Clock: u.node.Clock,
+		Spaces: u.config.Spaces, Driver: u.config.Driver(&to.Target), Name: v.Name,
+		Patience: &sink.Patience{}, Clock: u.node.Clock,
 		StopOnError: v.Parsed.StopOnError, Logger: u.node.Logger, Keys06: v.Semantics().Records06,
 		Query: sinkQuery{u, s}, Ended: r.ended, Memory: u.buffers.pool, Admission: u.buffers.sinks,
 		Healthy: func() { r.monitor.SinkWorks(to) },
@@ -69,8 +70,9 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 	for _, s := range v.Parsed.Topics() {
 		config.Sources = append(config.Sources, s.Topic)
-		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil { // a sink may need its partitions
-			_ = u.AwaitWriters(r.Context(), spec.Pinned{*s.Writer}) // the job reports a writer that is gone
+		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil { // a sink may need the input's partitions
+			// The error can be ignored: if the upstream query is gone, the job reports that.
+			_ = u.AwaitWriters(r.Context(), spec.Pinned{*s.Writer})
 		}
 	}
 	r.monitor.SinkWaits(to, nil)
@@ -82,7 +84,8 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 			err = p.Run(r.Context())
 			return p.Progressed(), err
 		},
-		// A conflict is retried: another pump has written the progress, or the object to create exists by now.
+		// A conflict is retried. It means that another pump has stored the sink's progress, or that the object to be
+		// created already exists.
 		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			if shouldReport(err, backoff) {
@@ -97,7 +100,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 	u.node.Logger.Error("queries: a sink has failed", "query", v.Name, "sink", to.String(), "err", err)
 	if v.Role != catalogue.Replaced {
-		r.end(StateFailed, err) // even if the job is completed
+		r.end(StateFailed, err) // the query fails even if its job has completed
 		u.recordFailure(r, err)
 		r.Stop()
 	}
@@ -125,7 +128,8 @@ func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (end log.Offset, ok bool)
 		changed := u.docs.DocsChanged(s.Version.Shard)
 		saved, _, err := checkpoint.Load(u.docs, s.Version.Shard, s.Version.ID)
 		if err != nil {
-			u.node.Logger.Debug("queries: the checkpoint of a replaced version could not be read", "query", r.query.Name, "err", err)
+			u.node.Logger.Debug("queries: the checkpoint of a replaced version could not be read",
+				"query", r.query.Name, "err", err)
 		} else if saved.Ends != nil {
 			return saved.Ends[s.To.Log], true
 		}

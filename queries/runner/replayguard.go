@@ -33,15 +33,16 @@ func NewReplayGuard(
 	return &ReplayGuard{clock: clock, topics: topics, docs: docs, catalogue: queries, startedAt: clock.Now()}
 }
 
-// maxCommitGap is an upper bound on the time between two commits of a query that is working through a backlog.
+// maxCommitGap is an upper bound on the time between two epoch commits of a query that is working through a backlog.
 const maxCommitGap = 3 * time.Second
 
 // Replayed returns the offset ranges in the given topics that queries would have to reread if they crashed now.
 //
-// If a query is not committing, its ranges also include all records after its checkpoint, because it could not save its
-// state if it found those deleted. If the checkpoint cannot be read, the ranges include all records.
+// If a query is not currently committing epochs, its ranges also include all records after its checkpoint. If those
+// records were deleted, the query could not save its state. If a query's checkpoint cannot be read, its ranges include
+// all records.
 func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
-	all, _ := g.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
 	var readers []*catalogue.Query
 	for _, q := range all {
@@ -74,7 +75,7 @@ func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.Top
 }
 
 // replaysOf returns the offset ranges that version v needs to recompute its deferred state. A partition occurs once for
-// each source that reads it.
+// each input of v that reads it.
 func replaysOf(
 	topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
@@ -111,7 +112,7 @@ func (g *ReplayGuard) addPossibleReplays(
 	}
 }
 
-// isCommitting reports whether the job of v wrote the checkpoint saved recently, and is still running as far as this
+// isCommitting reports whether v's latest checkpoint (saved) is recent, and v's job is still running as far as this
 // node knows.
 func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)

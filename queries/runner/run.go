@@ -27,21 +27,21 @@ type Run struct {
 	*supervisor.Group
 	query        *catalogue.Query
 	current      atomic.Bool   // set when the version becomes the current one and its sinks are started
-	found        atomic.Uint64 // the stored generation before this run's job claimed the query
-	admitted     chan struct{} // closed when its job and its sinks may start
-	crashCounted chan struct{} // signals that the catalogue has a crash count for it
+	found        atomic.Uint64 // the checkpoint's generation before this run's job incremented it
+	admitted     chan struct{} // closed when the crashGuard lets the job and the sinks start
+	crashCounted chan struct{} // signaled when the catalogue has a crash count for this version
 	ended        chan struct{} // closed when the query has completed or failed
-	read         chan struct{} // closed by markRead, once another query reads this one
+	read         chan struct{} // closed by markRead once a downstream query reads this query
 	markRead     func()
 	monitor      *monitor.Monitor
 	ticket       *turns.Ticket
-	// earlier has the replaced versions whose remaining rows the sinks still write. Only the supervisor's goroutine uses
-	// it.
+	// earlier holds the versions, replaced by rebuilds, whose remaining rows the sinks still have to write. Only the
+	// supervisor's goroutine accesses this field.
 	earlier []*catalogue.Query
 
 	mu      sync.Mutex
 	state   string
-	err     error // the error with which it has failed
+	err     error // set if state is StateFailed
 	waiters map[log.Offset]chan struct{}
 }
 
@@ -55,15 +55,15 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	}
 }
 
-// hasMoved reports whether one of the replaced versions has moved to another shard since the sinks started. now has
-// these versions as they are in the catalogue.
+// hasMoved reports whether a version in r.earlier has moved to another shard since the sinks started. The argument is
+// the current list of replaced versions from the catalogue.
 func (r *Run) hasMoved(now []*catalogue.Query) bool {
 	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
 		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
 	})
 }
 
-// isRenamed reports whether the query, or one that it reads, has been renamed since the run began.
+// isRenamed reports whether the query or one of its upstream queries has been renamed since the run began.
 func (r *Run) isRenamed(now *catalogue.Query) bool {
 	return r.query.Name != now.Name || !slices.Equal(r.query.Reads.Names(), now.Reads.Names())
 }
@@ -99,8 +99,8 @@ func (r *Run) State() (state string, err error) {
 	return r.state, r.err
 }
 
-// Notify returns a channel that is closed when grown is closed or the run ends. Callers that wait for the same offset
-// next share one channel and one goroutine.
+// Notify returns a channel that is closed when the channel grown is closed or the run ends. Calls with the same value
+// of next, the offset being waited for, share one channel and one goroutine.
 func (r *Run) Notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -55,15 +55,17 @@ type Config struct {
 	Writers *writers.Index
 	Moments *moments.Finder
 	Mirrors *mirrors.Reader // nil if there are no Kafka sources
-	// AwaitSource is source.Manager.Await. It is called only for mirrors.
+	// AwaitSource waits until the given topics of the named source have caught up with the external system; see
+	// source.Manager.Await. It is called only for mirrors.
 	AwaitSource func(ctx context.Context, name string, topics []bus.Topic) error
-	// Values returns the namespaces for lookups, whose reads stop waiting when ctx ends. Its result may be nil.
+	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
+	// ctx ends.
 	Values func(ctx context.Context) engine.Values
 	// Driver returns the driver that writes to a target.
 	Driver func(to *sink.Target) sink.Driver
 	// Sample previews a spec, and returns its rows.
 	Sample func(ctx context.Context, spec []byte) ([]json.RawMessage, error)
-	// ViewGrows is view.Views.Grows.
+	// ViewGrows reports whether the view of a query version is large and has many long-inactive keys.
 	ViewGrows func(id string) bool
 }
 
@@ -81,8 +83,8 @@ type Runner struct {
 	turns   *turns.Allowance
 	guard   *crashGuard
 	runs    *supervisor.Supervisor[*Run]
-	saves   *supervisor.Supervisor[struct{}] // see saveTask
-	// tablesChanged is the channel of TablesChanged.
+	saves   *supervisor.Supervisor[struct{}] // tasks that save the deferred state of paused queries
+	// tablesChanged is signaled when a job finds that its source tables have changed.
 	tablesChanged chan struct{}
 }
 
@@ -160,7 +162,7 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
-	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // after an error, the next change retries
+	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // an error is retried at the next catalogue change
 		r.markRead()
 	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {
@@ -174,8 +176,8 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 // publishInterval is how often a run's report is stored, if it has changed.
 const publishInterval = 2 * time.Second
 
-// publish periodically stores the report of run r for the other nodes, until the run is stopped. It also marks a query
-// with an urgent sink as watched.
+// publish periodically stores the monitor.Report of run r for other nodes to read, until r is stopped. If the query has
+// an urgent sink, publish also calls Watch, so that the commit rate limit does not delay the sink's rows.
 func (u *Runner) publish(r *Run) {
 	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
 	node := u.node
@@ -206,7 +208,7 @@ func (u *Runner) supervise(r *Run) {
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.shouldReclaim(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
-			if errors.Is(err, engine.ErrTablesChanged) { // the job has waited until the change was undone
+			if errors.Is(err, engine.ErrTablesChanged) { // the job has already waited for the table change to be undone
 				return 0
 			}
 			if shouldReport(err, backoff) {
@@ -231,14 +233,14 @@ func (u *Runner) supervise(r *Run) {
 	}
 }
 
-// shouldReport reports whether a retried error is logged and shown in the status. Errors are expected while the query
-// moves to another shard, so those are only reported once the backoff has reached its maximum.
+// shouldReport reports whether an error that will be retried should be logged and shown in the status. Errors caused by
+// a move to another shard are expected, so they are reported only once the backoff has reached its maximum.
 func shouldReport(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }
 
-// shouldReclaim reports whether err says that another node has claimed the query, and a retry should claim it back. If
-// the other node has become the leader, the supervisor stops this run instead.
+// shouldReclaim reports whether the job was fenced by another node and should retry to take the query back. If the
+// other node has become the shard's leader, the supervisor stops this run instead.
 func (u *Runner) shouldReclaim(err error) bool {
 	return u.node.Leaders != nil && bus.IsFenced(err)
 }
@@ -295,7 +297,8 @@ func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine
 	return c
 }
 
-// reporter returns engine.Config.Report for a job of a run.
+// reporter returns the callback through which r's job reports its activity (engine.Config.Report). The callback updates
+// r's monitor, and signals TablesChanged when the job reports a change of its source tables.
 func (u *Runner) reporter(r *Run) func(activity.Activity) {
 	change := ""
 	return func(a activity.Activity) {

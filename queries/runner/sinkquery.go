@@ -62,7 +62,7 @@ func (f sinkQuery) Identity(ctx context.Context) (*sink.Identity, error) {
 	return p.Sinks[at].Identity, nil
 }
 
-// sampleTimeout limits how long sampling may delay the first files of a sink.
+// sampleTimeout limits how long a file sink waits for sample rows, from which it infers the columns of its first files.
 const sampleTimeout = 10 * time.Second
 
 func (f sinkQuery) Sample(ctx context.Context) []json.RawMessage {

@@ -13,7 +13,8 @@ import (
 	"leat/queries/sink"
 )
 
-// addSweep configures the sink of version v for sweeps, if the sink's keys are those of v's view.
+// addSweep enables sweeps in config, the configuration of a sink of version v. It does so only if v's view defines
+// which keys the sink's target should contain.
 func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	if config.Sink.Log != output.Results || !v.Sweeps() {
 		return
@@ -30,7 +31,8 @@ func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	}
 }
 
-// awaitsSweep reports whether the current version's sink will sweep the keys that only the version earlier has written.
+// awaitsSweep reports whether a sweep is pending for the given replaced version. The current version's sink will then
+// delete the keys that only the replaced version wrote.
 func (u *Runner) awaitsSweep(earlier *catalogue.Query) bool {
 	q, err := u.catalogue.Find(earlier.Name)
 	return err == nil && q.AwaitsSweep(earlier.ID)

@@ -28,6 +28,6 @@ func (u *Runner) viewWarning(q *catalogue.Query) string {
 		"after a day, set %s with %s", growingView, options, subject.Edit())
 }
 
-// IsViewWarning reports whether a warning in a monitor.Report is the one about a growing view. Reports are stored, and
-// their format has only the text.
+// IsViewWarning reports whether warning, taken from a monitor.Report, is the warning about a growing view. It matches
+// the text, because stored reports have no warning codes.
 func IsViewWarning(warning string) bool { return strings.HasPrefix(warning, growingView) }

@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// watchDuration is how long a query counts as watched after a call of Watch. Subscribers repeat that call at least
-	// once per heartbeat.
+	// watchDuration is how long a call of Watch gives a query priority under the commit rate limit. Subscribers call
+	// Watch at least once per heartbeat.
 	watchDuration = 30 * time.Second
 	// watchRenewInterval is the interval at which Watch notifies the same job again.
 	watchRenewInterval = 2 * time.Second
-	// wakeTimeout limits how long a node waits for another node to wake a job. A distant node still gets the request, but
-	// later.
+	// wakeTimeout limits how long a node waits for another node to wake a job. After a timeout, the request still
+	// reaches the other node.
 	wakeTimeout = 5 * time.Millisecond
 )
 
@@ -28,19 +28,19 @@ type Nodes interface {
 // waker notifies the job of a query, on whichever node it runs, that a client is waiting for its results. Otherwise the
 // commit rate limit may delay the job, see package turns. It is safe for concurrent use.
 type waker struct {
-	findRun   func(id string) *Run // nil if the version does not run on this node
-	nodes     Nodes                // nil if there are no others
+	findRun   func(id string) *Run // returns nil if the version does not run on this node
+	nodes     Nodes                // nil if there are no other nodes
 	clock     interface{ Now() time.Time }
 	catalogue *catalogue.Catalogue
 
 	mu sync.Mutex
-	// notified has the IDs of the versions that Watch has notified since notifiedSince.
+	// notified is the set of version IDs whose jobs Watch has notified since notifiedSince.
 	notified      map[string]bool
 	notifiedSince time.Time
 }
 
-// WakeJob wakes the job of the version with the given ID, if it runs on this node. If watch is not 0, it marks the job
-// as watched for that long instead. Other nodes call it.
+// WakeJob wakes the job of the version with the given ID, if the job runs on this node. If watch is positive, WakeJob
+// instead records that a client is waiting for the job's results for that duration. Other nodes call this method.
 func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 	r := w.findRun(id)
 	switch {
@@ -65,7 +65,7 @@ func (w *waker) notifyJob(ctx context.Context, id string, shard uint64, watch ti
 	w.nodes.WakeJobAt(ctx, shard, id, watch)
 }
 
-// Watch records that a client follows the results of version v. That also applies to the queries that v reads.
+// Watch tells the job of version v, and the jobs of all its upstream queries, that a client is waiting for results.
 func (w *waker) Watch(ctx context.Context, v *catalogue.Query) {
 	if !w.needsRenewal(v.ID) {
 		return

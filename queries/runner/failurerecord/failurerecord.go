@@ -7,14 +7,15 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// Record is the document "failed/{id}" in the shard of the query. It is valid for only one generation of the job, so it
-// need not be deleted when the query starts again.
+// Record describes the failure of a query version. It is stored as the document "failed/{id}" in the query's shard. It
+// applies to one generation (one start) of the job only, so it need not be deleted when the query starts again.
 type Record struct {
 	Generation uint64 `json:"generation"`
 	Error      string `json:"error"` // may be truncated
-	// Deleted is true if input records were deleted before the query read them. When it is resumed, it skips them.
+	// Deleted is true if the query failed because input records were deleted before it read them. When the query is
+	// resumed, it skips the missing records.
 	Deleted bool   `json:"deleted,omitempty"`
-	Resumes uint64 `json:"resumes,omitempty"` // catalogue.Entry.Resumes when it failed
+	Resumes uint64 `json:"resumes,omitempty"` // catalogue.Entry.Resumes at the time of the failure
 }
 
 func Key(id string) string { return "failed/" + id }
