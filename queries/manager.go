@@ -44,25 +44,27 @@ type ManagerConfig struct {
 	Sinks  topic.Topics    // topics for sinks; nil if no query has one
 	Spaces sink.Namespaces // namespaces for sinks; nil if no query has one
 	Values Values          // namespaces for lookups; nil if no query has one
-	// SinkKinds are the kinds of sinks that specs may name, with their drivers. They are required if any spec has a "sink"
-	// field, because parsing that field without them panics.
+	// SinkKinds are the kinds of sinks that specs may name, with their drivers. SinkKinds must be set if any spec has a
+	// "sink" field; otherwise parsing the spec panics.
 	SinkKinds sink.Kinds
 	// Formats are the available record formats; nil if there is only JSON.
 	Formats plan.Formats
 	// Moments finds consistent offsets across topics. If it is nil, views and statements do not align their inputs.
 	Moments moments.Log
-	// Leaders decides which queries run on this node; nil if all do.
+	// Leaders decides which queries run on this node. If it is nil, all queries run here.
 	Leaders supervisor.Leaders
 	// NodeName is the name of this node. Nodes is nil if there are no other nodes.
 	NodeName string
 	Nodes    Nodes
-	// CommitRate limits the small epoch commits per second of all queries together, see package turns. 0 means no limit.
+	// CommitRate limits the number of small epoch commits per second, summed over all queries; see package turns. 0
+	// means no limit.
 	CommitRate int
 	// HasReplica reports whether this node has a replica of a partition. It is nil if the node has all partitions.
 	HasReplica func(topic string, partition int32) bool
 	Clock      engine.Clock
 	Logger     *slog.Logger // nil discards the log
-	// Owner must be unique among all managers ever created, also across restarts.
+	// Owner identifies this Manager in the checkpoints of its jobs. It must be unique among all managers ever created,
+	// even across restarts.
 	Owner string
 	// Storage enforces the retention of the logs of queries; nil keeps everything.
 	Storage retention.Storage
@@ -70,35 +72,42 @@ type ManagerConfig struct {
 	Settings func(topic string) (bus.TopicSettings, error)
 	// Results is the default retention of a query's logs, which a spec may override.
 	Results bus.Retention
-	// Crashes records the crashes of this node, so that a query that causes them is paused. It may be nil.
+	// Crashes records which queries were catching up when this node crashed, so that a query that keeps crashing the
+	// node can be paused. It may be nil.
 	Crashes runner.CrashLog
-	// HoldCopy returns the local copy of the keyed log of a query, see engine.Config. If it is nil, all state has to fit
-	// in memory.
+	// HoldCopy returns this node's on-disk copy of a query's keyed state, to which the job can spill; see
+	// engine.Config. If it is nil, all state has to fit in memory.
 	HoldCopy func(id string) engine.Copy
-	// DescribeCopy returns statistics of the local copy. It may be nil.
+	// DescribeCopy returns statistics of the copy that HoldCopy returns. It may be nil.
 	DescribeCopy func(id string) status.CopyStatus
 	// Stores holds large views on the local disk. If it is nil, all views have to fit in memory.
 	Stores localstore.Folder
-	// Version is the version of the cluster. It has to be up to date after Topics.Barrier.
+	// Version reports the cluster's version, which determines the features that may be used. It must be up to date once
+	// Topics.Barrier has returned.
 	Version feature.Source
-	// Confirm is like Topics.Barrier, but waits for one shard only. It may be nil.
+	// Confirm waits until this node has applied all acknowledged writes of one shard. It is a narrower form of
+	// Topics.Barrier, and may be nil.
 	Confirm func(ctx context.Context, shard uint64) error
-	// Health is nil if the node always serves all shards.
+	// Health reports the shards that this node cannot serve. It is nil if the node always serves all shards.
 	Health status.Health
-	// SourceProgress is source.Manager.Progress. If it is nil, no result is reported as stale.
+	// SourceProgress returns the state and latest cut of the named source. If it is nil, no result is reported as
+	// stale.
 	SourceProgress func(name string) (source.Progress, error)
-	// MirrorSources is nil if there are no Kafka sources. It needs SourceProgress.
+	// MirrorSources gives access to the Kafka sources, and is nil if there are none. If it is set, SourceProgress must
+	// be set too.
 	MirrorSources MirrorSources
-	// SourceOrigin is source.Manager.Origin. It may be nil.
+	// SourceOrigin describes the origin of a topic that a source fills: the kind of source, its connection, and the
+	// name of the external table or topic. It may be nil.
 	SourceOrigin func(topic string) (kind, connection, name string, ok bool)
-	// ZoneBytes is snapshot.Config.ZoneBytes, which tests make small.
+	// ZoneBytes is the size of the blocks of records that a table scan can skip, or 0 for the default. Tests set a
+	// small value.
 	ZoneBytes int32
 	// Options apply to all jobs. They may be zero.
 	Options engine.Options
 	// StateBytes limits the memory for the state of all queries on this node together. A query
 	// that would exceed it fails. 0 means no common limit.
 	StateBytes int64
-	// Memory is the budget of the node; nil = no limit.
+	// Memory is the node's memory budget, or nil for no limit.
 	Memory *memory.Budget
 }
 
@@ -118,7 +127,8 @@ func (c *ManagerConfig) nodeOf(shard uint64) string {
 	return c.Nodes.LeaderName(shard)
 }
 
-// values returns the namespaces for lookups, or nil. Their reads stop waiting when ctx ends.
+// values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when ctx
+// ends.
 func (c *ManagerConfig) values(ctx context.Context) engine.Values {
 	if c.Values == nil {
 		return nil
@@ -126,7 +136,7 @@ func (c *ManagerConfig) values(ctx context.Context) engine.Values {
 	return jobValues{c.Values, ctx}
 }
 
-// driver returns the sink driver for the target to.
+// driver returns the sink driver that writes to the given target.
 func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 	if to.Kind == topic.Kind.Selector() {
 		return topic.Driver{Topics: c.Sinks, Formats: c.Formats}
@@ -134,10 +144,11 @@ func (c *ManagerConfig) driver(to *sink.Target) sink.Driver {
 	return c.SinkKinds.Driver(to)
 }
 
-// Manager runs the queries of the catalogue while Run runs. It is safe for concurrent use.
+// Manager creates, runs, inspects and deletes continuous queries. Queries run only during a call of Run. It is safe for
+// concurrent use.
 //
-// It only connects its parts, in wiring.go, and promotes their methods. The parts share the catalogue, which orders all
-// changes of queries.
+// A Manager only connects its components (see wiring.go) and promotes their methods. The components share the
+// catalogue, which serializes all changes to queries.
 type Manager struct {
 	*change.Service     // creates, changes and deletes queries
 	*dependencies.Graph // finds queries by what they read and write
@@ -146,7 +157,7 @@ type Manager struct {
 	*view.Views         // serves the latest row of each key
 	*preview.Previewer  // runs previews, and looks into open windows
 	*runner.ReplayGuard // says which records must not be deleted yet
-	*sqlTables          // finds and declares the tables of SQL
+	*sqlTables          // resolves and declares SQL tables
 
 	// These parts work in the background.
 	runner  *runner.Runner
@@ -203,7 +214,8 @@ func (m *Manager) SinkKinds() sink.Kinds { return m.config.SinkKinds }
 // Runs returns the runs of this node, for inspection.
 func (m *Manager) Runs() runner.Runs { return m.runner }
 
-// WakeJob is runner.Runner.WakeJob, for the calls of other nodes.
+// WakeJob tells a job on this node that a client is waiting for its results; see runner.Runner.WakeJob. Other nodes
+// call it.
 func (m *Manager) WakeJob(id string, watch time.Duration) (found bool) {
 	return m.runner.WakeJob(id, watch)
 }
@@ -211,8 +223,8 @@ func (m *Manager) WakeJob(id string, watch time.Duration) (found bool) {
 // Mover returns the mover that takes queries to other shards.
 func (m *Manager) Mover() shardmove.Mover { return shardmove.New(m.config.Topics, m.catalogue) }
 
-// reconcile starts and stops jobs so that each query has one, and then cleans up. A document that
-// cannot be read does not affect other queries.
+// reconcile starts and stops jobs to match the catalogue, and then cleans up after deleted queries. A catalogue entry
+// that cannot be read does not affect other queries.
 func (m *Manager) reconcile(ctx context.Context) error {
 	sequence := m.catalogue.Sequence()
 	list, failed := m.catalogue.All()

@@ -14,7 +14,7 @@ import (
 // MirrorSources is what queries need to read the topics of Kafka sources.
 type MirrorSources interface {
 	Locate(topic string, p int32) (bus.Location, bool)
-	// Await is source.Manager.Await.
+	// Await waits until the given topics of the named source have caught up with Kafka; see source.Manager.Await.
 	Await(ctx context.Context, name string, topics []bus.Topic) error
 	// OffsetAtTimestamp finds a record by its producer's timestamp. If ctx ends, the next call continues the search.
 	OffsetAtTimestamp(ctx context.Context, topic string, p int32, ms int64) (log.Timestamped, error)
@@ -23,14 +23,15 @@ type MirrorSources interface {
 // timestampSearchTimeout limits one search for a timestamp.
 const timestampSearchTimeout = 5 * time.Second
 
-// mirrorTopics wraps Topics so that a mirror of a Kafka topic uses the times of its broker instead of log time.
+// mirrorTopics wraps Topics so that, for a mirror, times come from the Kafka broker instead of from Leat's log time.
 type mirrorTopics struct {
 	Topics
 	mirrors *mirrors.Reader
 	sources MirrorSources
 }
 
-// wireMirrors replaces config.Topics, so it has to run before the other parts are created.
+// wireMirrors wraps config.Topics in mirrorTopics if there are Kafka sources. It must therefore run before the other
+// components are created.
 func (m *Manager) wireMirrors() {
 	c := &m.config
 	if c.MirrorSources == nil {
@@ -65,7 +66,8 @@ func (t mirrorTopics) OffsetAtTime(name string, p int32, ms int64) (log.Offset, 
 	return found.Offset, err
 }
 
-// upstreamMirrors implements mirrors.Config.Origins.
+// upstreamMirrors returns the mirrors whose records reach the named topic through queries, directly or indirectly. It
+// implements mirrors.Config.Origins.
 func (m *Manager) upstreamMirrors(name string) (found []bus.Topic, _ error) {
 	for names, i := []string{name}, 0; i < len(names); i++ {
 		if topic, _ := m.config.Topics.Topic(names[i]); topic.Mirrored {

@@ -11,24 +11,24 @@ import (
 	"leat/queries/sql/sqlcatalog"
 )
 
-// Topics is the replicated log. Errors are faults.
+// Topics is the replicated log. Its errors have a fault.Kind.
 type Topics interface {
 	engine.Topics
 	sqlcatalog.Topics
 	// InternalTopics returns the shard of each topic that CreateInternal has created, by name.
 	InternalTopics() map[string]uint64
-	// Lag returns how many records can be read from an offset up to p.Next.
+	// Lag returns the number of readable records in the offset range [from, p.Next).
 	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
 }
 
-// Documents are the replicated documents. Errors are faults.
+// Documents is the replicated store of metadata documents. Its errors have a fault.Kind.
 type Documents interface {
 	catalogue.Documents
 	shards
 }
 
 type shards interface {
-	// UsableShards returns the shards that may get the logs and the checkpoint of a new query. There is at least one.
+	// UsableShards returns the shards in which a new query's logs and checkpoint may be placed. There is at least one.
 	UsableShards() []uint64
 	// DataShards returns all data shards.
 	DataShards() []uint64

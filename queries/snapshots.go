@@ -13,11 +13,11 @@ import (
 	"leat/queries/runner/failurerecord"
 )
 
-// Snapshots returns the reader of the current rows of tables, for statements that run once.
+// Snapshots returns the reader with which one-off SQL statements read the current rows of tables.
 func (m *Manager) Snapshots() *snapshot.Reader { return m.snapshots }
 
-// Caveats says which rows a query has left out, see snapshot.Reader.Caveats. It is cheap enough for every read of a
-// view.
+// Caveats returns notices about rows that the named query has left out of its results, and about outdated plans or
+// definitions; see snapshot.Reader.Caveats. It is cheap enough to call on every read of a view.
 func (m *Manager) Caveats(name string) []monitor.Caveat { return m.snapshots.Caveats(name) }
 
 func (m *Manager) newSnapshots() *snapshot.Reader {

@@ -16,8 +16,9 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// sqlTables finds and declares the tables of SQL statements. Its calls apply the limits of authz.WithAccess and
-// authz.WithSchemasOf. Their errors are faults, or have a SQLSTATE. It is safe for concurrent use.
+// sqlTables resolves and declares the tables of SQL statements. Its methods enforce the permissions in their context
+// (see authz.WithAccess and authz.WithSchemasOf). Their errors have a fault.Kind or a SQLSTATE. It is safe for
+// concurrent use.
 type sqlTables struct {
 	names        func(ctx context.Context) plan.Names
 	topicReaders func(topics []string) ([]string, error)
@@ -26,17 +27,19 @@ type sqlTables struct {
 	catalogue    *catalogue.Catalogue
 }
 
-// Tables returns the catalog for one statement. once is sql.Options.Once.
+// Tables returns the catalog in which one statement resolves its tables. once is true if the statement is evaluated a
+// single time, and false if it runs continuously.
 func (st *sqlTables) Tables(ctx context.Context, once bool) *sqltable.Catalog {
 	return sqltable.NewCatalog(st.names(ctx).SQLTables, once)
 }
 
-// Resolve returns one table.
+// Resolve returns the definition of the table that r names.
 func (st *sqlTables) Resolve(ctx context.Context, r sqltable.Request) (*sqltable.Definition, error) {
 	return st.tables.Resolver(ctx, st.names(ctx)).Resolve(r)
 }
 
-// Explicit returns declaration d in the form that would create the same object if it were executed now.
+// Explicit returns declaration d with its SQL rewritten so that executing it against the current tables would create
+// the same object.
 func (st *sqlTables) Explicit(ctx context.Context, d *sqltable.Definition) *sqltable.Definition {
 	return st.tables.Explicit(ctx, st.names(ctx), d)
 }
@@ -46,7 +49,7 @@ func (st *sqlTables) AwaitTopic(ctx context.Context, name string) error {
 	return st.topics.Barrier(ctx, bus.MetaShard, name)
 }
 
-// TableNames returns the sorted names of the topics, queries and declarations.
+// TableNames returns the sorted names of all topics, queries, and declared tables and views.
 func (st *sqlTables) TableNames(ctx context.Context) []string { return st.tables.TableNames(ctx) }
 
 // TableKinds returns the kind of each name in TableNames.
@@ -54,7 +57,8 @@ func (st *sqlTables) TableKinds(ctx context.Context) map[string]sqltable.Kind {
 	return st.tables.TableKinds(ctx)
 }
 
-// KindsAndDeclarations returns the results of TableKinds and Declarations, without those that cannot be decoded.
+// KindsAndDeclarations returns the results of TableKinds and Declarations in one call. It omits declarations that
+// cannot be decoded.
 func (st *sqlTables) KindsAndDeclarations(ctx context.Context) (map[string]sqltable.Kind, []*sqltable.Definition) {
 	return st.tables.KindsAndDeclarations(ctx)
 }
@@ -62,8 +66,8 @@ func (st *sqlTables) KindsAndDeclarations(ctx context.Context) (map[string]sqlta
 // StoredStatement is the "sql" field of a query.
 type StoredStatement struct {
 	Text string
-	// Tables has the tables that the query has pinned. It is nil if the spec defines names of its own, in "with" or
-	// "tables".
+	// Tables holds the table definitions stored with the query. It is nil if the spec defines additional names in its
+	// "with" or "tables" field.
 	Tables *sqltable.Catalog
 }
 
@@ -81,7 +85,8 @@ func (st *sqlTables) StatementOf(ctx context.Context, query string) (s StoredSta
 	return s
 }
 
-// CompileSQL returns the plan of statement q. It must have been bound to tables, which is a result of Tables.
+// CompileSQL returns the plan of statement q. The statement must have been bound against the given catalog, which must
+// come from the Tables method.
 func (st *sqlTables) CompileSQL(ctx context.Context, tables *sqltable.Catalog, q *sql.Query) (*plan.Plan, error) {
 	return st.names(ctx).CompileSQL(ctx, tables, q)
 }
@@ -125,13 +130,14 @@ func (st *sqlTables) Declarations(ctx context.Context) ([]*sqltable.Definition, 
 	return st.tables.Declarations(ctx)
 }
 
-// DeclaredMembers returns the fields that tables declare for the records of a topic. It does not check permissions.
+// DeclaredMembers returns the record fields that SQL table declarations define for a topic. It does not check
+// permissions.
 func (st *sqlTables) DeclaredMembers(topic string) ([]sqltable.Member, error) {
 	return st.tables.DeclaredMembers(topic)
 }
 
-// Undeclare removes a table or a view. It deletes a topic that was created with the table, and fails if a query reads
-// that topic.
+// Undeclare drops a declared table or view. If a topic was created with the table, Undeclare deletes the topic too, and
+// fails if a query reads it.
 func (st *sqlTables) Undeclare(ctx context.Context, name string) error {
 	return st.tables.Undeclare(ctx, name, func(topic string) error {
 		readers, err := st.topicReaders([]string{topic})

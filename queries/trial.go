@@ -6,7 +6,8 @@ import (
 	"leat/queries/plan"
 )
 
-// Trial is a Manager for dry runs. It validates changes as usual, but keeps them in overlays and runs no queries.
+// Trial is a Manager for dry runs. It validates changes as usual, but applies them only to in-memory overlays, and runs
+// no queries.
 type Trial struct {
 	*Manager
 	change.DryRun
@@ -20,7 +21,8 @@ type trialDocuments struct {
 	shards
 }
 
-// Trial returns a manager over overlays of the documents and the topics of m. formats has to read the schemas in docs.
+// Trial returns a Manager for a dry run. docs and topics are overlays on m's documents and topics. formats must look up
+// its schemas in docs.
 func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats plan.Formats) Trial {
 	c := m.config
 	c.Docs, c.Formats = trialDocuments{docs, c.Docs}, formats
@@ -33,6 +35,6 @@ func (m *Manager) Trial(docs *overlay.Documents, topics *overlay.Topics, formats
 	return Trial{trial, change.NewDryRun(trial.Service), m, m.catalogue.Sequence()}
 }
 
-// Overtaken reports whether the stored catalogue has changed since the trial began, for example because a rebuild has
-// finished. The steps of the trial may then have seen inconsistent states.
+// Overtaken reports whether the real catalogue has changed since the dry run began, for example because a rebuild has
+// finished. If so, the operations of the dry run may have seen inconsistent states.
 func (t Trial) Overtaken() bool { return t.base.catalogue.Sequence() != t.sequence }

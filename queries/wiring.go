@@ -93,7 +93,8 @@ func (m *Manager) wireCalls() {
 	m.snapshots = m.newSnapshots()
 }
 
-// awaitWriters implements preview.Config.AwaitWriters. A trial does not wait, because its own queries never start.
+// awaitWriters waits until the upstream queries in reads have started. In a dry run it checks without waiting, because
+// the queries created in a dry run never start.
 func (m *Manager) awaitWriters(ctx context.Context, reads spec.Pinned) error {
 	if m.isTrial {
 		cancelled, cancel := context.WithCancel(ctx)
@@ -103,8 +104,8 @@ func (m *Manager) awaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return m.runner.AwaitWriters(ctx, reads)
 }
 
-// newSQLCatalog returns the catalog of the tables that SQL can name. It may be called before the previewer exists,
-// which it uses later to sample rows.
+// newSQLCatalog returns the catalog of the tables that SQL can name. The catalog samples rows with m's Previewer, but
+// only later, so newSQLCatalog may be called before the Previewer exists.
 func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
 	c := &m.config
 	sample := func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.SampleOf(ctx, draft) }

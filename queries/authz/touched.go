@@ -16,14 +16,14 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// Touched has the names of all topics and schema subjects that a query reads or writes.
+// Touched lists the topics and schema subjects that a query reads or writes.
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
-	Subjects []string // of the registered schemas that it reads and writes with
-	// Queries is set by TouchedBySpec if the spec reads other queries or has "sql". Those inputs are not listed here. They
-	// are checked during compilation, see WithAccess.
+	Subjects []string // schema registry subjects of its inputs and outputs
+	// Queries is set by TouchedBySpec if the spec reads other queries or has a "sql" field. Such inputs are missing
+	// from Topics and Subjects; access to them is checked during compilation (see WithAccess).
 	Queries bool
-	// Table is true if the object is not a query, but a topic, a namespace or a view that SQL names.
+	// Table is true if the object being checked is a topic, namespace or view named in SQL, rather than a query.
 	Table bool
 }
 
@@ -102,9 +102,9 @@ func TouchedByVersion(v *catalogue.Query) (t Touched) {
 	return t
 }
 
-// CheckCreatorMayRead returns an error if q was created with a token limited to some prefixes, and its next plan would
-// read a new topic outside them. Without this check, replacing a view could send rows to q's sink that its creator may
-// not read.
+// CheckCreatorMayRead returns an error if the plan next would make q read a new topic that is outside the prefixes of
+// the token that created q. Without this check, replacing a view could send rows to q's sink that q's creator may not
+// read.
 func CheckCreatorMayRead(q *catalogue.Query, next *plan.Query) error {
 	present := TouchedByVersion(q).Topics
 	for _, topic := range touchedBy(next, nil).Topics {

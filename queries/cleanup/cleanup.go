@@ -22,7 +22,7 @@ import (
 	"leat/queries/sink/topic"
 )
 
-// Topics is the replicated log. Errors are faults.
+// Topics is the replicated log. Its errors have a fault.Kind.
 type Topics interface {
 	Topic(name string) (bus.Topic, bool)
 	// InternalTopics returns the shard of each internal topic, by name.
@@ -30,7 +30,7 @@ type Topics interface {
 	DeleteTopic(ctx context.Context, name string) error
 }
 
-// Documents are the replicated documents. Errors are faults.
+// Documents is the replicated store of metadata documents. Its errors have a fault.Kind.
 type Documents interface {
 	catalogue.Documents
 	// DataShards returns all data shards.
@@ -39,15 +39,16 @@ type Documents interface {
 	AddedShards() []uint64
 }
 
-// Cleaner deletes the logs and documents of deleted and discarded versions, in the shards that this node leads.
+// Cleaner deletes the logs and documents of query versions that were deleted, or discarded by a restart. It works only
+// in the shards that this node leads.
 type Cleaner struct {
 	Node       supervisor.Node
 	Topics     Topics
 	Docs       Documents
 	Spaces     sink.Namespaces
 	Catalogue  *catalogue.Catalogue
-	ForgetView func(ctx context.Context, id string) bool // view.Views.Forget
-	// Logs is held while logs are deleted. Retention shares it, see retention.Config.Logs.
+	ForgetView func(ctx context.Context, id string) bool // drops the view of a query version; see view.Views.Forget
+	// Logs is a lock that is held while logs are deleted. Retention takes the same lock (retention.Config.Logs).
 	Logs *semaphore.Weighted
 }
 
@@ -59,9 +60,9 @@ func logTopics(id string) []string {
 // cleanupTimeout limits how long a cleanup may delay other queries if a shard has no quorum.
 const cleanupTimeout = 5 * time.Second
 
-// CleanUp deletes the data of deleted queries. list has the existing queries as of the given catalogue sequence. If the
-// catalogue changes meanwhile, CleanUp returns early, so that jobs start and stop first. That change triggers another
-// call.
+// CleanUp deletes the data of deleted queries. list holds the queries that existed at the given catalogue sequence
+// number. If the catalogue changes meanwhile, CleanUp returns early so as not to delay starting and stopping jobs. The
+// change causes CleanUp to be called again.
 func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequence uint64) error {
 	wanted := map[string]bool{}
 	for _, q := range list {
@@ -74,7 +75,7 @@ func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequenc
 	left, failed := cl.Docs.Docs(bus.MetaShard, catalogue.CleanupPrefix)
 	for _, doc := range left {
 		if wanted[strings.TrimPrefix(doc.Key, catalogue.CleanupPrefix)] {
-			continue // deleted in the meantime; the next call of CleanUp handles it
+			continue // the query was deleted after list was read; the next call of CleanUp handles it
 		}
 		if err := cl.cleanUpOne(ctx, doc); err != nil {
 			failed = err
@@ -122,8 +123,9 @@ func (cl *Cleaner) deleteLogs(ctx context.Context, topics []string) error {
 	return nil
 }
 
-// cleanUpOne deletes the data of the version that the cleanup record doc names, if this node leads its shard. Only the
-// leader can be sure that the job has stopped and will not recreate the logs. It is safe to retry after an error.
+// cleanUpOne deletes the data of the query version named in the cleanup record doc, if this node leads the version's
+// shard. Only the leader can be sure that the job has stopped and will not recreate the logs. It is safe to retry after
+// an error.
 func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	left, err := bus.DecodeDoc[catalogue.Cleanup](doc)
 	if err != nil {
@@ -141,7 +143,8 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: DocumentKeys(left.ID)}}
 	if left.KV != "" {
-		shard, prefix := cl.Spaces.Space(left.KV) // deleting prefix makes this fail during a move of the namespace
+		// The namespace's prefix is listed in Deletes so that the transaction fails while the namespace is moving.
+		shard, prefix := cl.Spaces.Space(left.KV)
 		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
 	} else if left.KVShard != 0 {
 		txns = append(txns, bus.Txn{Shard: left.KVShard, Deletes: sink.Keys(left.ID)})
@@ -154,7 +157,7 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	return nil
 }
 
-// DocumentKeys returns the keys of the documents that the version with the given ID has in its shard.
+// DocumentKeys returns the keys of all documents that the query version with the given ID may store in its shard.
 func DocumentKeys(id string) []string {
 	return append(sink.Keys(id), checkpoint.Key(id), failurerecord.Key(id), monitor.ReportKey(id), view.CopyKey(id))
 }

@@ -22,8 +22,8 @@ import (
 const (
 	// orphanScanInterval is the shortest interval between two scans for orphans.
 	orphanScanInterval = 2 * time.Second
-	// Every versionsPerInterval stored versions add one orphanScanInterval to the interval. A scan reads the documents of
-	// all versions, so this keeps its cost per second constant on a node with many queries.
+	// The scan interval grows by orphanScanInterval for every versionsPerInterval query versions. A scan reads the
+	// documents of all versions, so this keeps the cost per second constant on a node with many queries.
 	versionsPerInterval = 100
 )
 
@@ -51,8 +51,8 @@ func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Clean
 	}
 	ctx, stop := context.WithTimeout(ctx, cleanupTimeout)
 	defer stop()
-	// Check again with the current catalogue. A version is in the catalogue before it stores anything, and its ID is
-	// never used again. So if it is missing now, it was deleted.
+	// Check again against the latest catalogue. A version is added to the catalogue before it stores any data, and IDs
+	// are never reused. So a version that is missing now has been deleted.
 	return cl.Catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		gone, err := cl.onlyDeleted(stored)
 		for _, left := range gone {
@@ -65,8 +65,8 @@ func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Clean
 	})
 }
 
-// versionsWithData returns the versions that have logs or documents in a shard that this node leads. Each is listed
-// once, with one such shard.
+// versionsWithData returns the query versions that have logs or documents in a shard that this node leads. A version
+// with data in several such shards is listed once, with any one of them.
 func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 	shards := make(map[string]uint64) // by ID
 	for topic, shard := range cl.Topics.InternalTopics() {

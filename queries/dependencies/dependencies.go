@@ -23,7 +23,7 @@ func New(queries *catalogue.Catalogue) *Graph { return &Graph{catalogue: queries
 // rebuild.
 func (g *Graph) TopicReaders(topics []string) (names []string, err error) {
 	all, err := g.catalogue.All()
-	if all == nil { // an entry that cannot be decoded does not run, so it reads nothing
+	if all == nil { // a query that cannot be decoded does not run, so it reads nothing
 		return nil, err
 	}
 	reads := func(v *catalogue.Query) bool {
@@ -48,8 +48,8 @@ func (g *Graph) Readers(name string) (names []string, err error) {
 	return names, err
 }
 
-// QueriesNaming returns the queries whose SQL refers to the named table, view or query, directly or through a plain
-// view.
+// QueriesNaming returns the queries whose SQL refers to the named table, view or query, directly or through a
+// non-materialized view.
 func (g *Graph) QueriesNaming(name string) (names []string) {
 	is := func(t *sqltable.Definition) bool {
 		return t.Name == name && t.Kind != sqltable.Stage && t.Kind != sqltable.Namespace
@@ -57,7 +57,7 @@ func (g *Graph) QueriesNaming(name string) (names []string) {
 	has := func(v *catalogue.Query) bool {
 		return v.SQL != nil && slices.ContainsFunc(slices.Collect(maps.Values(v.SQL.Tables)), is)
 	}
-	all, _ := g.catalogue.All() // an entry that cannot be decoded does not run, so it reads nothing
+	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
 	for _, q := range all {
 		if slices.ContainsFunc(q.Jobs(), has) {
 			names = append(names, q.Name)
@@ -76,8 +76,8 @@ func (g *Graph) Touched(name string) (authz.Touched, error) {
 	return authz.TouchedByQuery(q), nil
 }
 
-// Jobs returns the shard of each current or rebuilding version, by ID. That includes paused and completed ones. If a
-// query cannot be read, Jobs returns the others and an error.
+// Jobs returns the shard of each query version that is current or being rebuilt, by version ID. It includes paused and
+// completed versions. If a catalogue entry cannot be read, Jobs returns the other versions and an error.
 func (g *Graph) Jobs() (map[string]uint64, error) {
 	list, err := g.catalogue.All()
 	shards := make(map[string]uint64, len(list))

@@ -21,19 +21,20 @@ import (
 // maxOpenBytes is the largest state that OpenWindows accepts, because it restores a copy of the state in memory.
 const maxOpenBytes = 64 << 20
 
-// OpenRows are the rows that the open windows of a query would emit if its input ended at its last saved state.
+// OpenRows holds the rows that a query's open windows would emit if they were closed now, based on the query's last
+// saved state.
 type OpenRows struct {
-	Rows      []json.RawMessage // by window, the oldest first
+	Rows      []json.RawMessage // ordered by window, oldest first
 	Truncated bool              // there are more rows than the limit
-	Watermark *int64            // windows that end at or before it are closed; nil before the first event time
+	Watermark *int64            // windows ending at or before this time are closed; nil before the first event time
 }
 
 // OpenWindows returns up to limit rows of windows that are still open. It restores the last saved state into a
 // temporary job, which closes every window and stores nothing. So it works on every node that has a replica of the
 // state.
 //
-// Errors are faults: NotFound "unknown_query"; Unprocessable "not_grouped" for a query without windows, and
-// "state_too_large" if there is too much to copy; and those of the log.
+// Its errors have a fault.Kind: NotFound "unknown_query", Unprocessable "not_grouped" for a query without windows, or
+// Unprocessable "state_too_large" if the state is too large to copy. Errors from the log are passed on.
 func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (OpenRows, error) {
 	q, err := pv.catalogue.Readable(name)
 	if err != nil {
@@ -68,15 +69,15 @@ func (pv *Previewer) OpenWindows(ctx context.Context, name string, limit int) (O
 	}
 }
 
-// CanShowOpenWindows reports whether OpenWindows accepts q, whose state takes stateBytes.
+// CanShowOpenWindows reports whether OpenWindows would accept q, given that its state is stateBytes large.
 func CanShowOpenWindows(q *catalogue.Query, stateBytes int64) bool {
 	return hasWindows(q) && stateBytes <= maxOpenBytes
 }
 
-// hasWindows reports whether the rows of a query are those of windows.
+// hasWindows reports whether q's results come from a windowed aggregation.
 func hasWindows(q *catalogue.Query) bool {
 	rows := q.Parsed.Tree()
-	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() { // a planner may put stages after that of the windows
+	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() { // the optimizer may add stages after the window stage
 		rows = rows[len(rows)-1:]
 	}
 	return slices.ContainsFunc(rows, func(n *relation.Node) bool {
@@ -87,7 +88,8 @@ func hasWindows(q *catalogue.Query) bool {
 // errEnoughRows stops the job when the limit of rows has been reached.
 var errEnoughRows = errors.New("enough rows")
 
-// flushWindows runs a job from the checkpoint at as if all inputs ended there, and returns its rows.
+// flushWindows restores a job from the given checkpoint and runs it as if all inputs ended there, which closes every
+// window. It returns the emitted rows.
 func (pv *Previewer) flushWindows(
 	ctx context.Context, q *catalogue.Query, compiled *plan.Plan, at *checkpoint.Checkpoint, limit int,
 ) (rows *previewRows, err error) {
@@ -111,7 +113,7 @@ func (pv *Previewer) flushWindows(
 		Topics: copied, Docs: copied, Values: pv.config.Values(ctx), Clock: pv.node.Clock,
 		Options: options, Transient: true,
 	})
-	if config.Meter != nil { // the job measures its state only when it has restored all of it
+	if config.Meter != nil { // reserve the memory now: the job measures its state only after restoring all of it
 		if err := config.Meter(at.StateBytes); err != nil {
 			return nil, err
 		}

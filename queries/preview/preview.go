@@ -1,5 +1,5 @@
-// Package preview runs jobs that store nothing. They show what a spec would give for the last records of its topics,
-// or what the open windows of a running query contain.
+// Package preview runs temporary jobs that store nothing. Such a job shows either the results of a spec over the latest
+// records of its topics, or the contents of the open windows of a running query.
 package preview
 
 import (
@@ -34,7 +34,7 @@ import (
 const (
 	MaxRecords      = 10_000
 	maxPreviewBytes = 4 << 20 // maximum size of the returned rows
-	maxPreviewState = 1 << 30 // maximum memory for state, which is taken from running queries
+	maxPreviewState = 1 << 30 // maximum memory for state, which running queries then cannot use
 
 	maxPreviewFailures = 20 // maximum number of returned late rows, and of dead letters
 )
@@ -51,7 +51,8 @@ type Result struct {
 	Truncated bool
 	// Gaps has one sentence for each reason why Rows may differ from the results of a real query.
 	Gaps []string
-	// Mistakes are the warnings that Create would give for the spec, except those about waiting for records.
+	// Mistakes are the warnings that creating a query from the spec would give, except for warnings that the query will
+	// wait for records.
 	Mistakes spec.Warnings
 }
 
@@ -65,13 +66,14 @@ type Config struct {
 	Options    engine.Options
 	Budget     *statebudget.Budget // shared with the jobs of queries; nil if there is no common limit
 	StateBytes int64               // limit of the state of one job
-	// Values returns the namespaces for lookups, whose reads stop waiting when ctx ends. Its result may be nil.
+	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
+	// ctx ends.
 	Values func(ctx context.Context) engine.Values
-	// Names returns the environment in which a spec resolves the current queries and tables.
+	// Names returns the environment that resolves the names of queries and tables in a spec.
 	Names func(ctx context.Context) plan.Names
-	// AwaitWriters is runner.Runner.AwaitWriters.
+	// AwaitWriters waits until the upstream queries in reads have started; see runner.Runner.AwaitWriters.
 	AwaitWriters func(ctx context.Context, reads spec.Pinned) error
-	// LatestCheckpoint is status.Reader.LatestCheckpoint.
+	// LatestCheckpoint returns q's checkpoint, including uncommitted progress if q runs on this node.
 	LatestCheckpoint func(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error)
 }
 
@@ -89,12 +91,12 @@ func New(c Config) *Previewer {
 	return &Previewer{config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue}
 }
 
-// Preview runs a spec over the last records of its topics, the same number from each topic and
-// partition, and then closes every window. "start" and "until" are ignored. records is at most
-// MaxRecords. It returns up to limit rows, or fewer if they take more than 4 MiB. Nothing
-// is stored, and it stops when ctx ends.
+// Preview runs the spec in body over the latest records of its topics, and then closes every window. The parameter
+// records is the total number to read. It is capped at MaxRecords and divided evenly among topics and partitions. The
+// spec's "start" and "until" are ignored. Preview returns up to limit rows, or fewer if they exceed 4 MiB. It stores
+// nothing, and stops when ctx ends.
 //
-// Errors are faults: those of the spec and those of the log.
+// Its errors have a fault.Kind. They come from compiling the spec or from reading the log.
 func (pv *Previewer) Preview(ctx context.Context, body []byte, records, limit int) (Result, error) {
 	return pv.preview(ctx, spec.Text(body), records, limit)
 }
@@ -121,7 +123,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	}
 	mistakes := pv.specWarnings(ctx, names, compiled)
 	bounded := boundedPlan(compiled)
-	bounded.PairsOnArrival = false // so that each preview has the same order
+	bounded.PairsOnArrival = false // makes the order of the rows deterministic
 	var gaps []string
 	for i := range bounded.Sources {
 		s := &bounded.Sources[i]
@@ -183,7 +185,8 @@ func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compile
 }
 
 // CompileRun returns a plan that runs a spec once over all records, and warnings about likely mistakes. The spec needs
-// no name and no bound on its state. The limits of authz.WithAccess and authz.WithSchemasOf apply. Errors are faults.
+// no name and no bound on its state. The permissions in ctx apply (see authz.WithAccess and authz.WithSchemasOf). Its
+// errors have a fault.Kind.
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
 	names := pv.config.Names(ctx)
 	names.Limited = true
@@ -192,7 +195,7 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 		return nil, nil, problems.Fault()
 	}
 	for i := range compiled.Sources {
-		// The queries and the tables of SQL have been checked when they were looked up.
+		// Access to upstream queries and SQL tables was already checked when their names were resolved.
 		if s := &compiled.Sources[i]; s.Writer == nil && s.TableName() == "" {
 			if err := authz.CheckTable(ctx, s.Topic); err != nil {
 				return nil, nil, err
@@ -201,12 +204,13 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 	}
 	warnings := pv.specWarnings(ctx, names, compiled)
 	if slices.ContainsFunc(compiled.Sources, func(s plan.Source) bool { return s.Start.Kind != spec.StartEarliest }) {
-		warnings = append(warnings, `"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)
+		warnings = append(warnings,
+			`"start" is ignored, because a run reads all records; a "filter" can leave out older ones`)
 	}
 	return compiled.OverAllRecords(), warnings, nil
 }
 
-// SampleOf returns sample rows of draft, from which SQL infers the types of their fields.
+// SampleOf previews the spec draft and returns some of its rows. SQL uses them to infer column types.
 func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]byte, err error) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
@@ -217,8 +221,8 @@ func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]b
 	return rows, err
 }
 
-// startAtLast makes source s start at its last records. gap is a notice about the skipped records, or "" if there are
-// none.
+// startAtLast sets the start offsets of input s so that only the given number of latest records is read. gap is a
+// notice about the skipped records, or "" if none are skipped.
 func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
 	start, err := sample.Reader{Topics: topics, Records: topics}.LastRecords(s.Topic, records)
 	if err != nil {
@@ -240,13 +244,14 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap strin
 	if s.Writer != nil {
 		what = fmt.Sprintf("results of query %q", s.Writer.Name)
 	}
-	return fmt.Sprintf("the preview has read only the last %s and has skipped up to %s earlier ones, so its totals, joins "+
-		"and tables may differ from those of the query; create the query to read all", what,
-		usertext.Thousands(skipped)), nil
+	return fmt.Sprintf(
+		"the preview has read only the last %s and has skipped up to %s earlier ones, so its totals, joins "+
+			"and tables may differ from those of the query; create the query to read all",
+		what, usertext.Thousands(skipped)), nil
 }
 
-// sourceGap returns a notice if source s does not have all of its rows yet, and otherwise "". copying lists the topics
-// that engine.AtCuts reports as incomplete.
+// sourceGap returns a notice if input s is still missing rows, and otherwise "". copying lists the topics that
+// engine.AtCuts reports as incomplete.
 func (pv *Previewer) sourceGap(s *plan.Source, copying []string) string {
 	if slices.Contains(copying, s.Topic) || !s.Cuts && pv.isIncomplete(s) {
 		return fmt.Sprintf(`topic %q does not have the whole table yet; %s shows how far its source is`,
@@ -281,8 +286,8 @@ func (pv *Previewer) isIncomplete(s *plan.Source) bool {
 	return err == nil && (!part.Whole || s.ReadsAny(part.PendingColumns))
 }
 
-// boundedPlan returns a copy of p that stops at the current end of its inputs, and emits only final rows. The copy has
-// no memory limit of its own, because a preview cannot spill to disk as the query would.
+// boundedPlan returns a copy of p that stops at the current end of its inputs, and emits only final rows. It drops the
+// plan's memory limit, because a preview cannot spill to disk to stay within the limit as the query would.
 func boundedPlan(p *plan.Plan) *plan.Plan {
 	bounded := *p
 	bounded.Changes, bounded.MaxStateBytes = false, 0
@@ -298,7 +303,7 @@ type previewRows struct {
 	limit int
 	rows  []json.RawMessage
 	bytes int
-	full  bool // a row did not fit; no later row is kept, so that there are no gaps
+	full  bool // a row did not fit; all later rows are dropped too, so that there are no gaps
 }
 
 func (p *previewRows) add(row []byte) error {

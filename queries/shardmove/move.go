@@ -14,7 +14,8 @@ import (
 )
 
 // Mover moves queries to another shard, whose leader then runs them. A query keeps running in the old shard until its
-// logs are fenced there. Documents that it writes after that are lost, and the job in the new shard recomputes them.
+// logs there are fenced against writes. Documents that the query writes after that point are lost, and the job in the
+// new shard recomputes them.
 type Mover struct {
 	topics    output.Creator
 	catalogue *catalogue.Catalogue
@@ -72,11 +73,13 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 	return keys
 }
 
-// Move moves the queries that own logs to the shard to. It calls copyLogs with all of their logs, and calls it again if
-// the catalogue changes meanwhile. Then it updates the catalogue and the topic table in one transaction. If a query is
-// deleted meanwhile, the orphan scan of package cleanup finds what the move has left behind.
+// Move moves the queries that own the given log topics to the target shard. It calls copyLogs with all logs of those
+// queries, and repeats the call if the catalogue changes meanwhile. Then it updates the catalogue and the topic table
+// in one transaction. If a query is deleted during the move, the orphan scan of package cleanup finds the leftover
+// data.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
-	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to} // never shrinks: a fenced log has to move
+	// Topics are never removed from this list, because a log must move once it has been fenced.
+	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to}
 	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
 		gone := idsOf(moving.Topics)
@@ -110,8 +113,9 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 	return nil
 }
 
-// entryAfterMove returns the entry of q in which the discarded versions listed in ids are in the shard to. moved is
-// false if there are none. A discarded version only moves if the query was restarted after the move began.
+// entryAfterMove returns a copy of q's catalogue entry, with the discarded versions listed in ids assigned to the
+// target shard. moved is false if there are no such versions. A discarded version moves only if the query was restarted
+// after the move began.
 func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
 	e = q.Entry
 	e.Discarded = slices.Clone(e.Discarded)
@@ -123,8 +127,9 @@ func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.En
 	return e, moved
 }
 
-// reassign adds the versions of q that are in the shard from to the move transaction t, and updates entry e. It creates
-// missing logs, because a job in the old shard could otherwise create them there later.
+// reassign adds the logs of q's versions in the old shard (from) to the move transaction t, and sets their new shard in
+// the catalogue entry e. It first creates missing logs, because a job could otherwise create them in the old shard
+// after the move.
 func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, from uint64, e *catalogue.Entry) error {
 	for _, topic := range movedLogs(q, from) {
 		if err := output.Open(ctx, m.topics, topic, from); err != nil {

@@ -11,8 +11,9 @@ import (
 	"leat/queries/results/output"
 )
 
-// NewestRejects calls take with the last limit rows of the log output.Late or output.Dead, oldest first. Like the
-// counters in the status, it ignores earlier versions. It does not check permissions.
+// NewestRejects calls take for each of the last limit late rows or dead letters of q, oldest first. The parameter "of"
+// selects the log: output.Late or output.Dead. Like the counters in the status, NewestRejects ignores earlier versions
+// of q. It does not check permissions.
 func (f *Fetcher) NewestRejects(
 	q *catalogue.Query, of output.Log, limit int, take func(*output.Reject) error,
 ) error {

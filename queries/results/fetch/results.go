@@ -16,7 +16,7 @@ import (
 	"leat/queries/status"
 )
 
-// Topics is the replicated log. Errors are faults.
+// Topics is the replicated log. Its errors have a fault.Kind.
 type Topics interface {
 	results.Topics
 	Wait(topic string, p int32, after log.Offset) (<-chan struct{}, error)
@@ -28,7 +28,7 @@ type Config struct {
 	Docs      catalogue.Documents
 	Catalogue *catalogue.Catalogue
 	Runs      runner.Runs
-	// Status is status.Reader.StatusOf.
+	// Status returns the status of a query version; see status.Reader.StatusOf.
 	Status func(q *catalogue.Query, withAges bool) (status.Status, error)
 	// Watch tells the job of a version that a client is waiting for its results.
 	Watch func(ctx context.Context, v *catalogue.Query)
@@ -45,7 +45,7 @@ func (f *Fetcher) Results(name string, offset log.Offset, limit int) (results.Ro
 	return f.rows(name, output.Results, offset, limit)
 }
 
-// Late returns rows of a query's late log.
+// Late returns rows from the log of the rows that reached a query too late.
 func (f *Fetcher) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
 	return f.rows(name, output.Late, offset, limit)
 }
@@ -60,7 +60,8 @@ func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int)
 	if err != nil {
 		return results.Rows{}, err
 	}
-	// Read the status first: a checkpoint becomes visible together with its rows.
+	// Read the status before the rows. A checkpoint is committed atomically with its rows, so the rows read below are
+	// at least as recent as the status.
 	s, err := f.config.Status(q, false)
 	if err != nil {
 		return results.Rows{}, err
@@ -91,8 +92,8 @@ func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int)
 	return rows, nil
 }
 
-// WaitResults returns a channel that is closed when there may be a row at or after the offset after, or when the query
-// has ended. It may be closed earlier, so callers have to check again.
+// WaitResults returns a channel that is closed when the query may have a result with an offset >= after, or when the
+// query has ended. The channel may be closed spuriously, so callers must check again.
 func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
 	q, err := f.config.Catalogue.Find(name)
 	if err != nil {
@@ -105,7 +106,8 @@ func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, e
 		return nil, err
 	}
 	last := parts.Last()
-	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard { // no new rows appear until v is retired
+	// v was replaced by a rebuild. No new rows appear until its checkpoint records the final offsets of its logs.
+	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard {
 		changed = f.config.Docs.DocsChanged(v.Shard)
 		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {
 			retired := make(chan struct{})
