@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"leat/cluster/disk"
-	"leat/cluster/followerlimits"
+	"leat/cluster/followeradmission"
 	"leat/cluster/fsm"
 	"leat/cluster/peer"
 	"leat/cluster/shards"
@@ -18,7 +18,7 @@ import (
 
 // testBacklog is a backlog whose disk is measured only when the test asks. Its replicas do not run raft.
 type testBacklog struct {
-	*followerlimits.Backlog
+	*followeradmission.Backlog
 	t     *testing.T
 	dir   string
 	files *smallDisk
@@ -29,7 +29,7 @@ type testBacklog struct {
 // newTestBacklog returns a testBacklog that has measured an empty disk. It uses the raft log of a running node.
 func newTestBacklog(t *testing.T, r *running, capacity int64) *testBacklog {
 	c := &testBacklog{t: t, dir: t.TempDir(), files: newSmallDisk(capacity)}
-	c.Backlog = followerlimits.NewBacklog(r.shards, r.raftLog, &c.disk, func() time.Time { return c.clock })
+	c.Backlog = followeradmission.NewBacklog(r.shards, r.raftLog, &c.disk, func() time.Time { return c.clock })
 	c.freeMiB()
 	return c
 }

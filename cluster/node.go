@@ -17,7 +17,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/divergence"
-	"leat/cluster/followerlimits"
+	"leat/cluster/followeradmission"
 	"leat/cluster/host"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
@@ -26,7 +26,7 @@ import (
 	"leat/cluster/participants"
 	"leat/cluster/retention"
 	"leat/cluster/shards"
-	"leat/cluster/statementlock"
+	"leat/cluster/sqlwritelock"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
 	"leat/internal/arrival"
@@ -43,7 +43,7 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
-	Locks      *statementlock.Manager
+	Locks      *sqlwritelock.Manager
 	Moments    *moments.Service
 	// Freezes detects when the process was suspended, so that requests from before the pause can be refused. It only
 	// runs in a cluster, because the clients of a single node cannot have repeated a request at another node.
@@ -66,7 +66,7 @@ type Node struct {
 	obstacles    *control.Obstacles // why this node's background tasks are stuck; shown in its status
 	version      *version.Tracker
 	admitter     *admission.Admitter
-	intake       *followerlimits.Gate
+	intake       *followeradmission.Gate
 	participants *participants.Partitions
 	control      *control.Controller
 	comparison   *divergence.Detector

@@ -5,7 +5,7 @@ import (
 	"slices"
 
 	"leat/cluster/members"
-	"leat/cluster/payloadfiles"
+	"leat/cluster/payloadrepair"
 	"leat/cluster/repair"
 )
 
@@ -30,7 +30,7 @@ func (n *Node) copies() otherCopies {
 // otherCopies are the other nodes, from which damaged records and payload files are repaired.
 type otherCopies interface {
 	repair.Others
-	payloadfiles.Others
+	payloadrepair.Others
 }
 
 // copies implements otherCopies.
@@ -53,7 +53,7 @@ func (c copies) Records(ctx context.Context, node string, r *repair.Range, a *re
 	return c.peers.Network.CallLarge(ctx, node, "Records", r, a)
 }
 
-// Blocks implements payloadfiles.Others.
-func (c copies) Blocks(ctx context.Context, node string, r *payloadfiles.BlocksRequest, blocks *[]byte) error {
+// Blocks implements payloadrepair.Others.
+func (c copies) Blocks(ctx context.Context, node string, r *payloadrepair.BlocksRequest, blocks *[]byte) error {
 	return c.peers.Network.CallLarge(ctx, node, "Blocks", r, blocks)
 }

@@ -9,7 +9,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/moments"
-	"leat/cluster/payloadfiles"
+	"leat/cluster/payloadrepair"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
 	"leat/cluster/routing"
@@ -84,7 +84,7 @@ func (s *rpcService) Records(r *repair.Range, a *repair.Run) error {
 // Blocks returns the records of a raft entry to a node whose payload file is damaged. It also answers while this node
 // is starting, because two starting nodes may be waiting for each other. That is safe because the shards are opened
 // before the raft log.
-func (s *rpcService) Blocks(r *payloadfiles.BlocksRequest, blocks *[]byte) error {
+func (s *rpcService) Blocks(r *payloadrepair.BlocksRequest, blocks *[]byte) error {
 	if s.node.raftLog.DB() == nil {
 		return errNotServing
 	}

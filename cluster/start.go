@@ -22,7 +22,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/internal/durable"
 	"leat/cluster/membership"
-	"leat/cluster/payloadfiles"
+	"leat/cluster/payloadrepair"
 	"leat/cluster/peer"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -207,7 +207,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 		return n.absentShard(id), nil
 	}
 	repairs := repair.New(n.shards.Context(), id, n.copies(), n.config.Logger)
-	stored := payloadfiles.New(n.shards.Context(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
+	stored := payloadrepair.New(n.shards.Context(), id, replica, n.raftLog, n.copies(), repairs, n.config.Logger)
 	m := n.newMachine(id, replica, repairs, stored)
 	repairs.Use(m)
 	stored.UseStore(m.Store())

@@ -9,7 +9,7 @@ import (
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/divergence"
-	"leat/cluster/followerlimits"
+	"leat/cluster/followeradmission"
 	"leat/cluster/host"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
@@ -19,7 +19,7 @@ import (
 	"leat/cluster/retention"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
-	"leat/cluster/statementlock"
+	"leat/cluster/sqlwritelock"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
 	"leat/internal/arrival"
@@ -43,9 +43,9 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.version = version.NewTracker(cmp.Or(c.supported, feature.Latest), c.clustered(), n.peers, n.shards, n.obstacles)
 	n.shards.Version = n.version.Active
 
-	unwritten := followerlimits.NewBacklog(n.shards, n.raftLog, n.disk, time.Now)
+	unwritten := followeradmission.NewBacklog(n.shards, n.raftLog, n.disk, time.Now)
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
-	n.intake = followerlimits.New(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
+	n.intake = followeradmission.New(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
 	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
 
@@ -61,7 +61,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	coordinated := coordinatorView{n.Forwarding.Documents}
 	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
 	n.Forwarding.Transactions = n.Transactions
-	n.Locks = statementlock.NewManager(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
+	n.Locks = sqlwritelock.NewManager(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
 
 	n.comparison = divergence.NewDetector(c.settings(), n.shards, n.peers, n.life, c.Logger)
 	n.maintenance = maintenance.New(maintenance.Config{

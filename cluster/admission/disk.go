@@ -1,5 +1,5 @@
 // Package admission decides, on the leader of a shard, whether all replicas have the disk space and the memory for a
-// write. Package followerlimits makes the same decision on a follower that is catching up.
+// write. Package followeradmission makes the same decision on a follower that is catching up.
 package admission
 
 import (
@@ -19,9 +19,9 @@ import (
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See Admitter.CheckDisk.
 //  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but keeps
 //     serving. This protects a node that has to catch up with writes that were admitted while it was down. A node that
-//     refuses entries cannot apply deletions either, so the leader treats it as unreachable. See followerlimits.Gate.
+//     refuses entries cannot apply deletions either, so the leader treats it as unreachable. See followeradmission.Gate.
 //
-// Both checks count data that a node has accepted but not yet written as used space. See followerlimits.Backlog.
+// Both checks count data that a node has accepted but not yet written as used space. See followeradmission.Backlog.
 
 // ShardMemory tells an Admitter how much memory this node's replicas use.
 type ShardMemory interface {

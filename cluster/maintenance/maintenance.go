@@ -18,7 +18,7 @@ import (
 	"github.com/lni/dragonboat/v4"
 
 	"leat/cluster/disk"
-	"leat/cluster/followerlimits"
+	"leat/cluster/followeradmission"
 	"leat/cluster/host"
 	"leat/cluster/members"
 	"leat/cluster/proposal"
@@ -46,7 +46,7 @@ type Tasks struct {
 	peers   *members.Peers
 	router  *routing.Router // forwards to the leader
 	disk    *disk.Space
-	backlog *followerlimits.Backlog
+	backlog *followeradmission.Backlog
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // set once raft runs
 }
@@ -66,7 +66,7 @@ type Config struct {
 // NotLeader.
 func New(
 	config Config, set *shards.Set, peers *members.Peers, forwarding *routing.Router,
-	space *disk.Space, backlog *followerlimits.Backlog, raftLog *host.RaftLog,
+	space *disk.Space, backlog *followeradmission.Backlog, raftLog *host.RaftLog,
 ) *Tasks {
 	return &Tasks{
 		config: config, shards: set, peers: peers, router: forwarding, disk: space, backlog: backlog, raftLog: raftLog,

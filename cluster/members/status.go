@@ -36,7 +36,7 @@ type Status struct {
 	Follows        map[uint64]Leader   // the leader of each shard in which the node is a follower
 	Led            map[uint64]LedShard // details of each shard that the node leads
 	Obstacles      []bus.Obstacle
-	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package followerlimits
+	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package followeradmission
 	Backups        int  // the number of backups in progress that depend on the node
 	// ProposesID is true if the node has a random ID to propose as the cluster's public ID, see
 	// membership.Identity.PublicID. Data directories created by release 0.4 or earlier have no such ID.

@@ -7,7 +7,7 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
-	"leat/cluster/payloadfiles"
+	"leat/cluster/payloadrepair"
 	"leat/cluster/repair"
 	"leat/internal/fault"
 )
@@ -21,7 +21,7 @@ type Local struct {
 	*Shard
 	Machine  *fsm.Machine
 	Repairs  *repair.Shard
-	Payloads *payloadfiles.Files
+	Payloads *payloadrepair.Files
 	received atomic.Int64 // bytes of entries received since the last drain, see Buffers.Drain
 	stalled  atomic.Bool  // the last wait for buffer space timed out, see Buffers.AcceptsEntries
 }

@@ -14,7 +14,7 @@ import (
 	"leat/cluster/host"
 	"leat/cluster/internal/raftfault"
 	"leat/cluster/members"
-	"leat/cluster/payloadfiles"
+	"leat/cluster/payloadrepair"
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
 	"leat/cluster/repair"
@@ -94,7 +94,7 @@ func (set *Set) NewAbsent(id, self uint64, clock *batch.Clock) *Shard {
 
 // NewLocal returns a shard with a local replica, whose state machine m is open. Pass it to Add or Put.
 func (set *Set) NewLocal(
-	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloadfiles.Files,
+	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloadrepair.Files,
 ) *Shard {
 	s := set.newShard(id, self, replica, m.Store(), clock, set.readerOf(id))
 	s.local = &Local{Shard: s, Machine: m, Repairs: repairs, Payloads: stored}

@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/sweep"
 	"leat/queries/runner"
-	"leat/queries/runner/failurerecord"
+	"leat/queries/runner/failuredoc"
 	"leat/queries/spec"
 )
 
@@ -104,7 +104,7 @@ func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 	if err != nil {
 		return false
 	}
-	failed, _ := failurerecord.Load(lc.docs, v, saved.Generation) // after an error, HasFailed is false too
+	failed, _ := failuredoc.Load(lc.docs, v, saved.Generation) // after an error, HasFailed is false too
 	return failed.Deleted && failed.Resumes == v.Resumes
 }
 

@@ -19,9 +19,9 @@ import (
 	"leat/queries/engine/eventtime"
 	"leat/queries/engine/feeds"
 	"leat/queries/engine/input"
+	"leat/queries/engine/schemawatch"
 	"leat/queries/engine/state"
 	"leat/queries/engine/statebudget"
-	"leat/queries/engine/tablewatch"
 	"leat/queries/mirrors"
 	"leat/queries/moments"
 	"leat/queries/plan"
@@ -112,7 +112,7 @@ type Job struct {
 	workers    []*worker // grows on demand, one per concurrently processed partition
 	readAhead  *readAhead
 	topicWatch input.TopicWatch
-	tableWatch tablewatch.Watch
+	tableWatch schemawatch.Watch
 
 	// Deciding when the operators emit.
 	watermarks watermarks
@@ -156,7 +156,7 @@ type Job struct {
 // with the code "fenced" means that another job has taken over the query. NotFound means that a source topic is gone.
 func (j *Job) Run(ctx context.Context) error {
 	if !j.transient {
-		j.tableWatch = tablewatch.New(j.plan, j.topics, j.docs)
+		j.tableWatch = schemawatch.New(j.plan, j.topics, j.docs)
 	}
 	return j.awaitTables(ctx, j.runUntil(ctx, func() error { return context.Cause(ctx) }))
 }

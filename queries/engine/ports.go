@@ -6,7 +6,7 @@
 //
 //   - input reads the source partitions.
 //   - eventtime advances watermarks and now() when no records arrive.
-//   - cuts decides when the inputs are consistent, and tablewatch notices schema changes.
+//   - cuts decides when the inputs are consistent, and schemawatch notices schema changes.
 //   - epochoutput collects the output, and epochstore commits it.
 //   - state saves, restores and spills the operators' state, and statebudget limits its memory.
 package engine

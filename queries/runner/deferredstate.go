@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
-	"leat/queries/runner/failurerecord"
+	"leat/queries/runner/failuredoc"
 )
 
 // While a job works through a backlog, it defers saving its state, so its checkpoint may be a few seconds ahead of the
@@ -101,7 +101,7 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 		return err
 	}
 	// A new job would invalidate the failure record, which the next resume needs in order to skip deleted records.
-	if failed, err := failurerecord.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
+	if failed, err := failuredoc.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
 		return err
 	}
 	p, err := u.catalogue.Compile(ctx, q)

@@ -29,7 +29,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
-	"leat/queries/runner/failurerecord"
+	"leat/queries/runner/failuredoc"
 	"leat/queries/sink"
 )
 
@@ -251,7 +251,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 		return err // a completed query needs no job, and its input may have been deleted
 	}
 	r.found.Store(saved.Generation)
-	failed, err := failurerecord.Load(u.docs, r.query, saved.Generation)
+	failed, err := failuredoc.Load(u.docs, r.query, saved.Generation)
 	if err != nil {
 		return err
 	}

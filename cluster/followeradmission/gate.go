@@ -1,6 +1,6 @@
-// Package followerlimits decides whether a follower has the disk space and the memory for the raft entries and
+// Package followeradmission decides whether a follower has the disk space and the memory for the raft entries and
 // snapshots that other nodes send it. A follower that refuses them falls behind, but keeps serving.
-package followerlimits
+package followeradmission
 
 import (
 	"context"

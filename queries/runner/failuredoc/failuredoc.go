@@ -1,5 +1,5 @@
-// Package failurerecord reads the document that tells all nodes why a query has failed. Package runner writes it.
-package failurerecord
+// Package failuredoc reads the document that tells all nodes why a query has failed. Package runner writes it.
+package failuredoc
 
 import (
 	"leat/log/bus"

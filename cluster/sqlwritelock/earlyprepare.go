@@ -1,4 +1,4 @@
-package statementlock
+package sqlwritelock
 
 import (
 	"context"

@@ -1,4 +1,4 @@
-package followerlimits
+package followeradmission
 
 import (
 	"slices"

@@ -1,6 +1,6 @@
-// Package payloadfiles connects a replica to the payload files of its raft log, which hold the records of large
+// Package payloadrepair connects a replica to the payload files of its raft log, which hold the records of large
 // appends. It repairs a damaged file from the replica's partitions or from other nodes.
-package payloadfiles
+package payloadrepair
 
 import (
 	"context"

@@ -1,5 +1,5 @@
-// Package tablewatch notices when the tables of a source no longer fit the plan of a running job.
-package tablewatch
+// Package schemawatch notices when the tables of a source no longer fit the plan of a running job.
+package schemawatch
 
 import (
 	"fmt"

@@ -1,6 +1,6 @@
-// Package statementlock lets a SQL statement write to the partitions of several shards atomically. A lock is a
+// Package sqlwritelock lets a SQL statement write to the partitions of several shards atomically. A lock is a
 // transaction that excludes other statements from its partitions, but not producers.
-package statementlock
+package sqlwritelock
 
 import (
 	"cmp"
