@@ -17,11 +17,12 @@ import (
 // A disk must never fill up completely, because raft exits the process when a write fails. Two checks prevent that:
 //
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See Admitter.CheckDisk.
-//  2. A node that is about to run out of space stops accepting entries and snapshots. It then lags behind, but keeps
-//     serving. This protects a node that has to catch up with writes that were admitted while it was down. A node that
-//     refuses entries cannot apply deletions either, so the leader treats it as unreachable. See followeradmission.Gate.
+//  2. A follower that is almost out of space refuses raft entries and snapshots. It falls behind, but keeps serving.
+//     This protects a follower that must catch up with writes admitted while it was down. Such a follower cannot apply
+//     deletions either, so the leader's check treats it as unreachable. See followeradmission.Gate.
 //
-// Both checks count data that a node has accepted but not yet written as used space. See followeradmission.Backlog.
+// In both checks, data that a node has accepted but not yet written counts as used space. See
+// followeradmission.Backlog.
 
 // ShardMemory tells an Admitter how much memory this node's replicas use.
 type ShardMemory interface {
@@ -65,10 +66,11 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 	return nil
 }
 
-// checkPeerDisk returns a DiskFull error if another node has no space for cost more bytes in a shard.
+// checkPeerDisk returns a DiskFull error if the node other has no disk space for cost more bytes of a shard.
 //
-// The free space comes from the node's last status. The leaders of all its shards write to the same disk, so each may
-// use only an equal share of that space. A leader that has used up its share polls the node for a new status.
+// It relies on the free space that the node reported at the last poll. All shards on the node write to the same disk,
+// so the leader of each may use only an equal share of that space. When this shard's share is used up, checkPeerDisk
+// polls the node again.
 func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, shard uint64, cost int64) error {
 	status := other.Status()
 	if status == nil || status.Disk.Total == 0 { // the node is unreachable, or cannot measure its disk
@@ -82,8 +84,8 @@ func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, sha
 		if status = other.Status(); status == nil {
 			return nil
 		}
-		// Let the last write use a little of the node's reserved disk space. Otherwise its free space would never fall
-		// below the reserve, and the node would never report that it is full.
+		// Let writes use up to a quarter of the disk reserve, the space that the node normally keeps free. Otherwise
+		// its free space would never fall below the reserve, and the node would never report that it is full.
 		if room = diskRoom(status, shard); room > 0 && status.AddAdmitted(cost) <= room+status.Disk.Reserve/4 {
 			return nil
 		}
@@ -96,9 +98,9 @@ func errNodeFull(node string, shard uint64, freeBytes int64) error {
 		"reads go on, and writes will once records are deleted or a node is added", node, shard, freeBytes>>20)
 }
 
-// diskRoom returns how many more bytes of a shard fit on the node that sent the status s. The metadata shard may also
-// use half of the reserved disk space. Every node stores this small shard, so one full node would otherwise prevent the
-// whole cluster from creating topics.
+// diskRoom returns how many more bytes of a shard fit on the node that sent the status s. Data shards must leave the
+// disk reserve (a safety margin) free, but the metadata shard may use half of it. Every node stores the metadata shard,
+// so one full node would otherwise prevent the whole cluster from creating topics.
 func diskRoom(s *members.Status, shard uint64) int64 {
 	switch {
 	case shard == bus.MetaShard:

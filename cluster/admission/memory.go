@@ -21,35 +21,35 @@ import (
 // A replica has to apply every committed entry, and keeps its state in memory. So the leader of a shard admits a write
 // only if every replica has memory for it:
 //
-//  1. Each node reports its limits and the sizes of its replicas, see members.MemoryReport. If the leader's own replica
-//     is further ahead than a reported one, the leader uses its own size. So the report of a node that lags or is down
-//     remains usable.
+//  1. Each node reports its memory limits and the sizes of its replicas in a members.MemoryReport. For a replica that
+//     lags behind, the leader assumes the size of its own replica, which the other will reach when it catches up. So
+//     even an old report remains usable.
 //  2. The leaders of different shards do not know each other's writes in flight. So each leader keeps its writes within
 //     an equal share of a node's free memory, except that one write is always allowed. A node can therefore exceed its
 //     limit by one write per shard.
-//  3. Overwritten values stay in memory while an image, a snapshot or a backup refers to them. If they take too much,
-//     writes to namespaces wait.
+//  3. An overwritten value stays in memory while an image, a snapshot or a backup refers to it. While such values take
+//     too much memory, key-value writes have to wait.
 
 const (
 	// memoryWait is how long a write waits for memory to be freed. It is below the default timeout of a request.
 	memoryWait = 4 * time.Second
-	// memoryRetryEvery is the interval at which the first waiting write checks the memory again.
+	// memoryRetryEvery is the interval at which the write at the head of the wait queue checks for free memory.
 	memoryRetryEvery = 10 * time.Millisecond
-	// minReportAge is the minimum age of a memory report before a new one is requested, however full the node is.
+	// minReportAge rate-limits polls: a node is not asked for its memory usage if its last report is newer than this.
 	minReportAge = 20 * time.Millisecond
-	// Overwritten values that are still in memory may use 1/retainedShare of a node's memory budget, on top of the
-	// limit for live values.
+	// Overwritten values stay in memory while a snapshot or backup refers to them. They may use 1/retainedShare of a
+	// node's memory budget, on top of the limit for live values.
 	retainedShare = 16
 )
 
 // GrowthInFlight tracks the memory reserved for the commands of a shard that have been admitted but not yet applied.
 type GrowthInFlight struct {
 	shard uint64
-	mu    sync.Mutex // held from checking a command until its growth is added to bytes
+	mu    sync.Mutex // guards bytes; makes checking for free memory and reserving it atomic
 	bytes state.Usage
 
-	waiting [state.Parts]atomic.Int32        // the number of callers in reserveInTurn
-	turns   [state.Parts]*semaphore.Weighted // held by the caller that has waited longest
+	waiting [state.Parts]atomic.Int32        // the number of writes that wait for memory, by memory pool
+	turns   [state.Parts]*semaphore.Weighted // by memory pool; held by the write at the head of the wait queue
 }
 
 // NewGrowthInFlight returns an empty GrowthInFlight for a shard.
@@ -61,7 +61,8 @@ func NewGrowthInFlight(shard uint64) *GrowthInFlight {
 	return f
 }
 
-// Release cancels the reservation g, after its command has been applied or has failed.
+// Release gives back the memory that Reserve reserved for a command with the estimated growth g. Call it after the
+// command has been applied or has failed.
 func (f *GrowthInFlight) Release(g fsm.Growth) {
 	if g.Added == 0 {
 		return
@@ -71,9 +72,9 @@ func (f *GrowthInFlight) Release(g fsm.Growth) {
 	f.bytes[g.Cause.Part()] -= g.Added
 }
 
-// Reserve reserves memory for a command, by adding its estimated growth g to f. It waits up to memoryWait until all
-// replicas have that much memory free. The error is Exhausted "quota_exceeded" if a replica is full, and Unavailable
-// "overloaded" if memory was not freed in time.
+// Reserve reserves memory for a command. g estimates how much the command adds to a replica, and f tracks the
+// reservations of its shard. Reserve waits up to memoryWait until all replicas have that much memory free. The error is
+// Exhausted "quota_exceeded" if a replica is full, and Unavailable "overloaded" if memory was not freed in time.
 func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth) error {
 	if g.Added == 0 {
 		return nil
@@ -83,7 +84,8 @@ func (a *Admitter) Reserve(ctx context.Context, f *GrowthInFlight, g fsm.Growth)
 		err = a.reserveInTurn(ctx, f, g)
 	}
 	if err != nil && !errors.As(err, new(peerShortage)) {
-		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write") // called only to count the refusal in the pool
+		// Refuse is called only to increment the memory pool's count of refusals.
+		_ = fsm.PoolOf(a.memory, g.Cause.Part()).Refuse("this write")
 	}
 	return err
 }
@@ -118,7 +120,8 @@ func (a *Admitter) reserveInTurn(ctx context.Context, f *GrowthInFlight, g fsm.G
 	if f.turns[part].Acquire(ctx, 1) == nil {
 		defer f.turns[part].Release(1)
 	}
-	for { // a write that timed out in the queue still makes one attempt, so that its error names the node
+	// Make at least one attempt, even after a timeout in the queue, so that the error names the node that lacks memory.
+	for {
 		err := a.tryReserve(ctx, f, g)
 		if fault.KindOf(err) != fault.Unavailable || tick.Sleep(ctx, memoryRetryEvery) != nil {
 			return err
@@ -140,8 +143,8 @@ func (a *Admitter) tryReserve(ctx context.Context, f *GrowthInFlight, g fsm.Grow
 	return a.reserveByReports(f, g, false)
 }
 
-// reserveByReports adds g to f if all replicas have memory for it, judging other nodes by their last memory reports. If
-// wantsFresh is true, it returns errStaleReport instead of relying on a stale report.
+// reserveByReports reserves memory for the growth g if all replicas have enough, judging other nodes by their last
+// memory reports. If wantsFresh is true, it returns errStaleReport instead of relying on a stale report.
 func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh bool) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -171,20 +174,20 @@ func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh 
 type memoryRoom struct {
 	node               string // "" for a node without a cluster
 	total, limit, used int64
-	retained           int64 // overwritten values that a snapshot or backup still refers to
+	retained           int64 // memory of overwritten values that a snapshot or backup still refers to
 	shards             int64 // the number of replicas on the node
 	down               bool
 	report             *members.MemoryReport // nil for this node
 }
 
-// headroomFor returns by how many bytes a write with the given cause may exceed the limit of its memory pool, on a node
-// whose budget is total bytes. Writes of new key-value data get no headroom. So when such data and the state of queries
-// have reached their limits, there is still memory for producers, consumers and administration.
+// headroomFor returns by how many bytes a write of the given kind may exceed the limit of its memory pool, on a node
+// whose memory budget is total bytes. Writes of new key-value data get no headroom. The others do, so that producers,
+// consumers and administration keep working when key-value data and query state have filled their pools.
 func headroomFor(cause fsm.Cause, total int64) int64 {
 	switch cause {
 	case fsm.NewValues:
 		return 0
-	case fsm.MovedValues: // the old shard frees them after the move
+	case fsm.MovedValues: // key-value data that moves between shards; the old shard frees its copy afterwards
 		return total / 8
 	case fsm.NewIdempotencyKey:
 		return total / 64
@@ -192,8 +195,8 @@ func headroomFor(cause fsm.Cause, total int64) int64 {
 	return total / 32
 }
 
-// margin returns how many more bytes the node can accept from writes like g. The result does not count on any memory
-// that these writes free.
+// margin returns how many more bytes of memory the node has for writes of the same kind as g. Memory that these writes
+// will free is not included.
 func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	free := r.limit - r.used
 	switch {
@@ -205,21 +208,25 @@ func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	return r.retainable()
 }
 
-// retainable returns how many bytes of new values fit, given that overwritten values still occupy r.retained bytes.
+// retainable returns how many more bytes of key-value data fit in the node's memory, counting the overwritten values
+// that a snapshot or backup still keeps alive (r.retained).
 func (r *memoryRoom) retainable() int64 {
 	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
 }
 
-// share returns the part of r.margin that one shard may use without coordinating with the node's other shards.
+// share returns one shard's equal share of the node's free memory for writes like g. A shard may use that much without
+// coordinating with the node's other shards.
 func (r *memoryRoom) share(g fsm.Growth) int64 { return r.margin(g) / max(1, r.shards) }
 
-// needsNewReport reports whether the other node should be polled for a new memory report before g is admitted. That is
-// the case if g, plus the bytes admitted since the last report, would exceed one shard's share of its free memory.
+// needsNewReport reports whether the other node should be polled for its memory usage before the write g is admitted.
+// That is the case if g, plus the bytes admitted since the node's last report, would exceed one shard's share of the
+// node's free memory.
 func (r *memoryRoom) needsNewReport(g fsm.Growth) bool {
 	return !r.down && r.report.AdmittedBytes()+g.Added > r.share(g) && r.report.Age() > minReportAge
 }
 
-// check returns an error unless the node has memory for g in addition to the inFlight bytes of the same shard.
+// check returns an error unless the node has memory for the write g. inFlight is the number of bytes reserved for
+// writes to the same shard that have not been applied yet.
 func (r *memoryRoom) check(g fsm.Growth, inFlight int64) error {
 	switch part := g.Cause.Part(); {
 	case g.Added-g.Freed > max(0, r.limit-r.used):

@@ -7,7 +7,8 @@ import (
 	"leat/log/bus"
 )
 
-// ReportMemory returns this node's memory report for the other nodes. The caller sets Refusing.
+// ReportMemory returns this node's memory limits and usage, to be sent to the other nodes. The caller has to fill in
+// the report's Refusing field.
 func (a *Admitter) ReportMemory() *members.MemoryReport {
 	r := &members.MemoryReport{Total: a.memory.Total(), Shards: make(map[uint64]fsm.Memory)}
 	for part := range state.Parts {
@@ -55,12 +56,13 @@ func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memory
 				theirs.Usage = own.Usage
 			}
 		} else if room.down {
-			continue // the node will drop this replica when it comes back
+			continue // the replica is no longer assigned to the node, which will delete it after its restart
 		}
 		room.used += theirs.Usage[part]
 		room.retained += theirs.Retained
 	}
-	if room.down { // after its restart, the node will use memory only for its replicas
+	// A node that is down restarts with only its replicas in memory, so assume the pool's highest limit.
+	if room.down {
 		room.limit, room.retained = r.Maxima[part], 0
 	}
 	room.limit += headroomFor(cause, r.Total)

@@ -20,9 +20,9 @@ import (
 )
 
 // Detector detects replicas whose state has diverged. The replicas of a shard are equal by construction, but a bug or
-// faulty memory could change that, and nothing else would notice. So the leader of a shard periodically proposes a
-// comparison. Every replica then computes a digest of its state at that raft index, and sends it to the others with its
-// status. A node stops permanently if a majority has a different digest.
+// faulty memory could change that, and nothing else would notice. So the leader of a shard periodically proposes a raft
+// entry that makes every replica compute a digest of its state. The nodes exchange these digests when they poll each
+// other. A node stops permanently if a majority agrees on a digest that differs from its own.
 type Detector struct {
 	settings *membership.Settings
 	shards   *shards.Set
@@ -103,8 +103,8 @@ func (c *Detector) checkAt(ctx context.Context, s *shards.Shard, own fsm.Digest)
 			continue
 		}
 		if sum != own.Sum {
-			// The polls of several nodes call Check concurrently. Only the first caller stops the node. The others must
-			// not wait for it, because stop uses the network.
+			// Check runs after each poll of another node, so calls can be concurrent. Only the first caller stops this
+			// node. The others return without waiting, because stop makes network calls.
 			if !c.stopping.Swap(true) {
 				c.stop(ctx, s.ID, own.Index)
 			}

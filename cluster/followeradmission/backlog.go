@@ -24,7 +24,7 @@ type Backlog struct {
 	disk    *disk.Space
 	now     func() time.Time
 
-	mu           sync.Mutex // guards reservations; held throughout Measure, so that it cannot miss a new one
+	mu           sync.Mutex // guards reservations; Measure holds it throughout, so as not to miss a reservation
 	reservations []reservation
 }
 
@@ -38,7 +38,7 @@ type reservation struct {
 	shard  *shards.Local
 	index  uint64 // raft index of the last entry that the snapshot includes
 	bytes  int64  // size of the snapshot
-	growth int64  // bytes minus the size of the replica's old data, which is deleted first
+	growth int64  // net disk growth: the snapshot's size minus that of the old data that it replaces
 	made   time.Time
 }
 
@@ -70,8 +70,9 @@ func (b *Backlog) AdmitChunk(s *shards.Local, chunk peer.Chunk, size int64) bool
 	return true
 }
 
-// Measure measures the disk, and calls record with the bytes that will be free once the backlog has been written. It
-// reads the backlog before the disk, so that bytes written in between are counted twice instead of being missed.
+// Measure calls record with the disk space that will be free once all accepted entries and snapshots have been written.
+// It sums up that unwritten data before it asks the file system, so that bytes written in between are counted twice
+// instead of being missed.
 //
 // Measure does nothing while a replica is deleting its old data to make room for a snapshot, because the space that the
 // snapshot still needs is then unknown. The previous measurement remains in effect.
@@ -107,7 +108,7 @@ func (b *Backlog) isFinished(c reservation) bool {
 	switch {
 	case s.Store.Closed():
 		return true
-	case s.Machine.Unpacking().Index == c.index: // still being unpacked, even if applied has already advanced
+	case s.Machine.Unpacking().Index == c.index: // unpacking is in progress, even if the applied index has advanced
 		return false
 	case applied >= c.index:
 		return true

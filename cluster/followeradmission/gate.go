@@ -36,7 +36,8 @@ type Gate struct {
 	memoryRefused atomic.Pointer[time.Time] // time of the last refusal for lack of memory
 }
 
-// New returns the Gate of a node. The Gate records its refusals in obstacles, so that they appear in the node's status.
+// New returns the Gate of a node. When the Gate refuses data, it reports the reason to obstacles, the list of blocked
+// background tasks in the node's status.
 func New(
 	peers *members.Peers, backlog *Backlog, buffers *shards.Buffers, budget *memory.Budget, obstacles *control.Obstacles,
 ) *Gate {
@@ -55,7 +56,7 @@ const (
 	refusingPeriod = 5 * time.Second
 )
 
-// The names of the activities that a refusal blocks, as the node's status shows them (see control.Obstacles).
+// Names of the background tasks that the node's status lists as blocked while the node refuses entries or snapshots.
 const (
 	taskCatchUp = "catch up with the other nodes"
 	taskCopy    = "receive a copy"
@@ -129,7 +130,7 @@ func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	shard := chunk.Shard
 	s := i.shards.FindLocal(shard)
 	if s == nil {
-		return nil // the network refuses snapshots of an unknown shard
+		return nil // unknown shard: the transport refuses the snapshot anyway
 	}
 	size := chunk.Offset + chunk.Bytes
 	if status := i.peers.Status(s.Leader().ID); status != nil && chunk.Offset == 0 && !chunk.Last {
@@ -162,7 +163,7 @@ func (i *Gate) checkReplicaFits(s *shards.Shard) error {
 		}
 		theirs, own := status.Memory.Shards[s.ID], s.Store.Memory()
 		if needed = theirs.Usage.Sum() - own.Usage.Sum(); theirs.Applied <= own.Applied || needed <= total/100 {
-			return nil // a nearly current replica keeps receiving entries, which may be deletions
+			return nil // the replica lacks little, so accept its entries: they may be deletions that free memory
 		}
 	}
 	for part := range state.Parts {

@@ -7,24 +7,25 @@ import (
 	"leat/cluster/shards"
 )
 
-// A member that returns gets the raft entries that it has missed, if the leader still has them. Otherwise it needs a
-// snapshot of the whole shard. Any replica may be the leader by then, so every replica retains the entries that an
-// absent member lacks. It drops them when one of these holds:
+// A member that was offline catches up from the leader's raft log, if that log still has the entries that it missed.
+// Otherwise it needs a snapshot of the whole shard. Any replica may be the leader by then, so every replica retains the
+// entries that an offline member lacks. A replica drops these entries in any of the following cases:
 //
 //   - They are larger than Config.CatchUpBytes, or so much larger than the shard that a snapshot is cheaper.
-//   - The disk is getting low. This happens before the node would delete results of queries to make room.
+//   - Disk space is low. The entries are dropped before the node resorts to deleting query results.
 //   - The raft log has more than Config.RaftLogFiles segments, each of which takes a file descriptor.
 //
-// A replica also loses the retained entries when it restarts, because dragonboat then reads only the entries after the
-// last compaction.
+// A replica also loses the retained entries when it restarts, because the raft library then reads only the entries
+// after the last compaction.
 
-// catchUpFactor limits the size of the raft entries retained for an absent member, as a multiple of the shard's size.
-// Beyond that, sending a snapshot is cheaper. The factor is above 1 for two reasons: the receiver writes a snapshot
-// twice, and the size of small entries is overestimated, because they are interleaved with those of other shards.
+// catchUpFactor limits the size of the raft entries retained for an offline member, as a multiple of the shard's size.
+// Beyond that, sending a snapshot is cheaper. The factor is above 1 for two reasons. A snapshot costs its receiver two
+// writes, to store it and to unpack it. And the size of small entries is overestimated, because they are interleaved
+// with the entries of other shards.
 const catchUpFactor = 4
 
-// neededByAbsent returns the raft index after which entries are retained for absent members. A member is absent if it
-// does not answer, or refuses entries. first is the first index of the log.
+// neededByAbsent returns the raft index after which entries must be kept, so that absent members can catch up later. A
+// member is absent if it is unreachable or refuses entries. The argument first is the oldest index in the raft log.
 func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	needed, db := uint64(math.MaxUint64), m.raftLog.DB()
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
@@ -35,7 +36,8 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 			continue
 		}
 		has := m.peers.Admission.Applied(other.ReplicaID, s.ID)
-		if has == 0 { // the member has not answered since this node started, so it may need any remaining entry
+		// The member has not reported its applied index since this node started, so it may need the whole raft log.
+		if has == 0 {
 			has = max(first, 1) - 1
 		}
 		most := min(m.config.CatchUpBytes, catchUpFactor*s.Store.Moves().SizeBytes())

@@ -33,8 +33,7 @@ const (
 	// low, because fast writers could otherwise use up the remaining space before the next measurement.
 	measureEvery    = 100 * time.Millisecond
 	measureLowEvery = 20 * time.Millisecond
-	// While the disk is short of space, the raft log is compacted once every compactMeasurements measurements of the
-	// free space.
+	// While disk space is short, every compactMeasurements-th check of the free space also compacts the raft log.
 	compactMeasurements = 50
 )
 
@@ -44,7 +43,7 @@ type Tasks struct {
 	config  Config
 	shards  *shards.Set
 	peers   *members.Peers
-	router  *routing.Router // forwards to the leader
+	router  *routing.Router // forwards commands to the shard's leader
 	disk    *disk.Space
 	backlog *followeradmission.Backlog
 	raftLog *host.RaftLog
@@ -76,9 +75,9 @@ func New(
 // UseHost sets dragonboat's NodeHost. Call it before any task runs.
 func (m *Tasks) UseHost(h *dragonboat.NodeHost) { m.host = h }
 
-// Run writes checkpoints and compacts the raft log until ctx ends. If it returns an error, the node shuts down.
-// It calls eachRound once in every Config.CheckpointEvery.
-func (m *Tasks) Run(ctx context.Context, eachRound func()) error {
+// Run writes checkpoints and compacts the raft log until ctx ends. It also calls onTick at intervals of
+// Config.CheckpointEvery. If Run returns an error, the node shuts down.
+func (m *Tasks) Run(ctx context.Context, onTick func()) error {
 	if torn := m.raftLog.DB().Torn(); torn != "" {
 		m.config.Logger.Warn("an incomplete write was cut off the raft log: this is normal after a power cut, and "+
 			"otherwise the disk may have lost the last records", "file", torn)
@@ -94,7 +93,7 @@ func (m *Tasks) Run(ctx context.Context, eachRound func()) error {
 			s.Machine.ComputeDigests()
 			s.Keys.ForgetDropped(s.Store)
 		}
-		eachRound()
+		onTick()
 		if m.raftLog.DB().ReplayBytes() > m.config.RaftLogBytes {
 			m.CompactRaftLog(ctx)
 		} else {
@@ -180,26 +179,27 @@ func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) 
 	if end < s.Store.Applied() {
 		option.CompactionIndex = end
 	}
-	if m.snapshot(ctx, s, option) { // rejected because the shard is idle: propose an empty entry for the next attempt
+	// Raft rejects a snapshot if it has applied nothing since the previous one. In that case, propose an empty entry,
+	// so that the next attempt succeeds.
+	if m.snapshot(ctx, s, option) {
 		ctx, cancel := context.WithTimeout(ctx, shards.ConfirmTimeout)
 		defer cancel()
-		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // retried later
+		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // the next attempt retries
 	}
 }
 
-// allReachable reports whether the status of all other replicas of a shard is known.
+// allReachable reports whether all other nodes with a replica of the shard answered their last poll.
 func (m *Tasks) allReachable(s *shards.Local) bool {
 	isSilent := func(other *members.Remote) bool { return other.Status() == nil }
 	return !slices.ContainsFunc(m.peers.Members().OthersIn(s.ID), isSilent)
 }
 
-// removableIndex returns the raft index up to which a compaction removes the entries of a shard. In a cluster, the
-// newest quarter of the entries is retained, so that a follower that was briefly unavailable needs no snapshot. Fewer
-// are retained if they are large, because they would fill the disk. Entries that other members still need are retained
-// too, even if those members are absent.
+// removableIndex returns the index up to which a shard's raft log may be compacted. In a cluster, the newest quarter of
+// the log is kept, up to a size limit, so that a follower that was briefly unavailable needs no snapshot. Entries that
+// other members still need are kept too, even if those members are offline.
 //
-// If the disk is short of space, no extra entries are retained for lagging members, and every entry that all replicas
-// have applied may be removed.
+// If disk space is short, no extra entries are kept for lagging members, and every entry that all replicas have applied
+// may be removed.
 func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	const least, share, leastBytes = 100, 4, 16 << 20
 	first, kept := uint64(0), uint64(least)
@@ -220,11 +220,11 @@ func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	return max(end, min(applied-1, m.neededByPeers(s, first)))
 }
 
-// neededByPeers returns the raft index after which reachable nodes still need entries. first is the first index of the
-// log.
+// neededByPeers returns the raft index after which reachable nodes still need entries. The argument first is the oldest
+// index in the raft log.
 //
-// A node that is restoring a snapshot needs the entries after it. Without them it would need another snapshot, and
-// would never catch up with a busy cluster.
+// A node that is restoring a snapshot needs the entries after that snapshot. Without them it would need another
+// snapshot, and would never catch up with a busy cluster.
 func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.Machine.Streamed(), false
 	for _, other := range m.peers.Members().Others {
@@ -245,14 +245,15 @@ func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// ExpireDocuments runs until ctx ends. When a document is due to expire in a shard that this node leads, it proposes an
-// empty entry to advance log time. Otherwise documents would not expire while there are no writes. It also lets the
-// clocks of the shards catch up after the machine was suspended.
+// ExpireDocuments makes documents expire on time, until ctx ends. Expiry follows log time, which stands still in a
+// shard without writes. So when a document is due in a shard that this node leads, ExpireDocuments proposes an empty
+// entry. It also corrects the shards' clocks after the machine was suspended.
 func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
 		for _, s := range m.shards.Locals() {
 			s.Clock.CatchUp()
-			// Queries on a follower use this clock to decide when to ask for the log time.
+			// Keep the shard's clock from lagging behind its log time. Queries on a follower use this clock to decide
+			// when to ask for the log time.
 			s.Clock.Follow(s.Store.LogTimeMs())
 			if at := s.Store.NextExpiryMs(); !s.Leads() || at == 0 || at > s.Clock.NowMs() {
 				continue

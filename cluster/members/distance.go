@@ -11,7 +11,8 @@ import (
 const (
 	// roundTripSamples is the number of polls over which a round trip is estimated.
 	roundTripSamples = 120
-	// If this many consecutive round-trip times are within 25% of each other, all earlier samples are discarded.
+	// If the last steadySamples round-trip times are within 25% of each other, the latency counts as stable, and all
+	// earlier samples are discarded.
 	steadySamples = 4
 	// A node whose last poll took at least slowPoll never counts as being on the local network, whatever its estimated
 	// round-trip time is. See roundTrip.isNear.

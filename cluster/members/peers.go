@@ -32,8 +32,8 @@ const (
 	// hungAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
 	// shorter than an election timeout.
 	hungAfter = PollEvery + 150*time.Millisecond
-	// unreachedWarningPolls is the number of failed polls after which a warning is logged about a node that has never
-	// answered. Until then, that node may still be starting.
+	// unreachedWarningPolls is how many polls of a node that has never answered must fail before a warning is logged.
+	// The delay gives that node time to start.
 	unreachedWarningPolls = 5
 	// maxLag is how many entries a node may be behind and still become the leader or a voter. It is small because a
 	// shard accepts no writes until its new leader has caught up.
@@ -61,7 +61,7 @@ type LocalShards interface {
 	MetaCaughtUp() bool
 	// Applied returns the applied raft index of each local replica, by shard.
 	Applied() map[uint64]uint64
-	// HearOfLeaders is called after each poll with the member's status, from which it learns the leaders of shards.
+	// HearOfLeaders passes on a member's status after each poll, so that this node learns who leads each shard. The
 	// status is nil if the poll failed.
 	HearOfLeaders(member uint64, status *Status)
 }
@@ -77,8 +77,8 @@ type Versions interface {
 // Peers tracks the other nodes of the cluster and their last status, and holds the connections to them. It is safe for
 // concurrent use after Connect.
 type Peers struct {
-	Identity  *membership.Identity  // of this node
-	Admission *membership.Admission // Admission and Network are nil if the node has no cluster
+	Identity  *membership.Identity  // this node's identity
+	Admission *membership.Admission // decides which nodes may connect; nil without a cluster, as is Network
 	Network   *peer.Network
 	Links     links.Monitor
 
@@ -86,8 +86,8 @@ type Peers struct {
 	shards   LocalShards
 	versions Versions
 	current  atomic.Pointer[View]
-	useMu    sync.Mutex     // held while current is replaced
-	probes   sync.WaitGroup // goroutines of probes; closing the network ends those still running
+	useMu    sync.Mutex     // serializes updates of the field current
+	probes   sync.WaitGroup // goroutines started by Probe and CollectHellos; closing the network ends them
 }
 
 // New returns Peers that are not connected yet. identity has to be loaded before Connect is called.
@@ -161,25 +161,25 @@ func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint6
 	return ctx.Err()
 }
 
-// Follow applies changes of the member list and polls the other nodes, until ctx ends. It makes three callbacks: saved
-// once the current list has been written to the identity file, polled after each poll, and fail if this node has been
+// Follow applies changes of the member list and polls the other nodes, until ctx ends. It calls onSaved once the
+// current list has been written to this node's identity file, onPoll after each poll, and fail if this node has been
 // removed from the cluster.
-func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fail func(error)) {
+func (p *Peers) Follow(ctx context.Context, onSaved func(*View), onPoll func(), fail func(error)) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
 	ends, version := make(map[uint64]func()), uint64(0)
 	meta := p.shards.MetaStore()
 	for ctx.Err() == nil {
 		changed := meta.DocsChanged()
-		// Until this node has caught up with the metadata shard, the list in that shard may be older than the saved
-		// one.
+		// Do not save the member list until this node has caught up with the metadata shard: before that, the shard's
+		// list may be older than the one in the identity file.
 		caughtUp := p.shards.MetaCaughtUp()
 		p.Refresh()
 		p.versions.Refresh()
 		m := p.Members()
 		if caughtUp {
 			if version = p.save(version); version >= m.Version {
-				saved(m)
+				onSaved(m)
 			}
 		}
 		others := p.Members().Others
@@ -187,7 +187,7 @@ func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fa
 			if ends[replica] == nil {
 				life, end := context.WithCancel(ctx)
 				ends[replica] = end
-				polls.Go(func() { p.pollLoop(life, other, polled) })
+				polls.Go(func() { p.pollLoop(life, other, onPoll) })
 			}
 		}
 		for replica, end := range ends {
@@ -203,7 +203,7 @@ func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fa
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-time.After(PollEvery): // a replica may have been removed from its shard
+		case <-time.After(PollEvery): // recheck periodically, in case raft has removed a replica
 		}
 	}
 	for _, end := range ends {
@@ -212,7 +212,7 @@ func (p *Peers) Follow(ctx context.Context, saved func(*View), polled func(), fa
 }
 
 // pollLoop asks a node for its status until ctx ends.
-func (p *Peers) pollLoop(ctx context.Context, other *Remote, polled func()) {
+func (p *Peers) pollLoop(ctx context.Context, other *Remote, onPoll func()) {
 	tick := time.NewTicker(PollEvery)
 	defer tick.Stop()
 	defer p.Links.Forget(other.ID)
@@ -228,7 +228,7 @@ func (p *Peers) pollLoop(ctx context.Context, other *Remote, polled func()) {
 			p.config.Logger.Warn("a node has not been reached since the start",
 				"node", other.ID, "address", address, "error", err)
 		}
-		polled()
+		onPoll()
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
@@ -350,8 +350,8 @@ func (p *Peers) MedianClockMs(now time.Time) (ms int64, ok bool) {
 	return all[(len(all)-1)/2], len(all) > 1 || len(m.Others) == 0
 }
 
-// WallMsAt estimates the wall clock of a member from its last status. The estimate is never ahead of that clock. It is
-// 0 if the member is not reachable.
+// WallMsAt estimates the current time on a member's wall clock, in Unix ms, from its last status. The estimate is a
+// lower bound. It is 0 if the member is not reachable.
 func (p *Peers) WallMsAt(member uint64) int64 {
 	status := p.Status(member)
 	if status == nil {

@@ -48,9 +48,9 @@ func (m *View) HasCaughtUp(member, shard uint64, status *Status) bool {
 // Lags returns, for each reachable replica of a shard, how many entries it is behind the most advanced one. isLocal
 // says whether this node has a replica.
 //
-// The members reported their applied indexes at different times. So each reported index is compared with the index that
-// this node had applied when the report arrived. A node without a replica has no such index, and uses the lags that the
-// leader has reported, if any.
+// The members reported their applied indexes at different times, so the indexes cannot be compared directly. Instead,
+// each is measured against the index that this node had applied when the report arrived. If this node has no replica,
+// it uses the lags that the shard's leader has reported, if any.
 func (p *Peers) Lags(m *View, shard, leader uint64, isLocal bool) map[uint64]int64 {
 	ahead, most := make(map[uint64]int64), int64(math.MinInt64)
 	if m.Keeps(p.Identity.ReplicaID, shard) {

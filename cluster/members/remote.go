@@ -17,7 +17,7 @@ type Remote struct {
 	status    atomic.Pointer[Status]       // nil = not reachable
 	memory    atomic.Pointer[MemoryReport] // from the last status; retained while the node is unreachable
 	Supported atomic.Uint32                // the highest feature.Version that the node supports
-	replicas  atomic.Int32                 // the node's Config.Replicas, from its last status
+	replicas  atomic.Int32                 // the node's configured replication factor, from its last status
 	Diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
 	diskHangs atomic.Bool                  // the node answered the last poll with ErrDiskHangs
 	// exited records that the node's process has exited. It is set when the node closes its connection and then refuses

@@ -17,27 +17,27 @@ type Status struct {
 	Digests map[uint64][]fsm.Digest
 	WallMs  int64 // wall clock, in ms since the Unix epoch
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards that it leads
-	Lack    int64 // bytes that should be freed on the disk, 0 = none
+	Lack    int64 // disk bytes that should be freed so that the node need not refuse writes; 0 if none
 	// ContinuesSinks is always true, and exists for compatibility: without it, a node of release 0.5 would assume that
 	// the sender runs release 0.1.
 	ContinuesSinks bool
 	Disk           bus.Disk
 	Commands       feature.Version // the highest cluster version that the node supports
-	ClusterVersion feature.Version // as far as the node knows it; 0 for nodes of release 0.6 and earlier
+	ClusterVersion feature.Version // the cluster version known to the node; 0 for release 0.6 and earlier
 	Damaged        []uint64        // shards with damaged records
 	Services       map[string]string
-	// Leads maps each shard that the node leads to its raft term. Settled maps the same shards to the version of the
-	// member list that their raft membership matches.
+	// Leads has the raft term of each shard that the node leads. Settled has, for the same shards, the version of the
+	// cluster's member list with which the shard's raft membership was last brought in line.
 	Leads, Settled map[uint64]uint64
-	Replicas       int                 // Config.Replicas
+	Replicas       int                 // the node's configured replication factor
 	Numbers        map[uint64]uint64   // the raft replica ID of each of the node's replicas, by shard
 	Sizes          map[uint64]int64    // the size in bytes of each shard that the node leads
-	Arriving       bus.Arriving        // the data that has yet to move to a newly added shard that the node leads
+	Arriving       bus.Arriving        // what has yet to be moved into a newly added shard that the node leads
 	Follows        map[uint64]Leader   // the leader of each shard in which the node is a follower
 	Led            map[uint64]LedShard // details of each shard that the node leads
 	Obstacles      []bus.Obstacle
 	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package followeradmission
-	Backups        int  // the number of backups in progress that depend on the node
+	Backups        int  // backups that the node is writing, or for which it holds a snapshot
 	// ProposesID is true if the node has a random ID to propose as the cluster's public ID, see
 	// membership.Identity.PublicID. Data directories created by release 0.4 or earlier have no such ID.
 	ProposesID bool
@@ -49,14 +49,14 @@ type Status struct {
 
 	localApplied map[uint64]uint64 // the polling node's own raft indexes when the status arrived
 	arrived      time.Time         // when the status arrived, by the clock of the polling node
-	admitted     atomic.Int64      // bytes that the polling node has admitted for this node's disk since then
+	admitted     atomic.Int64      // disk bytes of the writes that the polling node has admitted since the status arrived
 }
 
 // RefusesEntries reports whether the node refuses entries for lack of disk space or memory.
 func (s *Status) RefusesEntries() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
 
-// AddAdmitted records that this node, as a leader, has accepted writes that will take bytes on the member's disk. It
-// returns the total recorded since the status arrived.
+// AddAdmitted records that this node, as a leader, has accepted a write that will take the given number of bytes on the
+// disk of the member that sent the status. It returns the total recorded since the status arrived.
 func (s *Status) AddAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
 
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
@@ -77,7 +77,7 @@ type MemoryReport struct {
 	Refusing       bool                  // the node refuses raft entries for lack of memory
 
 	arrived  time.Time    // when the polling node received the report
-	admitted atomic.Int64 // bytes of writes that the polling node has accepted since then
+	admitted atomic.Int64 // memory for the writes that the polling node has admitted since the report arrived
 }
 
 // Age returns the time since the report arrived.

@@ -55,9 +55,9 @@ func (p *Peers) Replicas() int {
 
 // Use replaces the member list of this node if the given one is newer.
 //
-// The initial list, from the invitation or the identity file, has version 0. While the node replays the metadata shard,
-// it sees older lists that lack some of the initial members. Use ignores these lists. Otherwise the node could refuse
-// the current leader, and would never receive the next list.
+// A node starts with a list of version 0, which it got when it joined or has saved in its identity file. While it
+// replays the metadata shard, it sees older lists that lack some of those members. Use ignores these lists. Otherwise
+// the node could refuse connections from the current leader, and would never receive the next list.
 func (p *Peers) Use(list membership.List, version uint64) {
 	p.useMu.Lock()
 	defer p.useMu.Unlock()

@@ -25,7 +25,7 @@ import (
 )
 
 const (
-	// undecidedPause is how long Advance waits before it rechecks a shard in which a transaction is being committed.
+	// undecidedPause is the interval at which a shard is polled while a read waits for the outcome of a transaction.
 	undecidedPause = 2 * time.Millisecond
 	// maxAdvancePause limits how long Advance sleeps for a shard's clock to reach a moment, because this node's
 	// estimate of that clock may be wrong.
@@ -37,7 +37,7 @@ const (
 type Service struct {
 	shards  *shards.Set
 	peers   *members.Peers
-	router  *routing.Router // forwards to the leader
+	router  *routing.Router // forwards commands to the shard's leader
 	version *version.Tracker
 	pins    pinTable
 }
@@ -53,18 +53,19 @@ func (m *Service) HasMoments(context.Context) bool {
 	return m.version.Active().Has(feature.Moments)
 }
 
-// shardEnds is one shard's part of a call of Service.Ends: the read to execute, and its result.
+// shardEnds is a request for the end offsets of some partitions in one shard, together with its result.
 type shardEnds struct {
-	in     *shards.Shard
-	read   reads.Ends
-	into   []*log.Offset // where to store the end offset of each of read.IDs
-	shared bool          // a partition is writable by clients, whose transactions may span other shards
-	found  fsm.Ends
-	err    error
+	in             *shards.Shard
+	read           reads.Ends
+	into           []*log.Offset // into[i] receives the end offset of the partition read.IDs[i]
+	clientWritable bool          // clients can write to one of the partitions, possibly in cross-shard transactions
+	found          fsm.Ends
+	err            error
 }
 
-// Ends returns the end offsets of topics at the moment atMs, which may be bus.Present. It reads local replicas where
-// they are current. It does not wait for a future moment, but lists the shards that have yet to reach it.
+// Ends returns the end offsets that topics had at the moment atMs, or their current ones if atMs is bus.Present. It
+// reads from local replicas if they are up to date. Ends does not wait for shards that have yet to reach the moment,
+// but lists them in the result's Awaited field.
 func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.Ends, error) {
 	ends := bus.Ends{Offsets: make(map[string][]log.Offset, len(topics))}
 	parts, err := m.groupByShard(ctx, topics, &ends)
@@ -86,25 +87,25 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 				ends.Trimmed = append(ends.Trimmed, t.Name)
 			}
 		}
-		if part.shared {
+		if part.clientWritable {
 			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
 		}
 	}
-	// A read at bus.Present must not see a transaction in one shard and miss it in another. So every shard that clients
-	// write to has to know the outcome of all transactions up to the latest commit time found.
+	// A read of the current offsets must not see a transaction in one shard and miss it in another. So every shard that
+	// clients write to must know the outcome of all transactions up to the latest commit time in any of these shards.
 	ends.AwaitedMs = atMs
 	if atMs == bus.Present && sharing > 1 {
 		ends.AwaitedMs = commitMs
 	}
 	for _, part := range parts {
-		if part.found.DecidedMs < ends.AwaitedMs && (part.shared || atMs != bus.Present) {
+		if part.found.DecidedMs < ends.AwaitedMs && (part.clientWritable || atMs != bus.Present) {
 			ends.Awaited = append(ends.Awaited, part.in.ID)
 		}
 	}
 	return ends, nil
 }
 
-// readEnds executes the read of each element of parts, and stores the result in the element's fields found and err.
+// readEnds reads the end offsets at atMs from each shard in parts, and stores the outcome in the same element of parts.
 // Reads that go to other nodes run in parallel.
 func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 	var remote sync.WaitGroup
@@ -122,7 +123,7 @@ func readEnds(ctx context.Context, parts []shardEnds, atMs int64) {
 
 func (s *shardEnds) load(ctx context.Context) { s.found, s.err = reads.Do(ctx, s.in.Reader, s.read) }
 
-// groupByShard groups the partitions of topics by shard, and allocates their offsets in ends.
+// groupByShard groups the partitions of topics by shard. It also allocates ends.Offsets, for the caller to fill in.
 func (m *Service) groupByShard(ctx context.Context, topics []string, ends *bus.Ends) (parts []shardEnds, _ error) {
 	for _, name := range topics {
 		t := m.shards.Topic(name)
@@ -144,7 +145,7 @@ func (m *Service) groupByShard(ctx context.Context, topics []string, ends *bus.E
 				return nil, err
 			}
 			part.read.IDs, part.into = append(part.read.IDs, id), append(part.into, &offsets[p])
-			part.shared = part.shared || !t.Internal && !t.Owned
+			part.clientWritable = part.clientWritable || !t.Internal && !t.Owned
 			if t.Owned && !slices.Contains(part.read.Sources, t.Source()) {
 				part.read.Sources = append(part.read.Sources, t.Source())
 			}
@@ -163,7 +164,7 @@ func (m *Service) explainNotOpen(topics []string, part *shardEnds) error {
 	return raftfault.UnknownTopic(topics[0])
 }
 
-// copyTo adds the result of the shard to ends.
+// copyTo merges the offsets, cuts and log time that were read from one shard into the overall result ends.
 func (s *shardEnds) copyTo(ends *bus.Ends) {
 	for i, offset := range s.found.Offsets {
 		*s.into[i] = offset
@@ -212,15 +213,15 @@ func (m *Service) ClockMs() int64 {
 	return 0
 }
 
-// advance is the key under which concurrent calls of Advance share one task.
+// advance is the singleflight key of Service.Advance: concurrent calls for the same shard and moment share one task.
 type advance struct{ toMs int64 }
 
-// Advance helps a shard to reach the moment toMs. It returns a channel that is closed when the shard may have made
-// progress, so that the caller should read its end offsets again.
+// Advance makes sure that a shard's log time reaches the moment toMs, by proposing a raft entry if no write arrives. It
+// returns a channel that is closed when the shard may have made progress; the caller should then read the shard's end
+// offsets again.
 //
-// If no write advances the shard's log time to toMs, Advance proposes an entry to advance it. seenMs is the log time
-// that the caller has seen in another shard. The entry moves log time to at least min(toMs, seenMs), so that a shard
-// with a slow clock does not delay readers.
+// seenMs is the log time that the caller has seen in another shard. The proposed entry moves log time to at least
+// min(toMs, seenMs), so that a shard with a slow clock does not delay readers.
 func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 	s := m.shards.Get(shard)
 	return s.Reader.Watch(advance{toMs}, func(ctx context.Context) error {

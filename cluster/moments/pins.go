@@ -16,13 +16,13 @@ import (
 	"leat/log/bus"
 )
 
-// A pin asks the jobs of some queries to end a round at a given moment. Pins exist only in memory. The node that holds
-// a pin sends it to the nodes that run those queries, and keeps resending it. So a pin follows a query to another node,
-// and expires soon after the holding node has failed. A job that gets a pin too late runs past the moment, which the
-// holder can see from the job's checkpoint.
+// A pin asks the jobs of some queries to end a round at a given moment. Pins exist only in memory. The node that
+// created a pin sends it periodically to the nodes that run those queries. So a pin follows a query that moves to
+// another node, and expires soon after its creator has failed. A job that receives a pin too late runs past the moment;
+// the creator can detect this from the job's checkpoint.
 
 const (
-	// pinLease is how long another node keeps a pin after it last heard of it.
+	// pinLease is how long a pin that was received from another node stays in effect unless it is renewed.
 	pinLease = 15 * time.Second
 	// pinRenewal is the interval at which a pin is sent again.
 	pinRenewal = 2 * time.Second
@@ -84,7 +84,8 @@ func (m *Service) FirstNeeded(p *log.Partition) (log.Offset, error) {
 	return p.OffsetAtTime(all[0])
 }
 
-// Pinned returns the moments that are pinned for the query version id, in ascending order.
+// Pinned returns the moments at which pins ask a query to end a round, in ascending order. id identifies the version of
+// the query.
 func (m *Service) Pinned(id string) []int64 {
 	return m.pins.moments(func(p bus.Pin) bool { return p.Covers(id) })
 }
@@ -95,9 +96,9 @@ func (m *Service) Pin(ctx context.Context, pin bus.Pin) (release func()) {
 	return m.hold(ctx, pin, m.send)
 }
 
-// PinEverywhere is like Pin, but pins the moment ms for all queries. reachedMs is the highest log time that any node
-// had seen when it received the pin. complete is false if some node did not report its log time, because it was too
-// slow or runs an older release.
+// PinEverywhere asks the jobs of all queries to end a round at the moment ms, until release is called (see Pin).
+// reachedMs is the highest log time that any node had seen when it received the pin. complete is false if some node did
+// not report its log time, because it was too slow or runs an older release.
 func (m *Service) PinEverywhere(ctx context.Context, ms int64) (release func(), reachedMs int64, complete bool) {
 	var reached shards.HighWater
 	var unreported atomic.Bool
@@ -145,7 +146,8 @@ func (m *Service) hold(
 	}
 }
 
-// recipients returns the other members that have to receive a pin: those that run one of its queries and do not hang.
+// recipients returns the other members that have to receive a pin: those that run one of its queries. Unresponsive
+// members are left out.
 func (m *Service) recipients(pin bus.Pin) (members []uint64) {
 	for _, other := range m.peers.Members().Others {
 		runs := pin.Queries == nil

@@ -23,22 +23,22 @@ import (
 )
 
 // Partitions executes the steps of a transaction in its partitions, on behalf of the coordinator. Each call sends one
-// command to the leader of each shard, in parallel, and follows partitions that move. A call that fails may have taken
-// effect in some partitions, and can be repeated.
+// command to the leader of each shard, in parallel, and retries if a partition has moved to another shard. A call that
+// fails may have taken effect in some partitions, and can be repeated.
 type Partitions struct {
 	shards  *shards.Set
-	router  *routing.Router // forwards to the leader
+	router  *routing.Router // forwards commands to the shard's leader
 	version *version.Tracker
 	host    Host
 }
 
 // Host is the interface through which Partitions reaches the topics and consumer groups of its node.
 type Host interface {
-	// AdmitGroup returns an error if a committed offset for id would exceed the quota of the shard.
+	// AdmitGroup returns an error if storing an offset for the consumer group id would exceed the shard's quota.
 	AdmitGroup(ctx context.Context, s *shards.Shard, id state.GroupID) error
 	// AdmitMetadata returns an error if the metadata of a committed offset would exceed the quota of its shard.
 	AdmitMetadata(ctx context.Context, g bus.GroupOffset, metadata string) error
-	// FinishCreation opens the partitions of a topic whose creation was interrupted.
+	// FinishCreation completes the interrupted creation of a topic, by creating its missing partitions in their shards.
 	FinishCreation(ctx context.Context, topic string) error
 }
 
@@ -97,10 +97,10 @@ func (p *Partitions) admitOffset(
 	return t, p.host.AdmitGroup(ctx, s, t.ID)
 }
 
-// Prepare runs the prepare phase of a transaction with records in the given partitions, and returns its commit time.
-// That time is later than the log time of all shards involved. Until a shard learns the outcome, reads of its
-// partitions at later moments have to wait. The result is 0 if one command can commit the whole transaction, or if the
-// cluster version does not support moments.
+// Prepare runs the prepare phase of a transaction with records in the given partitions. It returns the commit time,
+// which is later than the log time of all shards involved. Until a shard learns the transaction's outcome, it blocks
+// reads of these partitions at later moments. Prepare does nothing and returns 0 if the partitions cannot span shards
+// (see MaySpanShards), or if the cluster version does not support moments.
 //
 // If skipsDown is true, shards that are down are left out, so that they do not keep the others from committing.
 func (p *Partitions) Prepare(
@@ -149,9 +149,9 @@ func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
 		})
 }
 
-// End commits or aborts a transaction in the partitions in which it may have records or offsets. These partitions
-// refuse producer epochs below txn.Epoch from then on. End also succeeds on a full disk, and for topics that have been
-// deleted. commitMs is the result of Prepare.
+// End commits or aborts a transaction in the given partitions: those in which it may have records or offsets. From then
+// on, these partitions refuse producer epochs below txn.Epoch. commitMs is the commit time that Prepare returned. End
+// succeeds even on a full disk, and for topics that have been deleted.
 func (p *Partitions) End(
 	ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID,
 ) error {
@@ -168,14 +168,16 @@ func (p *Partitions) run(ctx context.Context, step proposal.TxnStep) []error {
 	return errs
 }
 
-// runTimed is like run. After a TxnPrepare it also returns the log time of each target's shard.
+// runTimed executes a transaction step in all partitions of step.Targets, and returns one result for each. For the
+// prepare phase, it also returns the log time of each partition's shard.
 func (p *Partitions) runTimed(ctx context.Context, step proposal.TxnStep) (errs []error, times []int64) {
 	errs, times = make([]error, len(step.Targets)), make([]int64, len(step.Targets))
 	left := make([]int, len(step.Targets))
 	for i := range left {
 		left[i] = i
 	}
-	_, _ = bus.RetryMoving(ctx, func() (none struct{}, again error) { // errs has the errors
+	// Retry the partitions that are moving between shards. The result can be ignored, because errs has all errors.
+	_, _ = bus.RetryMoving(ctx, func() (none struct{}, again error) {
 		byShard := make(map[uint64][]int)
 		for _, i := range left {
 			_, shard := p.shards.LocateID(step.Targets[i].ID.PartitionID)
@@ -213,8 +215,8 @@ func (p *Partitions) runIn(
 		codes, logMs = codes[:len(indexes)], (&wire.Reader{Rest: codes[len(indexes):]}).Int()
 	}
 	if slices.Contains(codes, byte(proposal.NotOpen)) {
-		// With an outdated topic table, End could mistake a moved partition for a deleted one, and leave its
-		// transaction open forever.
+		// Bring this node's topic metadata up to date. Otherwise End could mistake a partition that has moved for a
+		// deleted one, and leave the transaction open there forever.
 		err = p.shards.Confirm(ctx, bus.MetaShard)
 	}
 	for n, i := range indexes {
@@ -246,9 +248,9 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 	return r.Body, nil
 }
 
-// ExplainNotOpen returns the result of a transaction step whose partition was not found in the shard with the ID in.
-// The partition has moved, has been deleted, or has not been opened yet. To tell these apart, the topic table must be
-// current: the caller must have called Set.Confirm for the metadata shard after the step failed.
+// ExplainNotOpen returns the result of a transaction step whose partition was missing from the shard that the step was
+// sent to. The partition has moved, has been deleted, or has not been created yet. Telling these cases apart needs
+// current topic metadata, so call Set.Confirm for the metadata shard after the step has failed, and before this method.
 func (p *Partitions) ExplainNotOpen(
 	ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64,
 ) error {

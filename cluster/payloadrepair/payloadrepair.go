@@ -22,11 +22,11 @@ import (
 )
 
 const (
-	// maxCopyWait is how long a node waits for an intact copy of a damaged payload that it has to apply. After that, it
-	// shuts down. The wait is long because the other nodes may be starting too.
+	// maxCopyWait is how long a node that must apply a damaged raft entry waits for an intact copy from another node.
+	// After that, it shuts down. The wait is long because the other nodes may be starting too.
 	maxCopyWait = 20 * time.Second
-	// copyTimeout limits one request for such a copy, and copyPause is the time between two attempts to ask the other
-	// nodes.
+	// copyTimeout limits one request to another node for an intact copy of damaged records. copyPause is the wait
+	// before the other nodes are asked again.
 	copyTimeout = 5 * time.Second
 	copyPause   = 200 * time.Millisecond
 )
@@ -46,7 +46,7 @@ type Files struct {
 type Others interface {
 	// Names returns the names of the other nodes, in the order in which they should be asked.
 	Names() []string
-	// Blocks asks the named node for the record blocks of a raft entry.
+	// Blocks asks the named node for the encoded records that a raft entry appends to a partition.
 	Blocks(ctx context.Context, node string, r *BlocksRequest, blocks *[]byte) error
 }
 
@@ -64,11 +64,13 @@ func New(
 // UseStore sets the store of the replica's state machine.
 func (p *Files) UseStore(store *fsm.Store) { p.store = store }
 
-// BlocksRequest asks for the concatenated blocks that a raft entry appends to a partition.
+// BlocksRequest asks for the encoded records (concatenated log.Blocks) that a raft entry appends to a partition.
 type BlocksRequest struct {
 	Shard, Index uint64
 	Partition    state.PartitionID
-	Payload      log.Payload // size and checksum of the blocks, since nodes may disagree on an uncommitted entry
+	// Payload has the expected size and checksum of the records. Index alone does not identify them, because nodes may
+	// have different uncommitted entries at the same index.
+	Payload log.Payload
 }
 
 // Stored implements fsm.Payloads.
@@ -152,9 +154,10 @@ func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 }
 
 // mayLose reports whether a raft entry may be applied despite the damage d, at the cost of losing the damaged records.
-// This is allowed only on a node without a cluster, which has no other copy. It is never allowed in a compacted
-// partition. Whether such a partition accepted the records depends on their lost keys, and a wrong guess would shift
-// the offsets of all later records.
+// This is allowed only on a node without a cluster, which has no other copy.
+//
+// It is never allowed in a compacted partition, which rejects records without a key. With the keys lost, there is no
+// telling whether the append succeeded, and a wrong guess would shift the offsets of all later records.
 func (p *Files) mayLose(d *raftlog.Damage) bool {
 	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
 	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
@@ -166,8 +169,8 @@ func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 	if len(p.damaged(0, math.MaxUint64)) == 0 {
 		return 0
 	}
-	// Verify only applied entries. Raft may still have later ones intact in memory, and these must not be replaced by
-	// the versions on disk.
+	// Verify only the entries that have been applied. Raft may still have intact copies of later entries in memory,
+	// which must not be replaced by damaged copies from the disk.
 	applied := p.store.Applied()
 	p.raftLog.DB().VerifyPayloads(p.shard, p.replica, applied)
 	for _, d := range p.damaged(0, math.MaxUint64) {
@@ -187,9 +190,9 @@ func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 
 var errNoCopy = errors.New("no other copy of the records was found")
 
-// repair makes one attempt to repair the damage d, with records from the local partition or from another node. If
-// repairRecords is true and the partition's own copy is damaged too, the partition first repairs or reports that
-// damage. Doing so waits for the state machine, so calls from within fsm.Machine.Update must pass false.
+// repair makes one attempt to repair the damaged payload d, with records from the local partition or from another node.
+// repairRecords says what happens if the partition's copy is damaged too: if true, the partition first repairs or
+// reports its damage. That waits for the state machine, so calls from within fsm.Machine.Update must pass false.
 func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
 	blocks := p.FindLocal(r, repairRecords)
@@ -217,7 +220,8 @@ func (p *Files) FindLocal(r *BlocksRequest, repairRecords bool) []byte {
 		})
 	}
 	if partition, _ := p.store.Partition(r.Partition); partition != nil && !r.Payload.Matches(blocks) {
-		blocks, _ = partition.BlocksAt(log.RaftIndex(r.Index), repairRecords) // the partition reports its own damage
+		// Safe to ignore the error: the partition itself reports damage to its files.
+		blocks, _ = partition.BlocksAt(log.RaftIndex(r.Index), repairRecords)
 	}
 	if !r.Payload.Matches(blocks) {
 		return nil

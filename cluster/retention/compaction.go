@@ -30,19 +30,19 @@ const (
 
 // compactionRules are the settings of a topic that concern compaction. Times are in milliseconds.
 type compactionRules struct {
-	on             bool
-	minLag, maxLag int64 // the lowest and highest age at which a record is compacted
-	deletions      int64 // how long tombstone records are kept
-	memoryBytes    int64 // memory limit of one compaction; not a topic setting
+	on                 bool
+	minLag, maxLag     int64 // Kafka's min.compaction.lag.ms and max.compaction.lag.ms
+	tombstoneRetention int64 // how long tombstone records are kept
+	memoryBytes        int64 // memory limit of one compaction; not a topic setting
 }
 
 func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 	settings, _, err := s.readSettings(retentionKey(t, bus.AnyPartition))
 	return compactionRules{
-		on:        settings.Retention.Cleanup.Compacts(),
-		minLag:    settings.Named.Number(bus.MinCompactionLag, 0),
-		maxLag:    settings.Named.Number(bus.MaxCompactionLag, math.MaxInt64),
-		deletions: cmp.Or(settings.Retention.DeletionsMs, bus.DefaultDeletionsMs),
+		on:                 settings.Retention.Cleanup.Compacts(),
+		minLag:             settings.Named.Number(bus.MinCompactionLag, 0),
+		maxLag:             settings.Named.Number(bus.MaxCompactionLag, math.MaxInt64),
+		tombstoneRetention: cmp.Or(settings.Retention.DeletionsMs, bus.DefaultDeletionsMs),
 
 		memoryBytes: s.config.Memory.Pool(memory.Caches).Limit() / 2,
 	}, err
@@ -59,13 +59,15 @@ func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 
 // Compactor compacts partitions. It is not safe for concurrent use.
 type Compactor struct {
-	storage   *Storage
-	deletions map[state.PartitionID]log.Offset // each partition's state.Compaction.Deletions at the last pass
+	storage *Storage
+	// tombstoneHorizons has, for each partition, the offset below which the previous pass was allowed to remove
+	// tombstone records (state.Compaction.Deletions).
+	tombstoneHorizons map[state.PartitionID]log.Offset
 }
 
 // NewCompactor returns a Compactor that has not seen any partition yet.
 func (s *Storage) NewCompactor() *Compactor {
-	return &Compactor{storage: s, deletions: make(map[state.PartitionID]log.Offset)}
+	return &Compactor{storage: s, tombstoneHorizons: make(map[state.PartitionID]log.Offset)}
 }
 
 // CompactAll does the compactions that are due in the partitions of this node. It logs each failure and continues with
@@ -80,7 +82,7 @@ func (c *Compactor) CompactAll(ctx context.Context) (first error) {
 				continue
 			}
 			id := state.PartitionID{Topic: t.ID, Partition: int32(partition)}
-			err := s.compactPartition(ctx, t, in, id, c.deletions, &cuts)
+			err := s.compactPartition(ctx, t, in, id, c.tombstoneHorizons, &cuts)
 			first = cmp.Or(first, err)
 			if err != nil && ctx.Err() == nil {
 				level := slog.LevelWarn
@@ -115,7 +117,7 @@ func (s *Storage) topicsToCompact() []*state.Topic {
 // they may have changed during the compaction of the previous partition.
 func (s *Storage) compactPartition(
 	ctx context.Context, t *state.Topic, shard *shards.Local, id state.PartitionID,
-	deletions map[state.PartitionID]log.Offset, cuts *cutCache,
+	tombstoneHorizons map[state.PartitionID]log.Offset, cuts *cutCache,
 ) error {
 	c, p, _, _ := shard.Store.Compaction(id)
 	if p == nil {
@@ -134,9 +136,8 @@ func (s *Storage) compactPartition(
 	case !rules.on || !c.Active():
 		return nil
 	}
-	// The first compaction must not remove records that a query would read again after a crash (see replays.go). Later
-	// compactions need no such check, because a query saves its state as soon as it sees that the partition is
-	// compacted.
+	// The first compaction of a partition must not remove records that a query would replay after a crash. Later
+	// compactions need no such check, because a query saves its state as soon as it sees that its input is compacted.
 	isReplayed := func() bool {
 		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
 	}
@@ -145,41 +146,40 @@ func (s *Storage) compactPartition(
 		return err
 	}
 	cut.End = min(cut.End, until)
-	if err := compactFiles(ctx, shard, id, rules, cut.End, deletions, isReplayed); err != nil || !shard.Leads() {
+	if err := compactFiles(ctx, shard, id, rules, cut.End, tombstoneHorizons, isReplayed); err != nil || !shard.Leads() {
 		return err
 	}
-	// The replicas may remove tombstone records once all readers have had time to see them, which takes
-	// rules.deletions. That grace period begins when compaction removes the deleted records, which is rules.minLag
-	// after c.Through was set.
+	// Decide whether the replicas may now remove the tombstone records below the compaction target, c.Through.
+	// Consumers first get a grace period of rules.tombstoneRetention to read them. The period begins once compaction
+	// has removed the values that the tombstones delete, which is rules.minLag after the target was set.
 	c, _, settled, m := shard.Store.Compaction(id)
 	visible := shard.Store.Visibility(id, p)
 	age, end := shard.Clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
-	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.deletions || c.Deletions == end {
+	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.tombstoneRetention || c.Deletions == end {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout) // so that one shard cannot block the others
 	defer cancel()
-	// A source's cut, an open transaction or a pin may have stopped compaction before c.Through. The deleted records
-	// then still exist, so their tombstone records must stay. Restart the grace period, without advancing c.Through or
-	// c.Deletions.
+	// A source's cut, an open transaction or a pin may have kept compaction from reaching its target offset, c.Through.
+	// Old values of deleted keys then still exist, so their tombstone records must stay. Propose the same offsets
+	// again, which only restarts the grace period after which tombstone records are removed.
 	if !cut.Whole || (visible.HeldBy != nil || until < c.Through) && p.Sealed(settled, m).Compact < c.Through {
 		return proposeCompaction(ctx, s.config.Router, shard.Shard, id, c.Through, c.Deletions)
 	}
 	return proposeCompaction(ctx, s.config.Router, shard.Shard, id, end, c.Through)
 }
 
-// cutCache caches the cut of the most recently requested source. The topics of a source are adjacent in the topic
-// table, so one pass over all topics decodes each cut only once. An outdated cut is safe, because the offsets of a cut
-// never decrease.
+// cutCache caches the decoded cut of one source. The topics of a source are adjacent when sorted by name, so a pass
+// over all topics decodes each cut only once. An outdated cut is safe, because the offsets of a cut never decrease.
 type cutCache struct {
 	source string
 	shard  *shards.Local
 	cut    bus.Cut
 }
 
-// of returns the part of a source's cut that concerns topic t, as stored in the given replica. Compaction may only
-// remove records before the end of the cut, and only in favour of records that are also before it. For a topic that no
-// source owns, the end is beyond all records.
+// of returns topic t's part of the cut of its source, as stored in the given replica. The cut's End offset bounds
+// compaction: records from End on are neither removed, nor do they supersede earlier records. For a topic that no
+// source owns, End is math.MaxInt64.
 func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
@@ -206,8 +206,9 @@ func (s *Storage) reconcileCompaction(
 ) error {
 	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
-	// A change updates the topic's settings first, and its partitions afterwards. So read in the opposite order:
-	// settings that are read after Confirm cannot be older than the partition's state.
+	// A settings change updates the topic's settings first, and its partitions afterwards. So read in the opposite
+	// order: first the partition, then the up-to-date settings. The settings then cannot be older than the partition's
+	// state.
 	c, p, _, _ := shard.Store.Compaction(id)
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
 		return err
@@ -237,8 +238,8 @@ func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, firs
 func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
 	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
 		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Get(t.Shards[partition])
-		// Preserve p.Deletions from any earlier compaction. That offset tells queries which tombstone records may be
-		// missing.
+		// Carry over p.Deletions from any earlier compaction: queries need to know that tombstone records below this
+		// offset may be missing.
 		p, err := s.shards.AwaitPartition(ctx, t.Name, partition)
 		if err == nil {
 			err = proposeCompaction(ctx, s.config.Forwarding, shard, id, p.Deletions, p.Deletions)
@@ -275,8 +276,8 @@ func proposeEndOfCompaction(ctx context.Context, r *routing.Router, shard *shard
 	return err
 }
 
-// lagOffsets converts the compaction lags of a topic to offsets. Records before young are older than the minimum lag,
-// and may be compacted. Records before overdue are older than the maximum lag, and have to be compacted.
+// lagOffsets converts a topic's minimum and maximum compaction lag to offsets. Records below the first result are old
+// enough to be compacted. Records below the second result have exceeded the maximum lag, and must be compacted.
 func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young, overdue log.Offset, err error) {
 	now := s.Clock.NowMs()
 	young = math.MaxInt64
@@ -292,11 +293,14 @@ func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young
 }
 
 // compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. It stops
-// at the offset cut or at the first open transaction, whichever is earlier, and removes nothing while isReplayed
-// returns true. deletions has the value of state.Compaction.Deletions at the last call, by partition.
+// at the offset cut or at the first open transaction, whichever is earlier. It removes nothing while isReplayed reports
+// that a query needs the records for crash recovery.
+//
+// tombstoneHorizons remembers, by partition, the offset below which the previous call could remove tombstone records.
+// If that offset has advanced since, the partition is compacted even without new records.
 func compactFiles(
 	ctx context.Context, s *shards.Local, id state.PartitionID, rules compactionRules, cut log.Offset,
-	deletions map[state.PartitionID]log.Offset, isReplayed func() bool,
+	tombstoneHorizons map[state.PartitionID]log.Offset, isReplayed func() bool,
 ) error {
 	c, p, until, m := s.Store.Compaction(id)
 	if p == nil {
@@ -310,9 +314,9 @@ func compactFiles(
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(minCompactBytes, sealed.CompactBytes/2)
-	// Decide whether the active segment is worth sealing. Uncompacted bytes in sealed segments count towards the
-	// threshold, unless they reach it on their own. In that case they can be compacted without the active segment, or
-	// they are held back by the minimum lag or the cut. Sealing on every pass would then only create small files.
+	// Seal the active segment if that brings the uncompacted bytes up to the threshold. If the sealed segments reach
+	// the threshold on their own, do not count them: they do not need the active segment, and while the minimum lag or
+	// the cut delays their compaction, every pass would seal another small file.
 	newBytes := end.SizeBytes
 	if fresh := sealed.Bytes - sealed.CompactBytes; fresh < worth {
 		newBytes += fresh
@@ -327,13 +331,13 @@ func compactFiles(
 		}
 		_, _, until, m = s.Store.Compaction(id)
 	}
-	until = min(until, young, cut) // skip segments with records within the minimum lag or after the cut
+	until = min(until, young, cut) // leave out records that are too recent, or that follow the source's cut
 	sealed = p.Sealed(until, m)
-	last, known := deletions[id]
+	last, known := tombstoneHorizons[id]
 	fresh := sealed.Bytes - sealed.CompactBytes
 	due := sealed.Compact < overdue || sealed.Compact < c.Through && c.Through <= young
 	if (fresh == 0 || fresh < worth && !due) && (!known || last == c.Deletions) {
-		deletions[id] = c.Deletions
+		tombstoneHorizons[id] = c.Deletions
 		return nil
 	}
 	if isReplayed() {
@@ -348,7 +352,7 @@ func compactFiles(
 		},
 	})
 	if err == nil {
-		deletions[id] = c.Deletions
+		tombstoneHorizons[id] = c.Deletions
 	}
 	return err
 }

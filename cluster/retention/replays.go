@@ -42,12 +42,12 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 	return s.replays(ctx, topics)
 }
 
-// beforeReplays limits a deletion of the records below the offset before, so that it spares the ranges in replays,
-// which queries would read again after a crash. It returns the offset below which records can be deleted.
+// beforeReplays lowers the offset up to which records are to be deleted, so that queries keep the records that they
+// would replay after a crash. replays has the offset range of each query. It returns the lowered offset.
 //
-// A range that ends below the offset before is ignored. Its query loses unread records anyway, and saves its state when
-// it notices. So a query that is always behind cannot hold back retention. The range of a query that is not running has
-// no end.
+// A range that ends below the requested offset is ignored: its query loses unread records anyway, and saves its state
+// when it notices. So a query that is always behind cannot hold back retention. A query that is not running has an
+// unbounded range, which is never ignored.
 func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	kept := before
 	for _, r := range replays {

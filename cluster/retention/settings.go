@@ -15,14 +15,16 @@ import (
 	"leat/log/bus"
 )
 
-// namedSuffix is appended to the key of a topic's retention policy to form the key of its bus.NamedSettings, as in
-// "retention/7/named". Every change also writes the policy, so the version of the policy covers both documents.
+// namedSuffix is appended to the key of a topic's retention policy to form the key of its Kafka-style settings
+// (bus.NamedSettings), as in "retention/7/named". Every change to them also rewrites the policy, so the policy's
+// version serves for both documents.
 const namedSuffix = "/named"
 
-// ChangeSettings changes the settings of a topic. For a single partition, or for the topic "*" (all topics), it changes
-// only a retention policy, and only the limits of that policy have an effect.  The function change receives the current
-// settings, and may modify them, including the map Named. After a concurrent update it is called again with the newer
-// settings, so no update is lost. If it returns an error, nothing is changed.
+// ChangeSettings updates the settings of a topic by calling change, which may modify the current settings in place. If
+// a concurrent update intervenes, change is called again with the newer settings. If change returns an error, nothing
+// is stored.
+//
+// For a single partition, or for the topic "*" (all topics), only the retention limits have an effect.
 func (s *Storage) ChangeSettings(
 	ctx context.Context, topic string, partition int32, change func(*bus.TopicSettings) error,
 ) error {
@@ -38,8 +40,8 @@ func (s *Storage) ChangeSettings(
 	}
 }
 
-// topicToChange returns the topic whose settings are to be changed, nil for "*". When it returns, this node has all
-// changes that were acknowledged before the call.
+// topicToChange returns the topic whose settings are to be changed, or nil for "*" (all topics). It first brings this
+// node's copy of the metadata up to date.
 func (s *Storage) topicToChange(ctx context.Context, topic string, partition int32) (*state.Topic, error) {
 	if topic == "*" {
 		return nil, s.shards.Confirm(ctx, bus.MetaShard)
@@ -81,13 +83,14 @@ func (s *Storage) tryChange(
 	if _, err := s.config.Documents.Transact(ctx, txn); err != nil {
 		return fmt.Errorf("change %s: %w", key, err)
 	}
-	if !maps.Equal(changed.Named, old.Named) { // every node validates appends against the named settings
+	// Every node validates appends against the Kafka-style settings in Named, so wait until the nodes have the change.
+	if !maps.Equal(changed.Named, old.Named) {
 		s.config.Router.AwaitMetadata(ctx)
 	}
 	switch was, is := old.Retention.Cleanup.Compacts(), changed.Retention.Cleanup.Compacts(); {
 	case t != nil && is && !was:
-		// Make reads of the topic's shards current, because beginCompaction has to see the latest state of any earlier
-		// compaction.
+		// Catch up with the leaders of the topic's shards, because beginCompaction has to see the latest state of any
+		// earlier compaction.
 		reading := s.shards.WithScope(ctx, readscope.Of(t.Shards...))
 		for _, in := range s.shards.OfTopic(t) {
 			if err := s.shards.ConfirmUnlessDown(reading, in.ID); err != nil {
@@ -101,9 +104,9 @@ func (s *Storage) tryChange(
 	return nil
 }
 
-// settingsDocs encodes a topic's settings as documents. It returns no document for default settings. Otherwise it
-// returns the retention policy, followed by the named settings if there are any. The keys are suffixes, to be appended
-// to the key of the policy.
+// settingsDocs encodes a topic's settings as documents. It returns none for default settings. Otherwise it returns the
+// retention policy, followed by the Kafka-style settings (Named) if there are any. The returned keys are suffixes,
+// which the caller appends to the key of the policy.
 func settingsDocs(settings bus.TopicSettings) []proposal.Put {
 	policy, _ := json.Marshal(settings.Retention) // numbers and strings can always be encoded
 	named, _ := json.Marshal(settings.Named)
@@ -138,7 +141,8 @@ func (s *Storage) NamedSettings(topic string) (bus.NamedSettings, error) {
 	return named, err
 }
 
-// readSettings returns a consistent pair of the policy and the named settings stored under key, and their version.
+// readSettings returns the topic settings stored under key, and their version. The settings span two documents, so it
+// retries if they change between the two reads.
 func (s *Storage) readSettings(key string) (settings bus.TopicSettings, version uint64, err error) {
 	for {
 		if settings.Retention, version, err = readSettingsDoc[bus.Retention](s, key); err != nil {

@@ -34,17 +34,17 @@ const retentionEvery = time.Second
 // Storage manages the settings of topics, deletes and compacts their records, and reports the free disk space.
 type Storage struct {
 	config  Config
-	shards  *shards.Set // config.Shards
-	replays Replays     // may be nil
+	shards  *shards.Set // shorthand for config.Shards
+	replays Replays     // reports the records that queries need for crash recovery; may be nil
 }
 
 // Config has the dependencies of a Storage.
 type Config struct {
 	Shards     *shards.Set
 	Peers      *members.Peers
-	Router     *routing.Router // for the writes of callers; may redirect instead of forwarding
-	Forwarding *routing.Router // always forwards to the leader
-	Documents  Transactor      // sends its writes through Router
+	Router     *routing.Router // for client requests; may fail with NotLeader instead of forwarding to the leader
+	Forwarding *routing.Router // always forwards commands to the shard's leader
+	Documents  Transactor      // executes transactions, which it sends through Router
 	Pins       Pins
 	Disk       *disk.Space
 	Memory     *memory.Budget
@@ -165,19 +165,19 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 // period ends at untilMs, or as soon as the shard or the metadata shard applies a raft entry, which may add records or
 // change a policy. Compaction and repair do not end it, because they add no records.
 type idlePeriod struct {
-	applied, metaApplied uint64 // the raft indexes at which the period began
+	applied, metaApplied uint64 // the applied raft indexes of the shard and the metadata shard when the period began
 	untilMs              int64  // log time at which the first record expires
 }
 
-// dueTrims returns the trims that the policies require in the shards that this node leads. If a partition cannot be
-// read, for example because a file is damaged, it returns the first such error together with the trims of the other
-// partitions.
+// dueTrims returns, for each shard that this node leads, the partitions that retention has to trim and their new first
+// offsets. If a partition cannot be read, for example because a file is damaged, it returns the first such error
+// together with the trims of the other partitions.
 //
-// The map idle has the last idlePeriod of each shard. dueTrims skips a shard whose period has not ended, and updates
-// the map for the other shards.
+// The map idle records until when each shard has nothing to trim. dueTrims skips a shard until then, and updates the
+// map for the other shards.
 func (s *Storage) dueTrims(ctx context.Context, idle map[uint64]idlePeriod) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
-	names := make(map[uint64]string) // of the topics with trims, by ID
+	names := make(map[uint64]string) // topic ID → name, for the topics to be trimmed
 	meta := s.shards.Meta().Store
 	metaApplied, topics := meta.Applied(), meta.Topics()
 	// Read the policies after the topics. A topic may be created together with its policy, which must not be missed.
@@ -234,7 +234,8 @@ func dueTrims(s *shards.Shard, topics []*state.Topic, all policies) (trims []sta
 	return trims, expiryMs, err
 }
 
-// dueTrim is like dueTrims, for one partition. trim.First is 0 if there is nothing to delete.
+// dueTrim returns the new first offset that retention requires for one partition, and the log time at which its next
+// record expires. trim.First is 0 if there is nothing to delete.
 func dueTrim(s *shards.Shard, id state.PartitionID, own *topicPolicies) (trim state.Trim, expiryMs int64, err error) {
 	trim.ID = id
 	policy, err := own.of(id.Partition)
@@ -322,7 +323,8 @@ func (s *Storage) DeleteBefore(
 func (s *Storage) deleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
-	// Get the latest end offset first, because the transaction deletes nothing beyond the end that this node knows.
+	// Bring this node's view of the partition up to date, because a trim is capped at the end offset that this node
+	// knows.
 	old, err := s.shards.LatestPartition(ctx, topic, partition)
 	if err != nil {
 		return 0, 0, err
@@ -357,8 +359,8 @@ func (s *Storage) Shortage() int64 {
 	return lack
 }
 
-// AdmitCopy reserves disk space for a local copy of data that is also in the log. It returns an error if this node has
-// no space for that many bytes.
+// AdmitCopy reserves disk space for a write to a local store, such as a query's on-disk state, whose contents can be
+// rebuilt from the log. It returns an error if this node has no space for that many bytes.
 func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(bytes) }
 
 // Spare returns how many more bytes fit on this node's disk before the node starts deleting data to make room.

@@ -19,13 +19,14 @@ type Entry struct {
 	TimeoutMs    int64
 }
 
-// EntryAt is the argument of the remote call AwaitAt, which asks the called node to relay an Await call to Node.
+// EntryAt is the argument of the remote call AwaitAt. That call asks an intermediary to wait until Node has applied a
+// raft entry, for a caller that cannot reach Node directly.
 type EntryAt struct {
 	Node  string
-	Place Entry // gob sends the name of the field, so it must not change
+	Place Entry // the raft entry to wait for; do not rename, because gob encodes field names
 }
 
-// awaitEvery is the pause between two calls to a node that does not answer or has not applied the entry.
+// awaitEvery is the retry interval while waiting for another node to apply a raft entry.
 const awaitEvery = 100 * time.Millisecond
 
 // AwaitVoters waits until every voting replica of a shard has applied the committed entry at index.
@@ -59,12 +60,12 @@ func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing [
 // metadataTimeout is how long AwaitMetadata waits for a node.
 const metadataTimeout = time.Second
 
-// AwaitMetadata waits until the other nodes have applied the same metadata as this node. Appends use the local topic
-// table without checking that it is current, because that would cost a round trip each time. So a change on which
-// appends depend, such as the number of partitions, calls AwaitMetadata before it is acknowledged.
+// AwaitMetadata waits until the other nodes have applied the same metadata as this node. Appends use their node's topic
+// metadata without checking that it is current, because that would cost a round trip each time. So code that changes
+// something on which appends depend, such as the number of partitions, calls AwaitMetadata before it replies.
 //
-// It skips unreachable nodes. It also skips a node for which an earlier call has timed out, until that node has applied
-// the earlier change.
+// AwaitMetadata skips unreachable nodes. It also skips a node for which an earlier call has timed out, until that node
+// has applied the earlier change.
 func (r *Router) AwaitMetadata(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
@@ -88,11 +89,12 @@ func (r *Router) AwaitMetadata(ctx context.Context) {
 	waits.Wait()
 }
 
-// awaitOnAll calls awaitOn for several members at once. It returns the names of those that lack the entry.
+// awaitOnAll waits until the given members have applied a raft entry, or until ctx ends. It returns the names of those
+// that have not applied it.
 func (r *Router) awaitOnAll(ctx context.Context, members []membership.Member, entry Entry) (missing []string) {
 	lacks := make(chan string, len(members))
 	for _, m := range members {
-		go func() { // the loop below waits for its result
+		go func() { // does not leak: the loop below receives one result per goroutine
 			if r.awaitOn(ctx, m.ID, entry) {
 				lacks <- ""
 				return

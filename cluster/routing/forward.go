@@ -38,8 +38,8 @@ func (r *Router) forward(
 ) (batch.Result, error) {
 	ticket, release := r.NewTicket(lead.ID, r.stillWanted(ctx, s, lead))
 	defer release()
-	// Check for a stale request only after creating the ticket, which records the send time. If the process is
-	// suspended after the check, the leader can then tell from the ticket that the command is late.
+	// Create the ticket, which records the send time, before checking whether the client's request is stale. If the
+	// process is suspended after the check, the leader can then tell from the send time that the command is late.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}
@@ -66,14 +66,16 @@ func (r *Router) forward(
 	if !s.IsBehind() {
 		s.Store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
 	}
-	// Make later reads include the write. Done before the wait, this would divert reads to the leader.
+	// Make later reads on this node include the write. This must follow the wait above: while the local replica lacks
+	// the write, those reads would have to go to the leader.
 	s.Reader.Promise(a.Outcome.Index)
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }
 
-// WhileLeader returns a context for a call to the given leader of a shard. Once another leader has been elected, the
-// context ends: immediately if the old leader hangs, otherwise after 2*shards.OutcomeTimeout. The delay gives the old
-// leader time to answer, because it may itself wait up to OutcomeTimeout for the result.
+// WhileLeader returns a context for a remote call to the given leader of a shard. The context is cancelled after
+// another leader has been elected: immediately if the old leader is unresponsive, otherwise after
+// 2*shards.OutcomeTimeout. The delay lets the old leader answer, since it may itself wait up to OutcomeTimeout for the
+// command's result.
 func (r *Router) WhileLeader(
 	ctx context.Context, s *shards.Shard, leader uint64,
 ) (context.Context, context.CancelFunc) {
@@ -94,7 +96,7 @@ func (r *Router) WhileLeader(
 			}
 		}
 		if !r.peers.IsHung(leader) {
-			_ = tick.Sleep(leading, 2*shards.OutcomeTimeout) // an error means that the call has returned
+			_ = tick.Sleep(leading, 2*shards.OutcomeTimeout) // fails only if the remote call has ended meanwhile
 		}
 		end(raftfault.ErrNotLeading)
 	})

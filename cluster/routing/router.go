@@ -31,8 +31,10 @@ type Router struct {
 	admitter *admission.Admitter
 	freezes  *arrival.Freezes
 	clock    func() time.Time
-	tickets  *sync.Map // Ticket.Number → func() bool from stillWanted, for each command being forwarded
-	forwards bool      // forward commands to the leader; otherwise return NotLeader with its address
+	// tickets has an element for each command that is being forwarded. It maps Ticket.Number to a func() bool that
+	// reports whether the leader should still execute the command.
+	tickets  *sync.Map
+	forwards bool // forward commands to the leader; otherwise return NotLeader with its address
 }
 
 // NewRouters returns the two routers of a node. They differ if another node leads a shard: the direct router then fails
@@ -54,13 +56,13 @@ func (r *Router) Forwards() bool { return r.forwards }
 type Command struct {
 	Size   int // upper bound for the bytes that Encode appends
 	Encode func([]byte) []byte
-	Copies int    // further bytes that each replica writes when it applies the command
+	Copies int    // disk bytes, in addition to Size, that each replica writes when it applies the command
 	Grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
 	Keyed  *Keyed // the idempotency key, which makes retries safe; nil if there is none
-	ticket Ticket // zero unless another node has forwarded the command
+	ticket Ticket // lets the leader detect that a forwarded command is late; zero if it was not forwarded
 
-	// At most one of the following fields is set. It holds the same command that Encode writes, so that the memory
-	// needed to apply a large command can be estimated without encoding it twice.
+	// At most one of the following fields is set. It holds the same command that Encode writes, and is used to estimate
+	// the command's memory usage without an extra call of Encode.
 	Append *proposal.Append
 	Txn    *proposal.Txn
 	body   []byte
@@ -83,7 +85,7 @@ func (r *Router) CallGrowing(
 // Do sends a command to the leader of a shard and waits for the result. It retries until ctx ends if that is safe: if
 // the command certainly had no effect, for example because the shard has no leader, or if it has an idempotency key.
 func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result batch.Result, err error) {
-	var unknown error // the result of an attempt that may have had an effect
+	var unknown error // the error of an attempt whose outcome is unknown: it may have taken effect
 	err = r.shards.Retry(ctx, s.ID, func(s *shards.Shard, _ uint64) (err error) {
 		result, err = r.attempt(ctx, s, c)
 		if c.Keyed != nil && fault.CodeOf(err) == raftfault.CodeUnknownOutcome {
@@ -91,21 +93,23 @@ func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result bat
 		}
 		return err
 	})
-	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader { // on NotLeader, the client retries there
+	// Report the unknown outcome, unless the last error redirects the client to the leader, where it will retry.
+	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader {
 		return result, unknown
 	}
 	return result, err
 }
 
-// attempt makes one attempt to send a command to the current leader of a shard. It fails if the client's request is
-// stale, see checkFresh.
+// attempt makes one attempt to send a command to the current leader of a shard. It fails if the request is stale, that
+// is, if its client may have given up and retried at another node (see checkFresh).
 func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch.Result, error) {
 	lead := s.Leader()
 	if lead.ID != s.Self && lead.ID != 0 {
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		return batch.Result{}, r.NotLeader(lead.ID) // even for a stale request: its client has left, and ignores this
+		// No need to check whether the client has given up on the request: such a client ignores the redirect.
+		return batch.Result{}, r.NotLeader(lead.ID)
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
@@ -153,7 +157,9 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 	if err != nil {
 		return err
 	}
-	defer s.Growth.Release(growth) // early, but acceptable: queued commands add only a few idempotency keys
+	// This releases the memory before the command is applied. That is acceptable, because queued commands only add a
+	// few idempotency keys to the state.
+	defer s.Growth.Release(growth)
 	if err := checkClient(ctx); err != nil {
 		return err
 	}

@@ -12,20 +12,22 @@ import (
 	"leat/internal/fault"
 )
 
-// A client that gets no answer repeats its write at another node, and continues there. If the first node executed the
+// A client that gets no answer retries its write at another node, and continues there. If the first node executed the
 // write later, it would overwrite newer data. These invariants prevent that:
 //
 //  1. A command is appended to the raft log only by the leader that queued it, and only in the same term. See
 //     shards.Shard.Propose.
-//  2. If a request depends on a term, its commands are neither queued nor forwarded once that term has ended.
-//  3. After the process was frozen, the commands of a request that arrived earlier are not forwarded. They are queued
-//     only if this node has led their shard all the time, because then the client cannot have written there in between.
-//  4. A forwarded command that reaches the leader late is queued only if its sender still waits for it, and would still
-//     send it.
+//  2. A request can be bound to the raft term in which it arrived (see arrival.Stamp). Once that term has ended, its
+//     commands are neither queued nor forwarded.
+//  3. After the process was suspended, requests that arrived before the suspension are not forwarded. They are queued
+//     only if this node has led their shard throughout, so that no retry can have succeeded under another leader.
+//  4. If a forwarded command reaches the leader late, the leader queues it only after the forwarding node has confirmed
+//     that the request is still pending and satisfies these rules.
 //  5. The commands of a delayed request are neither queued nor forwarded once its client has disconnected. Commands
 //     that are already queued precede whatever the client writes next.
 
-// errTermEnded is the error for a command whose request depends on a term that has ended. It was not executed.
+// errTermEnded rejects a command whose request is only valid in the raft term in which it arrived, after that term has
+// ended. The command was not executed.
 var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
 
 // checkClient returns an error if the client of a request has abandoned it.
@@ -36,8 +38,9 @@ func checkClient(ctx context.Context) error {
 	return nil
 }
 
-// checkFresh returns an error if the client request in ctx is stale: the client may have repeated it at another node
-// since. Its command must then not be sent to lead, the leader of s. The rules are at the top of this file.
+// checkFresh returns an error if the client request in ctx is stale, that is, if the client may have given up and
+// retried at another node. The request's command must then not be sent to the shard's leader, because it could
+// overwrite newer data. The rules are at the top of this file.
 func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.Leadership) error {
 	stamp := arrival.FromContext(ctx)
 	if stamp == nil {
@@ -56,7 +59,7 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 		}
 	}
 	if lead.ID == s.Self && !changed {
-		return nil // doLocal calls checkClient later, after the admission checks, which may wait
+		return nil // doLocal checks for a disconnected client later, after any wait for disk space or memory
 	}
 	if stamp.At.Before(r.freezes.Cutoff()) {
 		return fault.New(fault.Unavailable, raftfault.CodeNoQuorum, "%w", raftfault.ErrFrozen)
@@ -69,7 +72,9 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 func (r *Router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
 	sent := time.Now()
 	return func() bool {
-		if time.Since(sent) >= lateAfter { // otherwise the command was on time, and the leader asked because of clock skew
+		// The leader suspects that the command is late. Record a delay only if this node's clock agrees; otherwise the
+		// cause is clock skew.
+		if time.Since(sent) >= lateAfter {
 			arrival.NoteDelay(ctx)
 		}
 		return r.checkFresh(ctx, s, lead) == nil
@@ -108,8 +113,8 @@ func (r *Router) checkTicket(ctx context.Context, t Ticket) error {
 	if t.Sender == 0 || r.clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
 	}
-	// A confirmation that arrives late may be outdated too, so ask again. If several in a row are late, the network is
-	// merely slow.
+	// The sender's confirmation can itself be delayed, and so be outdated. In that case, ask again. After maxCalls slow
+	// confirmations, assume that the network is just slow, and accept the command.
 	const maxCalls = 3
 	for range maxCalls {
 		asked := time.Now()

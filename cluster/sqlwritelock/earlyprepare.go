@@ -12,18 +12,18 @@ import (
 	"leat/cluster/state"
 )
 
-// earlyPrepare runs the prepare phase of a lock's transaction in parallel with its appends, which saves one sequential
-// raft commit. The transaction's commit time must then also be later than the times of all its appends. Otherwise a
-// read at some moment could see only part of its records.
+// earlyPrepare runs the prepare phase of a statement's two-phase commit in parallel with the statement's appends, which
+// saves the latency of one raft commit. Appends may then get a later log time than the prepare, so commitMs moves the
+// commit time past them. Otherwise a read as of the commit time could miss some of the transaction's records.
 type earlyPrepare struct {
 	participants *participants.Partitions
 	shards       *shards.Set
 	partitions   []state.PartitionID
-	shardIDs     []uint64 // the shard of each partition before it was locked
+	shardIDs     []uint64 // shardIDs[i] is the shard that held partitions[i] when locking began
 
-	stop    context.CancelFunc // nil until start has launched the prepare phase
-	running errgroup.Group
-	leastMs int64 // the earliest commit time, as returned by Prepare
+	stop        context.CancelFunc // nil until start has launched the prepare phase
+	running     errgroup.Group
+	minCommitMs int64 // lower bound of the transaction's commit time, from the prepare phase
 }
 
 func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
@@ -32,7 +32,7 @@ func (e *earlyPrepare) start(ctx context.Context, txn state.TxnRef) {
 	}
 	ctx, e.stop = context.WithTimeout(ctx, stepTimeout)
 	e.running.Go(func() (err error) {
-		e.leastMs, err = e.participants.Prepare(ctx, txn, e.partitions, false)
+		e.minCommitMs, err = e.participants.Prepare(ctx, txn, e.partitions, false)
 		return err
 	})
 }
@@ -42,7 +42,7 @@ func (e *earlyPrepare) isStarted() bool { return e.stop != nil }
 // commitMs returns the commit time for the transaction. It returns 0 if the early prepare did not run or its result is
 // unusable; the commit then has to run the prepare phase itself. Call commitMs after all appends have returned.
 func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
-	if e.running.Wait() != nil || e.leastMs == 0 {
+	if e.running.Wait() != nil || e.minCommitMs == 0 {
 		return 0
 	}
 	for i, id := range e.partitions {
@@ -50,7 +50,7 @@ func (e *earlyPrepare) commitMs(ctx context.Context) int64 {
 			return 0
 		}
 	}
-	ms := e.leastMs
+	ms := e.minCommitMs
 	for _, shard := range slices.Compact(slices.Sorted(slices.Values(e.shardIDs))) {
 		now, err := reads.Do(ctx, e.shards.Get(shard).Reader, reads.Ends{})
 		if err != nil {

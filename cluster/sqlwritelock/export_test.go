@@ -23,7 +23,7 @@ func (l *Manager) Hold(topic bus.Topic, txn *transactions.Statement, timeout tim
 
 // Lowest returns a partition in the shard with the lowest ID.
 func (l *Manager) Lowest(ids []state.PartitionID) state.PartitionID {
-	return l.remainingParts(ids, nil)[0].ids[0]
+	return l.remainingShards(ids, nil)[0].ids[0]
 }
 
 // OpenInParallel locks the partitions in all their shards at once.

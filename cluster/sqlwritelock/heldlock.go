@@ -33,7 +33,7 @@ const (
 
 var errNotApplied = errors.New("this node lacks records that the shard has acknowledged")
 
-// heldLock implements bus.Lock.
+// heldLock is the open transaction of a SQL statement, which normally locks its partitions. It implements bus.Lock.
 type heldLock struct {
 	topics Topics
 	shards *shards.Set
@@ -73,8 +73,9 @@ func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
 
 // PrepareEarly starts the prepare phase of the two-phase commit in the background. Call it before any Append.
 //
-// While the transaction is prepared, reads of its partitions at later moments have to wait. So after PrepareEarly,
-// Committed no longer waits for a producer's open transaction, but fails with bus.CodeLockLost.
+// A prepared transaction blocks reads of its partitions at later moments, so it must finish quickly. After
+// PrepareEarly, the method Committed therefore fails with bus.CodeLockLost instead of waiting for another producer's
+// transaction.
 func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
 func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {
@@ -190,8 +191,8 @@ func (l *heldLock) Commit(ctx context.Context) error {
 		if err == nil || fault.CodeOf(err) == bus.CodeProducerFenced {
 			return asLockLost(err)
 		}
-		// The client has left, so try to abort. If an earlier attempt has already recorded the decision to commit, the
-		// abort fails, and the next iteration completes the commit.
+		// If the client has disconnected, try to abort. The abort fails if an earlier attempt has already recorded the
+		// decision to commit; the next iteration then completes the commit.
 		if arrival.Abandoned(ctx) && l.txn.End(arrival.WithoutClient(ctx), false) == nil {
 			return fault.New(fault.Conflict, bus.CodeLockLost, "The statement has lost its lock, because a client has left")
 		}
@@ -210,7 +211,7 @@ func (l *heldLock) Abort() {
 	})
 }
 
-// end stops renewing the lock, calls the function last, and releases the transaction. Only the first call of end has an
+// end stops renewing the lock, runs the given function, and releases the transaction. Only the first call of end has an
 // effect.
 func (l *heldLock) end(last func()) {
 	l.ending.Do(func() {

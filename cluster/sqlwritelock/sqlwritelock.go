@@ -1,5 +1,5 @@
-// Package sqlwritelock lets a SQL statement write to the partitions of several shards atomically. A lock is a
-// transaction that excludes other statements from its partitions, but not producers.
+// Package sqlwritelock lets a SQL statement write to the partitions of several shards atomically. A lock is implemented
+// as a transaction. It keeps other SQL statements out of its partitions, while producers can still append to them.
 package sqlwritelock
 
 import (
@@ -35,8 +35,8 @@ const (
 	// lockWait is how long Lock waits for other statements to release their locks. This limit also breaks deadlocks
 	// that arise when a partition moves to another shard.
 	lockWait = 2 * time.Second
-	// unorderedAttempts is how many times a statement tries to lock a shard out of order, that is, while it holds
-	// shards with both a lower and a higher ID. The retries give a competing statement enough time to abort.
+	// unorderedAttempts is how many times a statement tries to lock a shard out of order, that is, while it holds locks
+	// on a shard with a lower ID and on one with a higher ID. The retries give a competing statement time to abort.
 	unorderedAttempts = 5
 	// maxLockPause limits the random pause between two attempts to lock a shard.
 	maxLockPause = 16 * time.Millisecond
@@ -50,7 +50,7 @@ const (
 type Manager struct {
 	topics       Topics
 	shards       *shards.Set
-	router       *routing.Router // forwards to the leader
+	router       *routing.Router // forwards commands to the shard's leader
 	version      *version.Tracker
 	participants *participants.Partitions
 	coordinator  *transactions.Coordinator
@@ -76,7 +76,8 @@ func NewManager(
 	}
 }
 
-// CheckLocks returns Unavailable "not_ready" if the cluster version does not yet support locks and bus.Txn.Expects.
+// CheckLocks returns Unavailable "not_ready" if the cluster version does not yet support statement locks and
+// transactions with preconditions on partitions (bus.Txn.Expects).
 func (l *Manager) CheckLocks(ctx context.Context) error {
 	return l.version.Require(ctx, feature.StatementLocks)
 }
@@ -87,7 +88,7 @@ func (l *Manager) Lock(ctx context.Context, topic bus.Topic, partitions []int32)
 	return l.begin(ctx, bus.LockPrefix, topic, partitions)
 }
 
-// BeginPassing begins a transaction in the given partitions without locking them. Unlike Lock, it does not wait for
+// BeginPassing begins a transaction that bypasses the locks on the given partitions. Unlike Lock, it does not wait for
 // other statements, and does not block them.
 func (l *Manager) BeginPassing(ctx context.Context, topic bus.Topic, partitions []int32) (bus.Lock, error) {
 	return l.begin(ctx, bus.PassingPrefix, topic, partitions)
@@ -139,29 +140,30 @@ func (l *Manager) shardOf(id state.PartitionID) uint64 {
 
 var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 
-// open opens a transaction in the partitions ids, and returns their end offsets. The argument serial is the number of
-// shards to lock one at a time, in ascending order of ID. The remaining shards are locked in parallel.
+// open locks the partitions ids for a transaction, and returns their end offsets. It locks the first few shards one at
+// a time, in ascending order of ID; the argument serial says how many. It locks the remaining shards in parallel.
 //
-// To avoid deadlocks, a statement may wait for a shard only while it holds no shard with a higher ID. Otherwise open
-// fails with errLockOrder, and the caller has to abort. So if two statements each hold some of the shards that both
-// need, the statement that lacks the lowest shard aborts.
+// To avoid deadlocks, a statement may wait for a shard only while it holds no lock on a shard with a higher ID.
+// Otherwise open fails with errLockOrder, and the caller has to abort. So of two competing statements, the one that
+// holds the lowest contested shard wins.
 func (l *Manager) open(
 	ctx context.Context, txn state.TxnRef, ids []state.PartitionID, serial int,
 ) (map[int32]log.Offset, error) {
 	ends, until := make(map[int32]log.Offset, len(ids)), time.Now().Add(lockWait)
 	var held []uint64
 	for pause, unordered := time.Millisecond, 0; ; {
-		parts := l.remainingParts(ids, ends)
+		parts := l.remainingShards(ids, ends)
 		if len(parts) == 0 {
 			return ends, nil
 		}
 		if down := slices.IndexFunc(parts, l.lacksLeader); down >= 0 {
-			parts = parts[down : down+1] // wait for this shard alone, so that the others stay unlocked
+			// Try only the shard without a leader, so as not to block other shards while waiting for an election.
+			parts = parts[down : down+1]
 		} else if len(held) < serial {
 			parts = parts[:1]
 		}
 		l.openAll(ctx, txn, parts)
-		var refused *lockPart // among the refused attempts, the one with the lowest shard ID
+		var refused *shardLock // of the shards that could not be locked, the one with the lowest ID
 		for _, part := range parts {
 			switch {
 			case part.err == nil:
@@ -192,22 +194,22 @@ func (l *Manager) open(
 	}
 }
 
-// lockPart is an attempt to lock the partitions of one shard.
-type lockPart struct {
+// shardLock is an attempt to lock the partitions of one shard.
+type shardLock struct {
 	shard uint64
 	ids   []state.PartitionID
 	ends  map[int32]log.Offset
 	err   error
 }
 
-func (l *Manager) lacksLeader(part *lockPart) bool {
+func (l *Manager) lacksLeader(part *shardLock) bool {
 	s := l.shards.Find(part.shard)
 	return s == nil || s.Leader().ID == 0
 }
 
-// remainingParts returns one lockPart for each shard that still has partitions to lock, in ascending order of shard ID.
+// remainingShards returns a shardLock for each shard that still has partitions to lock, in ascending order of ID.
 // A partition is already locked if ends has an offset for it.
-func (l *Manager) remainingParts(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*lockPart) {
+func (l *Manager) remainingShards(ids []state.PartitionID, ends map[int32]log.Offset) (parts []*shardLock) {
 	byShard := make(map[uint64][]state.PartitionID)
 	for _, id := range ids {
 		if _, locked := ends[id.Partition]; !locked {
@@ -216,13 +218,13 @@ func (l *Manager) remainingParts(ids []state.PartitionID, ends map[int32]log.Off
 		}
 	}
 	for _, shard := range slices.Sorted(maps.Keys(byShard)) {
-		parts = append(parts, &lockPart{shard: shard, ids: byShard[shard], ends: make(map[int32]log.Offset)})
+		parts = append(parts, &shardLock{shard: shard, ids: byShard[shard], ends: make(map[int32]log.Offset)})
 	}
 	return parts
 }
 
-// openAll tries to lock all parts in parallel, and sets the result of each.
-func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPart) {
+// openAll tries to lock the given shards in parallel, and stores each outcome in its shardLock.
+func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*shardLock) {
 	var opening sync.WaitGroup
 	for _, part := range parts {
 		opening.Go(func() {
@@ -232,7 +234,7 @@ func (l *Manager) openAll(ctx context.Context, txn state.TxnRef, parts []*lockPa
 	opening.Wait()
 }
 
-// openIn proposes a lock in one shard, and adds the end offsets of its partitions to ends.
+// openIn locks the partitions of c, which all belong to one shard, and adds their end offsets to the map ends.
 func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, ends map[int32]log.Offset) error {
 	code, body := proposal.NotOpen, []byte(nil)
 	if shard != 0 {

@@ -11,9 +11,9 @@ import (
 	"leat/internal/feature"
 )
 
-// A node skips the commands that it does not know, so its replicas would diverge if the cluster version were newer than
-// its release. The other nodes therefore refuse all connections from such a node, including the probe that it sends
-// before it starts raft.
+// A node skips raft commands that it does not know, so its replicas would diverge if its release were older than the
+// cluster version. The other nodes therefore refuse all connections from such a node. That includes the connection with
+// which it checks, before it starts raft, whether the cluster accepts it.
 
 // Note implements peer.Versions.
 func (v *Tracker) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
@@ -51,7 +51,8 @@ func (v *Tracker) CheckStatus(other *members.Remote, status *members.Status) err
 		v.obstacles.Report(taskWorkWith(other.ID), 0, nil)
 		return nil
 	}
-	if before == feature.V05 { // Vet accepted the node's connections because of its earlier status, so close them
+	// Vet let the member connect because it had reported release 0.5. It is too old now, so disconnect it.
+	if before == feature.V05 {
 		v.peers.Network.Drop(other.ID, other.ReplicaID)
 	}
 	return v.refuse(other.ID, status.Commands.String())
@@ -75,9 +76,10 @@ func (v *Tracker) refuse(node, release string) error {
 }
 
 // CheckOthers returns an error if a running member has a release before feature.Oldest, or if ctx has ended. A starting
-// node calls it before changing its data directory, so that the node can still be rolled back to that older release. If
-// another member reports a newer cluster version, the old member is already excluded from the cluster, and does not
-// prevent the start.
+// node calls it before changing its data directory, so that it can still be rolled back to that member's release.
+//
+// If the cluster version is already above feature.Oldest, CheckOthers ignores such a member, because the cluster has
+// excluded it.
 func (v *Tracker) CheckOthers(ctx context.Context, timeout time.Duration) error {
 	if v.peers.IsLone() {
 		return nil

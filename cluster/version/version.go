@@ -31,18 +31,19 @@ const (
 	raisePoll = 10 * time.Millisecond
 )
 
-// Tracker tracks and raises the version of the cluster. It is safe for concurrent use.
+// Tracker tracks and raises the cluster version, which decides the features that nodes may use. It is safe for
+// concurrent use.
 //
 // Invariants:
 //
 //  1. A new cluster stores its first version together with its ID, see FirstDoc. No node is ready before that.
-//  2. After that, only the leader of the metadata shard raises the version, to one that every member has just reported
-//     as supported. The exception is a node of release 0.5 or 0.6, which raises it when it first needs a feature,
-//     whether or not it is the leader.
-//  3. A node uses the highest version that it has applied, or that a member has reported. Both are committed, so their
-//     features are safe to use. It keeps no connection to a node that supports less, see compatibility.go.
+//  2. After that, only the leader of the metadata shard raises the version, and only to one that every member has just
+//     reported as supported. As an exception, any node of release 0.5 or 0.6 raises it when it first needs a feature.
+//  3. A node uses the highest version that it finds in its own metadata or in another member's status. Either has been
+//     committed by raft, so its features are safe to use. The node disconnects from nodes that do not support this
+//     version, see compatibility.go.
 //
-// A node without a cluster has the version of its program, and stores none.
+// A node without a cluster uses the version of its own release, and does not store it.
 type Tracker struct {
 	peers     *members.Peers
 	shards    *shards.Set
@@ -65,8 +66,8 @@ func NewTracker(
 	return v
 }
 
-// Metadata is the access to the metadata shard that raising the version needs. It must not forward writes to another
-// leader, because the delayed write of a former leader could lower the version.
+// Metadata gives the Tracker access to the metadata shard, so that it can raise the cluster version. An implementation
+// must not forward writes to another leader, because the delayed write of a former leader could lower the version.
 type Metadata interface {
 	// IsFounded reports whether the cluster has stored its ID and its first version.
 	IsFounded() bool
@@ -132,8 +133,8 @@ func (v *Tracker) Await(ctx context.Context) error {
 }
 
 // Confirmed returns the cluster version, for a caller that needs the feature f. If the locally known version lacks f,
-// Confirmed first catches up with the metadata shard. So the result lacks f only if the cluster really lacked it at the
-// time of the call.
+// it may be outdated, so Confirmed first catches up with the metadata shard. The result therefore never lacks a feature
+// f that was enabled before the call.
 func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
 	if active := v.Active(); active.Has(f) {
 		return active, nil
