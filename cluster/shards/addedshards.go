@@ -6,9 +6,9 @@ import (
 	"leat/cluster/membership"
 )
 
-// UsableShards returns the open data shards that accept new topics and queries. A shard that was added to the running
-// cluster qualifies only after its share of the existing data has moved to it. Shards that are down are left out,
-// unless all of them are down.
+// UsableShards returns the data shards on which new topics and queries may be placed. A shard that was added to the
+// running cluster qualifies once it is open to clients and its share of the existing data has moved to it. Shards that
+// are down are left out, unless all of them are down.
 func (set *Set) UsableShards() []*Shard {
 	unusable := func(s *Shard) bool { return !set.IsOpen(s) || set.IsFilling(s) }
 	usable := slices.DeleteFunc(slices.Clone(set.Data()), unusable)

@@ -12,13 +12,13 @@ import (
 )
 
 const (
-	// minBufferBytes is the lower bound of Buffers.Limit. It is enough for two full proposals.
+	// minBufferBytes is the lower bound of Buffers.Limit. It is enough for two raft proposals of full size.
 	minBufferBytes = 2 << 20
-	// minUnappliedBytes is how many bytes of committed entries may always wait to be applied in a shard. It is twice
-	// what a leader has in flight to a follower.
+	// minUnappliedBytes is the lower bound of a replica's limit for committed but unapplied raft entries. It is twice
+	// the number of bytes that a leader may have in flight to a follower.
 	minUnappliedBytes = 8 << 20
-	// applyWait is how long raft is blocked for a replica that applies its entries slowly. It is far below an election
-	// timeout.
+	// applyWait is the longest time for which raft is blocked to let a slow replica apply its entries. It is far below
+	// an election timeout.
 	applyWait = 100 * time.Millisecond
 	applyPoll = time.Millisecond
 )
@@ -38,9 +38,9 @@ func NewBuffers(budget *memory.Budget, shards *Set, raftLog *host.RaftLog) *Buff
 	return b
 }
 
-// Limit returns the current limit in bytes for each buffer of a shard. A shard has three buffers: its queue of
-// proposals, its unapplied entries, and the overwritten values that it keeps for watchers. They are rarely all full at
-// once.
+// Limit returns the current limit in bytes for each buffer of a shard. A shard has three buffers: its queue of raft
+// proposals, its unapplied raft entries, and the old values that it keeps for watchers of keys. The three are rarely
+// full at the same time.
 func (b *Buffers) Limit() int64 {
 	dataShards := int64(-1)
 	for _, s := range b.shards.All() {
@@ -56,7 +56,7 @@ func (b *Buffers) used() (bytes int64) {
 	db := b.raftLog.DB()
 	for _, s := range b.shards.Locals() {
 		if applied := s.Store.Memory().Applied; db != nil && applied > 0 {
-			// Cap the size, because after a start most unapplied entries are only on disk.
+			// Cap the estimate, because after a restart most unapplied entries are on disk, not in memory.
 			bytes += min(db.BytesAfter(s.ID, s.ReplicaID, applied), max(minUnappliedBytes, b.Limit()))
 		}
 		bytes += s.Coalescer.MemoryBytes()
@@ -65,8 +65,10 @@ func (b *Buffers) used() (bytes int64) {
 }
 
 // hasRoom reports whether a replica's unapplied raft entries up to index fit in its buffer limit. Raft keeps such
-// entries in memory. Only committed entries count: the replica may have to receive further entries before the
-// uncommitted ones can be committed, so refusing on their account could block it forever.
+// entries in memory.
+//
+// Uncommitted entries are not counted. Committing them may require further entries from the leader, so counting them
+// could block the replica forever.
 func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	db := b.raftLog.DB()
 	if db == nil {
@@ -87,7 +89,8 @@ func (s *Local) awaitApply(ctx context.Context, done func() bool) bool {
 	return true
 }
 
-// paceRead slows raft down when it reads entries faster than they are applied, as it does after a power cut.
+// paceRead applies backpressure when raft reads entries from its log faster than the replica applies them, as during
+// crash recovery. first is the index of the first entry to be read.
 func (b *Buffers) paceRead(shard, first uint64) {
 	if s := b.shards.FindLocal(shard); s != nil {
 		s.awaitApply(b.shards.Context(), func() bool { return b.hasRoom(s, first-1) })
@@ -95,8 +98,8 @@ func (b *Buffers) paceRead(shard, first uint64) {
 }
 
 // AcceptsEntries reports whether a replica has buffer space for more raft entries from its leader, and waits briefly if
-// it has none. A wait delays all shards that share the connection. So once a wait has timed out, later calls do not
-// wait until the replica has had space again.
+// it has none. Waiting delays all shards that share the network connection. So after one timeout, calls return false at
+// once until the replica has space again.
 func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	hasRoom := func() bool { return b.hasRoom(s, math.MaxUint64) }
 	accepts := hasRoom() || !s.stalled.Load() && s.awaitApply(ctx, hasRoom)
@@ -104,9 +107,11 @@ func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	return accepts
 }
 
-// Drain bounds the memory of the raft entries that a follower has received. It adds bytes to a running total. When the
-// total is large, it waits until the replica has applied the entries up to the index committed, because dragonboat
-// frees applied entries only once the replica has caught up. Package batch does the same for a leader.
+// Drain bounds the memory of the raft entries that a follower has received. bytes is the size of the new entries, and
+// committed is the raft commit index.
+//
+// Dragonboat frees applied entries only when the replica has caught up. So once enough bytes have accumulated, Drain
+// waits briefly for the replica to apply all committed entries. Package batch does the same for a leader.
 func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes int) {
 	received := s.received.Add(int64(bytes))
 	if received <= batch.MinDrainBytes || received <= b.Limit()/2 {
@@ -117,7 +122,7 @@ func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes i
 		_ = tick.Sleep(ctx, applyPoll) // give raft time to free the applied entries
 		return
 	}
-	// The wait has timed out, perhaps because the replica has not received all entries up to the index committed. Try
-	// again after another batch.MinDrainBytes.
+	// The wait has timed out, perhaps because the replica has not yet received all committed entries. Set the counter
+	// so that Drain waits again after another batch.MinDrainBytes have arrived.
 	s.received.Store(max(0, b.Limit()/2-batch.MinDrainBytes))
 }

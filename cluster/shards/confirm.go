@@ -18,7 +18,7 @@ import (
 
 // Retry calls try with a shard and its leader, until try returns nil or an error other than NoQuorum, or ctx ends.
 // NoQuorum means that the request was certainly not executed. Between two attempts, Retry waits for RetryEvery or until
-// the leader changes. It does not retry a stale request, see raftfault.IsStale.
+// the leader changes. It does not retry a request that is too old to execute, see raftfault.IsStale.
 //
 // The Shard is looked up for each attempt, because it is replaced when this node gains or loses its replica.
 func (set *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader uint64) error) error {
@@ -31,7 +31,8 @@ func (set *Set) Retry(ctx context.Context, id uint64, try func(in *Shard, leader
 		}
 		f := fault.As(err)
 		if f != nil && f.Code == raftfault.CodeShuttingDown && in.Reader.IsLacking() {
-			err = raftfault.NoQuorum(raftfault.ErrReplicaRemoved) // only the replica has stopped, not the node
+			// The local replica was removed, but the node is still running, so the request can be retried.
+			err = raftfault.NoQuorum(raftfault.ErrReplicaRemoved)
 		} else if f == nil || f.Kind != fault.Unavailable || f.Code != raftfault.CodeNoQuorum || raftfault.IsStale(err) {
 			return err
 		}
@@ -54,7 +55,7 @@ func (set *Set) ConfirmShard(ctx context.Context, id uint64) error {
 	return set.Retry(ctx, id, func(in *Shard, _ uint64) error { return set.confirmInScope(ctx, in) })
 }
 
-// ConfirmUnlessDown is like ConfirmShard, but returns nil without waiting if the shard is down.
+// ConfirmUnlessDown is a read barrier like ConfirmShard, but returns nil without waiting if the shard is down.
 func (set *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
 	return set.Retry(ctx, id, func(in *Shard, _ uint64) error {
 		if in.IsDown() {
@@ -89,9 +90,9 @@ func (set *Set) Confirm(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// withMoveTargets prepares ctx for Confirm, so that its read barriers run in parallel: those of the shard itself, of
-// the metadata shard, and of the shards to which its partitions may move. It returns ctx unchanged unless partitions
-// have moved out of the shard or are about to.
+// withMoveTargets returns a context in which Confirm runs its read barriers in parallel. The barriers cover the given
+// shard, the metadata shard, and the shards to which partitions of the given shard can move. If no partition has left
+// the shard or is about to, ctx is returned unchanged.
 func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context {
 	if set.IsLone() || !set.Get(id).Reader.HasFenced() {
 		return ctx
@@ -110,9 +111,9 @@ func (set *Set) moveTargets(id uint64) []*Shard {
 	return slices.DeleteFunc(added, func(other *Shard) bool { return other.ID <= id })
 }
 
-// mayHaveMoved reports whether a partition may have moved between the shards with the IDs from and to. That is the case
-// if the old shard still has a copy of a partition that the topic table places in the new shard, or if the old shard
-// cannot be read.
+// mayHaveMoved reports whether a partition may have moved from one shard to another; from and to are their IDs. It
+// returns true if the old shard still has a copy of a partition that the topic metadata assigns to the new shard, or if
+// the old shard cannot be read.
 func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	var placed []state.PartitionID
 	for _, t := range set.Meta().Store.Topics() {
@@ -126,8 +127,8 @@ func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	return err != nil || len(copies) > 0
 }
 
-// TryConfirm is like Confirm, for reads that may be stale: it ignores errors, and does not wait for a shard without a
-// leader.
+// TryConfirm is a best-effort read barrier, for callers that tolerate stale reads. Unlike Confirm, it ignores errors
+// and does not wait for a shard without a leader.
 func (set *Set) TryConfirm(ctx context.Context, id uint64) {
 	ctx = set.withMoveTargets(ctx, id)
 	try := func(id uint64) {

@@ -8,8 +8,8 @@ import (
 	"leat/log/bus"
 )
 
-// Health reports whether this node can serve a shard. Its methods only load atomic values, because a goroutine that
-// waits for the disk may hold any lock of a store. Checks that take time are done in the background by Monitor.
+// Health reports whether this node can serve a shard. Its methods take no locks, because a goroutine that is stuck in
+// disk I/O may hold any lock of a shard's store. Monitor runs the slow checks in the background.
 type Health struct {
 	shards   *Set
 	Watchdog disk.Watchdog
@@ -17,10 +17,14 @@ type Health struct {
 	changed  atomic.Pointer[chan struct{}] // closed when the monitor sees the state of a shard change
 }
 
-// shardHealth has the findings of the healthMonitor about one shard.
+// shardHealth holds the results of the background health checks of one shard, see healthMonitor.
 type shardHealth struct {
-	isolated atomic.Bool                 // this node is cut off from the others, so a silent leader is not at fault
-	outage   atomic.Pointer[bus.Serving] // the current outage, or nil; cleared when the leader confirms a read
+	// isolated is true if this node is cut off from the other nodes. An unresponsive leader is then reported as
+	// bus.CutOff instead of bus.NoLeader.
+	isolated atomic.Bool
+	// outage says why and since when this node cannot serve the shard, or is nil. A successful raft ReadIndex request
+	// clears it.
+	outage atomic.Pointer[bus.Serving]
 }
 
 // unreachableReason returns the reason to report when no leader of the shard answers.

@@ -13,21 +13,24 @@ import (
 )
 
 const (
-	// observeEvery is the interval between the checks of the healthMonitor. The monitor measures time by counting its
-	// checks, so a node that was suspended or starved of CPU does not blame the other nodes for the delay.
+	// observeEvery is the interval between the checks of the healthMonitor. The monitor measures durations by counting
+	// checks instead of reading the clock, so that a suspension or CPU starvation of this node does not look like an
+	// outage of the other nodes.
 	observeEvery = 250 * time.Millisecond
-	// BehindAfter is how long a replica may lack an entry that its leader has applied, before its health is reported as
-	// bus.CatchingUp.
+	// BehindAfter is how long a replica may take to apply a raft entry that its leader has already applied. After that,
+	// the replica's health is reported as bus.CatchingUp.
 	BehindAfter = 15 * time.Second
-	// pollAge is the maximum age of a node's last status at the time when a poll of that node fails.
+	// pollAge bounds how stale this node's view of another node can be: it is the longest time from the last successful
+	// status poll until a poll fails.
 	pollAge = 3 * members.PollEvery
 )
 
-// healthMonitor updates the shardHealth of all shards. It announces and logs each change of Health.Serving.
+// healthMonitor checks in the background whether this node can serve each shard. It signals and logs each change of
+// Health.Serving.
 //
-// A failed poll is not proof of an outage, because polls are late on a busy machine. So after a failed poll, the
-// monitor asks the leader to confirm a read. That succeeds only if messages pass in both directions and the replica
-// applies entries. While polls succeed and there is no outage, it sends nothing.
+// Nodes poll each other's status. A failed poll of the leader does not prove an outage, because polls are late on a
+// busy machine. So the monitor then probes with a raft ReadIndex request, which succeeds only if messages pass in both
+// directions and the replica applies entries. It sends no probes while polls succeed and there is no outage.
 type healthMonitor struct {
 	health *Health
 	peers  *members.Peers
@@ -35,23 +38,22 @@ type healthMonitor struct {
 	probes sync.WaitGroup
 }
 
-// observation is the monitor's state for one shard. Each time.Duration field says for how long the condition in its
-// comment has been true.
+// observation is the health monitor's state for one shard.
 type observation struct {
 	shard     *Shard
 	announced bus.Serving
 	warned    bool
 
-	unanswered   time.Duration // the leader has answered neither polls nor ReadIndex requests
-	ledElsewhere time.Duration // another member has been able to serve the shard
-	lacking      time.Duration // the replica has not applied the entry at target
+	unanswered   time.Duration // how long the leader has answered neither status polls nor ReadIndex; 0 if it answers
+	ledElsewhere time.Duration // how long another member has been serving the shard; 0 if none is
+	lacking      time.Duration // how long the local replica has been behind the raft index in target; 0 if it is not
 	target       uint64        // a raft index that the leader has applied
 
 	probing, confirmed atomic.Bool
 }
 
-// heldFor updates the time for which a condition has been true, after one more check of the monitor. It returns 0 if
-// the condition no longer holds.
+// heldFor returns how long a condition has been true: the previous duration plus one check interval, or 0 if the
+// condition is now false.
 func heldFor(before time.Duration, holds bool) time.Duration {
 	if !holds {
 		return 0
@@ -100,8 +102,9 @@ func (m *healthMonitor) observeOthers(o *observation) {
 			served = served || status.Leads[s.ID] != 0 || status.Follows[s.ID].Member != 0
 		}
 	}
-	o.ledElsewhere = heldFor(o.ledElsewhere, served)    // others may see a new leader one poll before this node
-	voters, unknown := members.Voters(bus.MetaShard), 0 // voters that may be up but unreachable
+	// Track the duration, because other members may learn of a new leader one status poll earlier than this node.
+	o.ledElsewhere = heldFor(o.ledElsewhere, served)
+	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that are unreachable but may be up
 	for _, member := range voters {
 		if other := members.Others[member]; other != nil && other.Status() == nil && !other.HasExited() {
 			unknown++
@@ -114,7 +117,8 @@ func (m *healthMonitor) observeOthers(o *observation) {
 // observeReplica detects when this node's replica of a shard stops or resumes serving, and updates s.health.outage.
 func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	s := o.shard
-	if s.Reader.IsLacking() { // without a usable replica, reads go to the leader, whose health the polls track
+	// Without a usable local replica, reads go to the leader, and the status polls already track the leader's health.
+	if s.Reader.IsLacking() {
 		s.health.outage.Store(nil)
 		return
 	}
@@ -135,7 +139,9 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 	switch {
 	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.IsDown():
-		begin(bus.CatchingUp, 0) // shown after the failure ends, since the other replicas may be ahead by then
+		// Serving reports the disk or network failure while it lasts. Afterwards it should report CatchingUp, because
+		// the other replicas may be ahead by then.
+		begin(bus.CatchingUp, 0)
 		return
 	case o.unanswered > DownAfter:
 		begin(s.health.unreachableReason(), o.unanswered+pollAge)
@@ -154,8 +160,9 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 }
 
-// announce closes the channel of Health.Changed and writes a log message if the result of Health.Serving has a new
-// Reason for the shard. It logs neither a normal start nor a hanging disk, which the watchdog logs once for all shards.
+// announce logs a change of the shard's health (the Reason from Health.Serving), and wakes the waiters on
+// Health.Changed. A normal start is not logged. Neither is a hanging disk, which the disk watchdog logs once for all
+// shards.
 func (m *healthMonitor) announce(o *observation) {
 	id, was, now := o.shard.ID, o.announced, m.health.Serving(o.shard)
 	o.announced = now

@@ -7,10 +7,11 @@ import (
 	"leat/cluster/peer"
 )
 
-// correctLeaders corrects the leaders that raft has reported, using the polls of the other members. This is needed
-// because raft reports no changes while it waits for the disk. This node stops acting as a leader once another member
-// claims a later term. If abstains is true, as it is while the disk hangs, this node leads no shard and learns all
-// leaders from the polls.
+// correctLeaders updates the recorded leader of each local shard from the status polls of the other members. This is
+// needed because raft reports no leader changes while it is blocked on the disk.
+//
+// This node stops acting as a leader once another member claims to lead in a later term. If abstains is true, which
+// means that the disk hangs, this node leads no shard and learns all leaders from the polls.
 func (set *Set) correctLeaders(abstains bool) {
 	set.peers.Network.Abstain(abstains)
 	for _, s := range set.Locals() {
@@ -23,7 +24,8 @@ func (set *Set) correctLeaders(abstains bool) {
 // correctLeader corrects the recorded leader of one shard, see Set.correctLeaders. claim is the other member that
 // claims to lead the shard, if any. It reports whether the recorded leader has changed.
 func (s *Shard) correctLeader(abstains bool, claim members.Leader) bool {
-	if !s.leaderMu.TryLock() { // the lock's holder may be waiting for the store; the next call tries again
+	// Do not block: the lock's holder may be stuck waiting for the shard's store. The next call tries again.
+	if !s.leaderMu.TryLock() {
 		return false
 	}
 	defer s.leaderMu.Unlock()
@@ -45,7 +47,8 @@ func (set *Set) LeaderUpdated(info raftio.LeaderInfo) {
 		return
 	}
 	if info.LeaderID == 0 && s.Reader.IsLacking() && !s.Leads() {
-		return // a replica outside the raft group learns the leader from polls instead, see hearOfLeader
+		// A replica that is not in the raft group learns the leader from status polls instead, see hearOfLeader.
+		return
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {
 		set.announceLeaderChange()

@@ -12,9 +12,8 @@ import (
 	"leat/internal/fault"
 )
 
-// Local is a shard of which this node has a replica. It adds the fields that only exist with a replica, so that the
-// compiler keeps other shards away from code that needs those fields. Get one from Set.Locals, Set.FindLocal or
-// Shard.Local.
+// Local is a shard of which this node has a replica. It is a separate type so that code that needs a replica cannot be
+// given a shard without one. Get a Local from Set.Locals, Set.FindLocal or Shard.Local.
 //
 // Code that serves clients has to work for any shard: it reads through Shard.Reader and writes through package routing.
 type Local struct {
@@ -22,7 +21,7 @@ type Local struct {
 	Machine  *fsm.Machine
 	Repairs  *repair.Shard
 	Payloads *payloadrepair.Files
-	received atomic.Int64 // bytes of entries received since the last drain, see Buffers.Drain
+	received atomic.Int64 // bytes of raft entries received since Buffers.Drain last waited for them to be applied
 	stalled  atomic.Bool  // the last wait for buffer space timed out, see Buffers.AcceptsEntries
 }
 
@@ -37,7 +36,7 @@ func (s *Local) Reclaim() error {
 	return nil
 }
 
-// Cut waits until the replica has applied the entry at index, and then takes a snapshot for a backup.
+// Cut waits until the replica has applied the raft entry at index, and then takes a snapshot of the shard for a backup.
 func (s *Local) Cut(ctx context.Context, index uint64) (backup.Cut, error) {
 	if !s.Store.AwaitApplied(ctx, index) {
 		return nil, raftfault.NoQuorum(raftfault.ErrUnsteady)

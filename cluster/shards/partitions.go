@@ -17,7 +17,7 @@ import (
 func (set *Set) Topic(name string) *state.Topic { return set.Meta().Store.Topic(name) }
 
 // LatestTopic returns a topic by name, after this node has caught up with the metadata shard. Callers that change a
-// topic need this: with an outdated topic table, the change could go to a deleted topic of the same name.
+// topic need this: with stale metadata, the change could go to a deleted topic of the same name.
 func (set *Set) LatestTopic(ctx context.Context, name string) (*state.Topic, error) {
 	if err := set.Confirm(ctx, bus.MetaShard); err != nil {
 		return nil, err
@@ -36,7 +36,7 @@ func (set *Set) OfTopic(t *state.Topic) (all []*Shard) {
 	return all
 }
 
-// partitionShards returns the shard of each partition in the topic table, except those of internal topics.
+// partitionShards maps each partition to the ID of its shard. Internal topics are left out.
 func (set *Set) partitionShards() map[state.PartitionID]uint64 {
 	places := make(map[state.PartitionID]uint64)
 	for _, t := range set.Meta().Store.Topics() {
@@ -71,14 +71,15 @@ func (set *Set) LocateID(id state.PartitionID) (*state.Topic, uint64) {
 }
 
 // IsFenced reports whether a partition is closed to writes because it is moving to another shard. It checks the shard
-// in which this node's topic table places the partition.
+// to which this node's topic metadata assigns the partition.
 func (set *Set) IsFenced(topic string, partition int32) bool {
 	t, in, err := set.Locate(topic, partition)
 	return err == nil && in.Store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
 }
 
-// ExplainNotOpen returns the error for a command whose partition was not in the shard. If the partition has moved, or
-// the topic was deleted and created again, the error makes bus.RetryMoving repeat the command.
+// ExplainNotOpen returns the error for a command that reached a shard without the command's partition. If the partition
+// has moved, or the topic was deleted and created again, bus.RetryMoving retries on that error. Otherwise the error
+// says that the topic is unknown.
 func (set *Set) ExplainNotOpen(ctx context.Context, sent *state.Topic, partition int32, in *Shard) error {
 	if err := set.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
 		return err
@@ -99,7 +100,7 @@ func (set *Set) Partition(topic string, partition int32) (*log.Partition, *Shard
 	return p, in, err
 }
 
-// Partition returns the log of a partition that the topic table places in this shard.
+// Partition returns the log of a partition that is assigned to this shard.
 func (s *Shard) Partition(t *state.Topic, partition int32) (*log.Partition, error) {
 	p, err := s.Store.Partition(state.PartitionID{Topic: t.ID, Partition: partition})
 	if err == nil && p == nil {
@@ -159,8 +160,8 @@ func (set *Set) AwaitPartition(ctx context.Context, topic string, partition int3
 	return set.PartitionStatus(topic, partition)
 }
 
-// LatestPartition is like PartitionStatus, but includes everything that was acknowledged before the call. Only the
-// shard of the partition needs a majority.
+// LatestPartition is a linearizable PartitionStatus: it reflects every write acknowledged before the call. It needs a
+// quorum only in the partition's shard, so it works while the metadata shard is down.
 func (set *Set) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	if _, in, err := set.Locate(topic, partition); err == nil {
 		ctx = set.WithScope(ctx, readscope.Of(in.ID))

@@ -14,7 +14,7 @@ import (
 // readRemote executes a read of a shard whose local replica is missing or behind. It asks the leader. If the shard is
 // down, it asks a surviving replica instead, so that reads that need no quorum work on every node.
 //
-// It fails with NoQuorum if no node has answered. The cause is reads.ErrDown if a retry would fail too.
+// It fails with NoQuorum if no node has answered. That error wraps reads.ErrDown if retrying is pointless.
 func (set *Set) readRemote(ctx context.Context, id uint64, r *reads.Request) (reads.Result, error) {
 	s := set.Find(id)
 	if s == nil {
@@ -22,7 +22,8 @@ func (set *Set) readRemote(ctx context.Context, id uint64, r *reads.Request) (re
 	}
 	from := s.Leader().ID
 	switch {
-	case from == s.Self: // this node has got a replica since the caller looked up the shard
+	case from == s.Self:
+		// This node is the leader, so it has gained a replica since the caller looked up the shard.
 		return s.executeRead(ctx, r)
 	case from == 0 && (r.Confirm || !s.IsDown()):
 		return reads.Result{}, set.peers.ErrNoLeader(id)

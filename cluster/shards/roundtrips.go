@@ -5,15 +5,16 @@ import (
 	"leat/cluster/members"
 )
 
-// UpdateRoundTrips tells the replicas of this node how long their raft requests spend in the network.
+// UpdateRoundTrips passes the measured network round-trip times to the proposal and read batchers of each local
+// replica.
 func (set *Set) UpdateRoundTrips() {
 	m := set.peers.Members()
 	distant := false
 	for _, local := range set.Locals() {
 		commit := members.MajorityRoundTrip(m.OthersIn(local.ID))
 		confirm := commit
-		// A follower's read goes to the leader, which asks a majority. Use this node's round trip to a majority as an
-		// estimate of the leader's.
+		// A follower's ReadIndex request takes two round trips: to the leader, and from the leader to a majority.
+		// Estimate the second by this node's own round trip to a majority.
 		if leader := m.Others[local.Leader().ID]; leader != nil && leader.RoundTrip() >= batch.MinRoundTrip {
 			confirm += leader.RoundTrip()
 		}

@@ -7,19 +7,20 @@ import (
 	"github.com/lni/dragonboat/v4/client"
 )
 
-// sessions gives each proposal of a shard a raft session with a unique client ID. The network uses that ID to report
-// the proposals that it has dropped. It is safe for concurrent use.
+// sessions gives each raft proposal of a shard a dragonboat client session with a unique client ID. When the transport
+// drops a proposal, it identifies the proposal by that ID. A sessions is safe for concurrent use.
 type sessions struct {
 	last atomic.Uint64 // the last client ID assigned
-	// dropped is a ring of the most recently dropped client IDs, indexed by the ID modulo its length. It is much longer
-	// than the number of proposals in flight. If an ID is overwritten anyway, its proposal has an unknown outcome.
+	// dropped is a ring buffer with the client IDs of recently dropped proposals, indexed by the ID modulo its length.
+	// It is much longer than the number of proposals in flight. If an ID is overwritten anyway, the outcome of its
+	// proposal is reported as unknown.
 	dropped [64]atomic.Uint64
 }
 
 // seed chooses a random first client ID, so that an entry from before a restart is not mistaken for a new proposal.
 func (s *sessions) seed() { s.last.Store(rand.Uint64() >> 1) }
 
-// next returns a session for one proposal. Raft does not keep it, and does not use it to find duplicates.
+// next returns a no-op client session for one proposal: raft neither stores it nor uses it for deduplication.
 func (s *sessions) next(shard uint64) *client.Session {
 	return &client.Session{ShardID: shard, ClientID: s.last.Add(1), SeriesID: client.NoOPSeriesID}
 }

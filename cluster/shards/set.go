@@ -1,6 +1,6 @@
-// Package shards is a node's view of the raft groups of its cluster. For each shard it has the leader, the health and
-// the local replica if there is one. It proposes entries, confirms linearizable reads, and finds the shard of a
-// partition.
+// Package shards is a node's view of the raft groups of its cluster. For each shard it tracks the leader, the health
+// and the local replica if there is one. It proposes raft entries, runs the barriers for linearizable reads, and finds
+// the shard of a partition.
 package shards
 
 import (
@@ -29,16 +29,19 @@ type Set struct {
 	// so that a name stays in its shard when shards are added.
 	InitialCount int
 	Health       *Health
-	// Version returns the version of the cluster. It is set before the network is connected.
+	// Version returns the cluster's feature version, which says what features may be used. The field is set before the
+	// node connects to its peers.
 	Version func() feature.Version
 
 	peers *members.Peers // used to read shards that have no local replica
-	scope *reads.Scope   // closed when the node stops
-	// remoteLogMs is the highest log time in the answers of other nodes to reads.
+	scope *reads.Scope   // owns the goroutines of background reads; closed when the node stops
+	// remoteLogMs is the highest log time that another node has returned in reply to a read from this node.
 	remoteLogMs  HighWater
 	leaderChange atomic.Pointer[chan struct{}] // closed at the next change of a leader
-	distant      atomic.Bool                   // a majority of some shard is far away, see IsDistant
-	near         atomic.Bool                   // all other nodes answer as if on the local network
+	// distant is true if, for some local replica, the round trip to a majority takes at least batch.MinRoundTrip.
+	distant atomic.Bool
+	// near is true if the round trips to all other nodes are as short as on a local network.
+	near atomic.Bool
 }
 
 // NewSet returns an empty set of shards.
@@ -91,7 +94,7 @@ func (set *Set) Locals() (kept []*Local) {
 	return kept
 }
 
-// FindLocal returns a shard, nil if this node does not keep a replica of it.
+// FindLocal returns the shard with the given ID, or nil if this node has no replica of it.
 func (set *Set) FindLocal(id uint64) *Local {
 	if found := set.Find(id); found != nil {
 		return found.local
@@ -105,7 +108,7 @@ func (set *Set) Data() []*Shard { return set.All()[1:] }
 // Meta returns the metadata shard.
 func (set *Set) Meta() *Shard { return set.All()[0] }
 
-// Find returns a shard, nil if this node does not know it yet.
+// Find returns the shard with the given ID, or nil if this node does not know it yet.
 func (set *Set) Find(id uint64) *Shard {
 	if all := set.All(); id > 0 && id <= uint64(len(all)) {
 		return all[id-1]

@@ -29,17 +29,21 @@ type Shard struct {
 	Self uint64 // the member ID of this node
 	// ReplicaID is the raft ID of this node's replica. It is 0 if the node has none, and then only ID, Self, Clock,
 	// Reader, leader and health are used.
-	ReplicaID     uint64
-	leader        atomic.Pointer[Leadership]
-	leaderMu      sync.Mutex     // held while leader is replaced
-	reported      members.Leader // the leader that raft has reported; guarded by leaderMu
-	abstains      bool           // this node refuses to lead, see Set.correctLeaders; guarded by leaderMu
-	pinned        atomic.Uint64  // term in which an operator chose this node as leader; 0 once another is elected
-	ComparedIndex atomic.Uint64  // the last raft index at which the state matched that of a majority
+	ReplicaID uint64
+	leader    atomic.Pointer[Leadership]
+	leaderMu  sync.Mutex     // held while leader is replaced
+	reported  members.Leader // the leader that raft has reported; guarded by leaderMu
+	abstains  bool           // this node refuses to lead because its disk hangs; guarded by leaderMu
+	// pinned is the raft term in which an administrator chose this node as the leader. It is reset to 0 when another
+	// node is elected.
+	pinned atomic.Uint64
+	// ComparedIndex is the last raft index at which the divergence check found this replica's state equal to that of a
+	// majority.
+	ComparedIndex atomic.Uint64
 	host          *dragonboat.NodeHost
 	sessions      sessions
 	local         *Local     // nil if this node has no replica
-	Store         *fsm.Store // of the replica; closed and empty if this node has none
+	Store         *fsm.Store // the local replica's state; closed and empty if this node has no replica
 	Coalescer     *batch.Coalescer
 	ReadGate      *batch.ReadGate
 	Clock         *batch.Clock
@@ -47,11 +51,11 @@ type Shard struct {
 	Growth        *admission.GrowthInFlight
 
 	Reader   *reads.Reader
-	CaughtUp atomic.Bool   // this node has caught up with the shard since its start
+	CaughtUp atomic.Bool   // the local replica has caught up with the leader since it was started
 	Replaced chan struct{} // closed when Set.Put replaces this value
 	health   shardHealth
-	// AddedLive is true for a replica that was added while the node was running. Reads go to the leader until it has
-	// caught up.
+	// AddedLive is true for a replica that was added while the node was running. Until such a replica has caught up,
+	// reads go to the leader.
 	AddedLive bool
 }
 
@@ -63,8 +67,8 @@ type Leadership struct {
 	Changed  chan struct{} // closed when the leader changes
 }
 
-// DownAfter is how long a shard has to be without a leader to count as down. An election takes at most 1.5 s, and a
-// node without a replica learns of the result at its next poll.
+// DownAfter is how long a shard has to be without a leader to count as down. It allows for an election, which takes at
+// most 1.5 s, and for the status poll by which a node without a replica learns the result.
 const DownAfter = 3 * time.Second
 
 // newShard returns a shard without a leader. earlier is the Reader of the shard that it replaces, or nil.
@@ -83,7 +87,8 @@ func (set *Set) newShard(
 	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
 	s.Growth = admission.NewGrowthInFlight(id)
 	s.ReadGate = batch.NewReadGate(s.ReadIndex)
-	s.Reader.SetLacking(replica != self && store.Applied() == 0) // a replica that was added later is empty at first
+	// A replica that was added to an existing raft group starts empty, and cannot serve reads yet.
+	s.Reader.SetLacking(replica != self && store.Applied() == 0)
 	return s
 }
 
@@ -118,15 +123,15 @@ func (s *Shard) UseHost(host *dragonboat.NodeHost) {
 // Leader returns the last known leader. The caller must not change the result.
 func (s *Shard) Leader() *Leadership { return s.leader.Load() }
 
-// IsPinned reports whether an operator has chosen this node as the leader, see Local.Pin.
+// IsPinned reports whether an administrator has chosen this node as the shard's leader, see Local.Pin.
 func (s *Shard) IsPinned() bool { return s.pinned.Load() != 0 }
 
 // Leads reports whether this node is the leader of the shard.
 func (s *Shard) Leads() bool { return s.Leader().ID == s.Self }
 
-// Pin records that an operator has chosen this node as the leader, so that the node keeps the leadership regardless of
-// the members' priorities. Pin may be called shortly before the node becomes the leader. It asks raft for the term,
-// because s.leader may be outdated.
+// Pin records that an administrator has chosen this node as the shard's leader, so that the node keeps the leadership
+// even if another member has a higher leader priority. Pin may be called shortly before the node becomes the leader. It
+// asks raft for the term, because s.leader may be outdated.
 func (s *Local) Pin() {
 	_, term, _, _ := s.host.GetLeaderID(s.ID) // an error means that the node is stopping
 	s.pinned.Store(max(term, 1))
@@ -153,12 +158,12 @@ func (s *Shard) setLeader(id, term uint64) bool {
 	return s.changeLeader(id, term)
 }
 
-// hearOfLeader updates the shard's leader from a poll. The member with the ID from has reported the given leader and
-// term; leader is 0 if that member knows none. The report is used only while raft does not inform this node, because
-// the node has no replica or its replica is not in the raft group.
+// hearOfLeader updates the shard's leader from a status poll. from is the ID of the polled member, and leader and term
+// are what it reported; leader is 0 if it knows none. The report is ignored if this node has a replica in the raft
+// group, because raft then reports the leader.
 //
-// Only two claims are accepted: a node says that it leads, or the known leader says that it no longer does. Only raft
-// can make this node itself the leader.
+// Only first-hand reports count: a member says that it leads, or the known leader says that it no longer does. A poll
+// never makes this node itself the leader.
 func (s *Shard) hearOfLeader(from, leader, term uint64) {
 	if !s.Reader.IsLacking() || leader == s.Self {
 		return
@@ -194,9 +199,10 @@ func (s *Shard) changeLeader(id, term uint64) bool {
 }
 
 // Propose implements batch.Proposer. It waits until this node has applied the entry. If the leader changes meanwhile,
-// it continues to wait for OutcomeTimeout, because the next leader usually has the entry and commits it at once.
+// it waits up to OutcomeTimeout longer, because the next leader usually has the entry and commits it at once.
 //
-// s.leader may be outdated. Raft then forwards the entry to the new leader, but the network drops it.
+// If this node has lost the leadership without noticing, raft tries to forward the proposal to the new leader. The
+// transport drops such forwarded proposals.
 func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func()) (uint64, []byte, error) {
 	lead := s.Leader()
 	if lead.ID != s.Self || lead.Term != term {
@@ -263,7 +269,8 @@ func (s *Shard) confirmOnce(ctx context.Context) error {
 	}
 	err := s.ReadGate.Wait(ctx)
 	if err == nil {
-		s.Reader.Promise(s.Store.Applied()) // keeps the guarantee even if the replica is removed before the read
+		// Make later reads include this raft index, even if the local replica is removed and another node serves them.
+		s.Reader.Promise(s.Store.Applied())
 	}
 	return err
 }
@@ -297,9 +304,9 @@ func (s *Shard) ReadIndex(ctx context.Context) error {
 	}
 }
 
-// expireOverdue proposes an empty entry to expire overdue documents, if the background task that normally does so is
-// late, as it is right after a start. A read must not return a document that expired while the node was stopped. If the
-// proposal fails, reads still proceed, because a full disk must only stop writes.
+// expireOverdue proposes an empty raft entry, which advances log time and so deletes expired documents. It does so only
+// if the background expiry task is late, as it is right after a start: a read must not return a document that expired
+// while the node was stopped. Errors are ignored, because a full disk must not block reads.
 func (s *Shard) expireOverdue(ctx context.Context) {
 	if at := s.Store.NextExpiryMs(); at == 0 || !s.Leads() || at+maxExpiryDelay.Milliseconds() > s.Clock.NowMs() {
 		return

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// The timing of raft. An election starts after one to two times electionTicks without a heartbeat, which is 0.75 to 1.5
-// s in a cluster. With shorter times, nodes on a busy machine would start unnecessary elections. A single node
-// campaigns as soon as it starts. Every tick wakes all shards, even on an idle node.
+// The timing of raft. A follower starts an election after one to two times electionTicks without a heartbeat: 0.75–1.5
+// s in a cluster. Shorter timeouts would cause spurious elections on a busy machine. A node without a cluster campaigns
+// as soon as it starts. Ticks have a cost: each wakes all shards, even on an idle node.
 const (
 	TickMs         = 50
 	heartbeatTicks = 2
@@ -25,7 +25,7 @@ func RaftTicks(isLone bool) (heartbeat, election uint64) {
 	return heartbeatTicks, electionTicks
 }
 
-// electionTimeout is the longest time for which raft keeps a leader that it does not hear from.
+// electionTimeout is the longest time that a follower waits for a heartbeat before it starts an election.
 const electionTimeout = 2 * electionTicks * TickMs * time.Millisecond
 
 const (
