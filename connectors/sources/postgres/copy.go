@@ -34,7 +34,7 @@ const (
 	trackedBytes = 8 << 20
 	// trackedOverhead is about what an entry of a map takes besides its key.
 	trackedOverhead = 64
-	// urgentWait is how long the replication stream pauses for the next piece while tableCopy.urgent is set. The pause
+	// urgentWait is how long the replication stream pauses for the next row batch while tableCopy.urgent is set. The pause
 	// is limited because the goroutine that reads the table may be waiting for a lock.
 	urgentWait = 100 * time.Millisecond
 )
@@ -49,8 +49,8 @@ type tableCopy struct {
 
 	keyless keylessCopy // unused if the table has a key
 
-	pieces chan *chunks.Piece // from the reader goroutine; nil if there is none
-	cancel context.CancelFunc // ends that goroutine
+	rowBatches chan *chunks.RowBatch // from the reader goroutine; nil if there is none
+	cancel     context.CancelFunc    // ends that goroutine
 
 	// Every later chunk sees at least the transactions that snapshot sees. changed holds the keys that were changed by
 	// streamed transactions that snapshot does not see. It maps each key to the ID of the last such transaction.
@@ -61,8 +61,8 @@ type tableCopy struct {
 	// urgent pauses the replication stream until the next chunk arrives. It is set when a change that snapshot does not
 	// see needs a query for its TOAST values, which is slow. The next chunk's snapshot sees all changes that have
 	// queued up, so these need no such query.
-	urgent    bool
-	lastPiece time.Time // when the last piece was stored
+	urgent       bool
+	lastRowBatch time.Time // when the last row batch was stored
 
 	// emitted and arrived count the logical messages that this copy has written to the WAL and has received back.
 	// awaited is the content of the last message written, or "" once it has arrived.
@@ -128,7 +128,7 @@ func (cp *copier) scheduleCopy() error {
 		}
 	}
 	switch c := cp.current; {
-	case c == nil || c.pieces != nil || c.awaited != "":
+	case c == nil || c.rowBatches != nil || c.awaited != "":
 		return nil
 	case c.table.detail.Read:
 		return cp.emitForCopy()
@@ -227,10 +227,10 @@ func (cp *copier) dropTruncated() {
 // reader will see all changes that are stored now.
 func (cp *copier) dropChunk() {
 	c := cp.current
-	if c.pieces != nil {
+	if c.rowBatches != nil {
 		c.cancel()
 	}
-	c.pieces, c.changed, c.changedBytes = nil, nil, 0
+	c.rowBatches, c.changed, c.changedBytes = nil, nil, 0
 	c.urgent = false
 }
 
@@ -238,8 +238,8 @@ func (cp *copier) startReader() {
 	cp.rewindKeyless()
 	c := cp.current
 	ctx, cancel := context.WithCancel(cp.ctx)
-	c.pieces, c.cancel, c.changed = make(chan *chunks.Piece, 1), cancel, map[string]uint32{}
-	t, pieces := c.table, c.pieces
+	c.rowBatches, c.cancel, c.changed = make(chan *chunks.RowBatch, 1), cancel, map[string]uint32{}
+	t, rowBatches := c.table, c.rowBatches
 	what := chunks.Table{
 		Name: t.Name, OID: c.shape.OID, Columns: c.shape.Columns, From: c.from, Order: c.order, After: t.detail.After,
 		Filter: t.seen.Filter, AwaitsAll: cp.lacksInserts(t),
@@ -247,14 +247,14 @@ func (cp *copier) startReader() {
 	if t.state == store.Copying {
 		what.Layout, what.Within = t.layout, anyOf(t.detail.Partitions.Copying)
 	}
-	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, pieces) })
+	cp.background(func() error { return chunks.Read(ctx, cp.readerConfig, what, rowBatches) })
 }
 
 // noteChange records that the current transaction has changed the row with this key. A chunk that does not see the
 // transaction then cannot overwrite the change.
 func (cp *copier) noteChange(key []byte) {
 	c, xid := cp.current, cp.tx.xid
-	if c.pieces == nil || c.snapshot.Sees(xid) {
+	if c.rowBatches == nil || c.snapshot.Sees(xid) {
 		return
 	}
 	known := len(c.changed)
@@ -289,8 +289,8 @@ func copyHeaders() log.Headers {
 	return log.Headers(nil).Append([]byte(store.HeaderOperation), []byte(store.OpCopy))
 }
 
-// storePiece handles a piece from the reader goroutine. Usually that means writing its rows to the table's topic.
-func (cp *copier) storePiece(p *chunks.Piece) error {
+// storeRowBatch handles a row batch from the reader goroutine. Usually it writes the rows to the table's topic.
+func (cp *copier) storeRowBatch(p *chunks.RowBatch) error {
 	c, t := cp.current, cp.current.table
 	switch {
 	case p.Problem != "":
@@ -337,7 +337,7 @@ func (cp *copier) storePiece(p *chunks.Piece) error {
 		cp.dropChunk()
 		c.allAhead, c.needed = c.emitted+1, c.emitted+1
 	}
-	defer func() { c.lastPiece = time.Now() }() // time spent storing is not the reader's delay
+	defer func() { c.lastRowBatch = time.Now() }() // time spent storing is not the reader's delay
 	return cp.progress.save()
 }
 

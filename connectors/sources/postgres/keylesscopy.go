@@ -54,16 +54,16 @@ func (cp *copier) rewindKeyless() {
 	t.describe(func(d *store.Table) { d.Copied = 0 })
 }
 
-// storeKeyless handles a piece from the reader goroutine for a table without a key.
-func (cp *copier) storeKeyless(p *chunks.Piece) error {
+// storeKeyless handles a row batch from the reader goroutine for a table without a key.
+func (cp *copier) storeKeyless(p *chunks.RowBatch) error {
 	c, t, k := cp.current, cp.current.table, &cp.current.keyless
 	switch {
 	case p.Skipped != nil:
 		// Block the stream until the reader has its snapshot, so that no further transactions are skipped.
 		p.Skipped <- k.skipped
 		select {
-		case p = <-c.pieces:
-			return cp.storePiece(p)
+		case p = <-c.rowBatches:
+			return cp.storeRowBatch(p)
 		case <-cp.ctx.Done():
 			return nil
 		}

@@ -196,13 +196,13 @@ func (r *run) follow() (err error) {
 		if err := r.copier.scheduleCopy(); err != nil {
 			return err
 		}
-		var pieces <-chan *chunks.Piece
+		var rowBatches <-chan *chunks.RowBatch
 		var urgentTimeout <-chan time.Time
 		received := r.stream.Batches()
 		if c := r.copier.current; c != nil {
-			pieces = c.pieces
+			rowBatches = c.rowBatches
 			if c.urgent {
-				received, urgentTimeout = nil, time.After(time.Until(c.lastPiece.Add(urgentWait)))
+				received, urgentTimeout = nil, time.After(time.Until(c.lastRowBatch.Add(urgentWait)))
 			}
 		}
 		checkTimer := r.verifier.scheduleCheck()
@@ -218,8 +218,8 @@ func (r *run) follow() (err error) {
 		case batch := <-received:
 			err = r.applier.applyBatch(batch)
 			r.stream.Recycle(batch)
-		case p := <-pieces:
-			err = r.copier.storePiece(p)
+		case p := <-rowBatches:
+			err = r.copier.storeRowBatch(p)
 		case <-r.backfiller.backfillReady():
 			err = r.backfiller.backfillNext()
 		case s := <-samples:

@@ -64,7 +64,7 @@ func (rw *rowWriter) findUnchanged(t *table, moved bool) (converted [][]byte, ok
 // deletes or moves it, and nothing has to be stored now.
 func (cp *copier) readUnchanged(t *table, s *scratch) (found bool, err error) {
 	c := cp.current
-	c.urgent = c.pieces != nil
+	c.urgent = c.rowBatches != nil
 	columns := make([]string, len(s.after.Unchanged))
 	for i, column := range s.after.Unchanged {
 		columns[i] = pgsql.QuoteName(c.shape.Columns[column].Name)

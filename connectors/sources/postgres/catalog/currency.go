@@ -15,17 +15,17 @@ import (
 	"leat/connectors/sources/postgres/pgtext"
 )
 
-// currency knows how many decimal places the type money has in the database. It is safe for concurrent use.
+// currency caches the number of decimal places of the Postgres type money. It is safe for concurrent use.
 //
-// The source's connections override lc_monetary, and an open session does not see later changes to the settings of the
-// database or the role. So reading the value takes a new connection, which is opened only if a table has a money
-// column.
+// That number depends on lc_monetary. Reading it takes a new connection, because the source's connections override the
+// setting, and an open session does not see later changes to its default. The connection is opened only if a table has
+// a money column.
 type currency struct {
 	dialer     *pgsession.Dialer
 	connection string
 
 	mu    sync.Mutex
-	used  bool // a money column has been observed
+	used  bool // a table has a money column, so shift has been read
 	shift int8 // decimal places of money minus pgtext.MoneyPlaces; valid only if used is true
 }
 
@@ -50,7 +50,8 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.dialer.Timeout)
 	defer cancel()
 	rows, err := pgsession.Query(ctx, conn, `SELECT scale(1::money::numeric)`)
-	if pgerror.IsStatementError(err) { // the locale is unusable: the encoding lacks its currency symbol
+	// The query fails if the database encoding lacks the locale's currency symbol. Assume the default decimal places.
+	if pgerror.IsStatementError(err) {
 		return 0, nil
 	} else if err != nil {
 		return 0, err
@@ -58,7 +59,7 @@ func (c *currency) readShift(ctx context.Context) (int8, error) {
 	return int8(pgsql.ParseInt(rows[0][0]) - pgtext.MoneyPlaces), nil
 }
 
-// describe sets MoneyShift in the money columns of relations.
+// describe records the database's number of decimal places (as MoneyShift) in each money column of relations.
 func (c *currency) describe(ctx context.Context, relations []introspect.Relation) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -23,9 +23,9 @@ func (ob *Observer) locate(ctx context.Context, conn *pgconn.PgConn, tables []*t
 	for i, t := range tables {
 		now := cdc.Trace{Name: t.name, ID: places[i].ID}
 		switch names[i] = places[i].Name; {
-		case names[i] == "" && places[i].Moved == "": // t was dropped, and may be restored under its last name
+		case names[i] == "" && places[i].Moved == "": // the table was dropped; a restore may bring it back
 			names[i], now.Renamed = t.name, traces[i].Renamed
-		case names[i] == "": // t has taken the name of another table of the source
+		case names[i] == "": // the table was renamed to the name of another table of the source
 			names[i] = t.name
 		case names[i] != t.name:
 			now.Renamed = names[i]

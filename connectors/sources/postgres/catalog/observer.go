@@ -20,16 +20,16 @@ import (
 	"leat/internal/howto"
 )
 
-// Observer reads the definitions of the tables of a source, and updates the publications that the source has created to
-// match. Once all tables have been added, it is safe for concurrent use.
+// Observer reads the definitions of a source's tables from the Postgres catalogs. It also keeps the publications that
+// the source has created in line with those definitions. After the last call of Add, it is safe for concurrent use.
 type Observer struct {
 	control      *pgsession.Control
-	publications *publications.Set // mu is held while calling Repair
+	publications *publications.Set // calls of its Repair method are guarded by mu
 	currency     *currency
 	source       string // the name of the source
 	tables       []*table
 
-	mu     sync.Mutex // held during an observation
+	mu     sync.Mutex // held while table definitions are read and publications repaired
 	serial uint64
 }
 
@@ -59,16 +59,16 @@ type Observation struct {
 	Publications publications.State
 }
 
-// Observed is the part of an observation for one table.
+// Observed is the definition of one table, as read from the Postgres catalogs.
 type Observed struct {
 	introspect.Relation
 	Index    int       // the table's position in the order of the calls of Observer.Add
-	Trace    cdc.Trace // the table's name and ID in this observation
-	Serial   uint64    // sequence number of the observation
+	Trace    cdc.Trace // the table's name and ID when the definition was read
+	Serial   uint64    // increases each time the Observer reads the catalogs
 	Snapshot pgsql.Snapshot
 	Horizon  uint64 // the snapshot's xmin: all transactions with a lower ID had ended
-	// Labels has a sorted fingerprint for each enum value and each composite type that the columns use. Only release
-	// 0.4 compares them.
+	// Labels is a sorted list of fingerprints, one for each enum value and each composite type that the columns use. It
+	// exists for compatibility with Leat 0.4, which uses it to detect changed types.
 	Labels  []string
 	Problem string // why the table cannot be replicated, with advice; "" if it can
 }
@@ -115,12 +115,14 @@ func (ob *Observer) observe(ctx context.Context, tables []*table) (seen Observat
 	return seen, nil
 }
 
-// typePartsSQL is a FROM item. Its column part lists the types that the type y is built from.
+// typePartsSQL is a FROM item that lists, in a column named "part", the types that the pg_type row y is built from: its
+// base type, element type, range subtype and attribute types.
 const typePartsSQL = `unnest(ARRAY[y.typbasetype, y.typelem]
 	|| ARRAY(SELECT rngsubtype FROM pg_range WHERE y.typtype IN ('r', 'm') AND y.oid IN (rngtypid, rngmultitypid))
 	|| ARRAY(SELECT atttypid FROM pg_attribute WHERE attrelid = y.typrelid AND attnum > 0)) part`
 
-// observationSQL returns a row for each table in $2, in the same order. The OIDs of user-defined types begin at 16384.
+// observationSQL returns a row for each table OID in $2, in order. A row has the snapshot, the state of the publication
+// $1, and fingerprints of the table's user-defined types (those with an OID from 16384).
 const observationSQL = `
 SELECT pg_current_snapshot(), pg_snapshot_xmin(pg_current_snapshot()), p.oid,
 	NOT (pubinsert AND pubupdate AND pubdelete AND pubtruncate AND pubviaroot
@@ -213,8 +215,8 @@ func (ob *Observer) problemOf(r introspect.Relation) string {
 	return ""
 }
 
-// readFilters reads the expressions of the row filters that are not known yet. If a migration has locked a table,
-// readFilters does not wait, and the next observation tries again.
+// readFilters reads the publication row filters of relations whose filter expression is not known yet. It skips a table
+// that a migration has locked; a later call tries again.
 func (ob *Observer) readFilters(ctx context.Context, relations []introspect.Relation) error {
 	for i := range relations {
 		r := &relations[i]

@@ -23,18 +23,18 @@ import (
 // wait for table locks. If the database has no connection to spare, the Watch shares the control connection, and a
 // check may then have to wait. Only one goroutine at a time may call Begin or Check.
 type Watch struct {
-	shared  *pgsession.Control // used as control if there is no dedicated connection
+	shared  *pgsession.Control // the source's control connection, used if there is no dedicated one
 	release func()             // closes the dedicated connection; nil if there has never been one
 
-	mu       sync.Mutex // held while control is used, because any goroutine may call useShared
+	mu       sync.Mutex // guards the connection in control, which useShared may replace from any goroutine
 	control  *pgsession.Control
-	prepared bool // digestStatement is prepared on control
+	prepared bool // digestSQL has been prepared on the current connection
 
-	tables  []uint32 // the OIDs of the watched tables; 0 for one that does not exist
-	vacated string   // JSON array of the former names of renamed tables, as passed to Begin
-	digest  string   // hash of the catalog row versions at the time of Begin
-	// dependents maps the OID of a type, a publication or a publication member to the tables that depend on it, as
-	// indexes into the field tables.
+	tables      []uint32 // the OIDs of the watched tables; 0 for one that does not exist
+	formerNames string   // JSON array of the former names of renamed tables, as passed to Begin
+	digest      string   // hash of the catalog row versions at the time of Begin
+	// dependents maps the OID of a catalog object, such as a type or a publication, to the watched tables that depend
+	// on it. The values are indexes into Watch.tables.
 	dependents map[uint32][]int
 }
 
@@ -42,9 +42,9 @@ type Watch struct {
 type State struct {
 	Snapshot pgsql.Snapshot
 	Changed  bool
-	// Altering lists, by index, the tables whose types or publication are being altered by a transaction that Snapshot
-	// does not see. Such a transaction does not block writes to the tables. If it has already committed, Postgres has
-	// decoded later writes with the new definitions.
+	// Altering has the indexes of the tables whose column types or publication are being altered by a transaction that
+	// is not visible in Snapshot. Such DDL does not block writes to the tables. It may even have committed already, and
+	// then the replication stream uses the new definitions for later writes.
 	Altering []int
 }
 
@@ -84,9 +84,9 @@ func (w *Watch) Close() {
 	}
 }
 
-// locateSQL finds the catalog rows to watch for the tables $1, the publications $2 and $3, and the former table names
-// $4. Its last column has table:object pairs for Watch.dependents. The other columns are the arrays that the queries of
-// rowSets take. The OIDs of user-defined types begin at 16384.
+// locateSQL finds the catalog rows to watch. $1 has the tables, $2 and $3 are the publications, and $4 has the former
+// names of renamed tables. Each result column but the last is an array of ctids, OIDs or names for the queries in
+// rowSets. The last column lists "table:object" OID pairs, one for each catalog object that a table depends on.
 const locateSQL = `
 WITH RECURSIVE below AS (
 	SELECT unnest($1::oid[]) AS oid UNION SELECT inhrelid FROM below JOIN pg_inherits ON inhparent = below.oid
@@ -125,10 +125,11 @@ SELECT ARRAY(SELECT place FROM classes),
 
 // rowSet is a query for some of the watched catalog rows.
 type rowSet struct {
-	sql      string // %s stands for an array
-	argument int    // the column of locateSQL with that array
-	// locked is true if a change to these rows either blocks writes to the table or does not affect the replication
-	// stream. If it is false, sql also selects the columns from which State.Altering is computed.
+	sql      string // the query, with %s for an array of ctids, OIDs or names
+	argument int    // index of the result column of locateSQL that supplies the array for sql
+	// locked is true if DDL on these catalog rows either locks out writes to the table or does not affect the
+	// replication stream. Otherwise sql also selects xmax and the object's OID, to detect DDL in progress for
+	// State.Altering.
 	locked bool
 }
 
@@ -158,12 +159,13 @@ func rowSets(version int) []rowSet {
 	return sets
 }
 
-// digestSQL returns the snapshot, a digest of the row versions, and the objects for State.Altering. The first %s is the
-// union of the rowSets that are locked, and the second is the union of the rest. The digest includes the file numbers
-// of the catalogs that are read by ctid, because VACUUM FULL moves their rows.
+// digestSQL returns the current snapshot, a hash of the xmin values of the watched catalog rows, and the OIDs of the
+// objects with DDL in progress. The first %s is the union of the queries with rowSet.locked set, and the second is the
+// union of the other queries.
 //
-// A snapshot does not list subtransactions, so the status of xmax is looked up. Deleting a table's entry in a
-// publication does not count as altering if the table itself is being dropped, because that locks the table.
+// The hash is followed by the file nodes of the catalogs that are read by ctid, because VACUUM FULL changes ctids. The
+// status of xmax is looked up with pg_xact_status, because a snapshot does not list subtransactions. A table's removal
+// from a publication is ignored if it is part of DROP TABLE, which locks the table anyway.
 const digestSQL = `
 SELECT pg_current_snapshot(), concat_ws(' ', locked.digest, unlocked.digest, pg_relation_filenode('pg_class'),
 	pg_relation_filenode('pg_attribute'), pg_relation_filenode('pg_index')), unlocked.altering
@@ -179,22 +181,24 @@ FROM (SELECT hash_array_extended(array_agg(xmin), 0) AS digest FROM (%s) r) lock
 
 const digestStatement = "row_versions" // the name under which digestSQL is prepared
 
-// Begin records the current catalog rows of tables, as the baseline for Check. vacated is a JSON array with the former
-// names of renamed tables; Check also notices a table that takes one of these names.
+// Begin records the current catalog rows of tables, as the baseline for Check. formerNames is a JSON array with the
+// former names of renamed tables; Check also notices a table that takes one of these names.
 func (w *Watch) Begin(
-	ctx context.Context, tables []uint32, vacated string, p *publications.Set,
+	ctx context.Context, tables []uint32, formerNames string, p *publications.Set,
 ) (state State, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	start := "BEGIN ISOLATION LEVEL REPEATABLE READ; DEALLOCATE ALL"
-	for name, value := range watchSettings() { // a shared connection lacks them; the prepared plan keeps their effect
+	// The shared fallback connection lacks these planner settings. SET LOCAL is enough, because the statement that is
+	// prepared below keeps the plan that it gets in this transaction.
+	for name, value := range watchSettings() {
 		start += "; SET LOCAL " + name + " = " + value
 	}
 	err = w.control.Use(ctx, func(ctx context.Context, conn *pgconn.PgConn) error {
 		if err := conn.Exec(ctx, start).Close(); err != nil {
 			return err
 		}
-		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), p.Name(), p.Inserts().Name, vacated)
+		rows, err := pgsession.Query(ctx, conn, locateSQL, pgsql.OIDArray(tables), p.Name(), p.Inserts().Name, formerNames)
 		if err != nil {
 			return err
 		}
@@ -202,7 +206,7 @@ func (w *Watch) Begin(
 		if _, err := conn.Prepare(ctx, digestStatement, w.statement(arrays), nil); err != nil {
 			return err
 		}
-		w.prepared, w.tables, w.vacated, w.dependents = true, tables, vacated, parseDependents(pairs, tables)
+		w.prepared, w.tables, w.formerNames, w.dependents = true, tables, formerNames, parseDependents(pairs, tables)
 		if state, w.digest, err = w.read(ctx, conn); err != nil {
 			return err
 		}
@@ -215,18 +219,20 @@ func (w *Watch) Begin(
 }
 
 // Covers reports whether the last call of Begin had these arguments.
-func (w *Watch) Covers(tables []uint32, vacated string) bool {
-	return slices.Equal(w.tables, tables) && w.vacated == vacated
+func (w *Watch) Covers(tables []uint32, formerNames string) bool {
+	return slices.Equal(w.tables, tables) && w.formerNames == formerNames
 }
 
-// statement returns digestSQL with the arrays as constants, so that Postgres parses and plans them only once. It omits
-// each rowSet whose array is empty, because each scan has a startup cost.
+// statement fills in digestSQL. It inlines the arrays of catalog row IDs as constants, so that Postgres parses and
+// plans them only once. It omits each subquery whose array is empty, because each scan has a startup cost.
 func (w *Watch) statement(arrays []string) string {
 	var locked, unlocked []string
 	for i, set := range rowSets(w.control.Version) {
 		sql := fmt.Sprintf(set.sql, pgsql.QuoteText(arrays[set.argument]))
 		switch {
-		case arrays[set.argument] == "{}" && i > 0: // skip; set 0 and the publications keep both unions non-empty
+		case arrays[set.argument] == "{}" && i > 0:
+			// Skip a query that has no rows to watch. Neither union can end up empty: the first query and the queries
+			// on publications are always kept.
 		case set.locked:
 			locked = append(locked, sql)
 		default:
@@ -250,7 +256,9 @@ func parseDependents(pairs string, tables []uint32) map[uint32][]int {
 func (w *Watch) Check(ctx context.Context) (state State, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.prepared { // the connection has changed, so the caller has to call Begin again
+	// The Watch has switched connections and lost its prepared statement. Report a change, so that the caller calls
+	// Begin again.
+	if !w.prepared {
 		return State{Changed: true}, nil
 	}
 	var digest string

@@ -11,10 +11,10 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// A table without a key is read by ranges of its blocks, all in one transaction. Each chunk ends with a rollback to a
-// savepoint, which releases the lock on the table and keeps the snapshot. So a migration waits only for one chunk.
+// A table without a key is read in one transaction, in chunks that each cover a range of heap blocks. After each chunk,
+// a rollback to a savepoint releases the table lock but keeps the snapshot. So a migration waits for at most one chunk.
 
-// blockBytes is the usual size of a block of Postgres.
+// blockBytes is the default block size of Postgres.
 const blockBytes = 8192
 
 // errRewind means that the snapshot cannot be used, so the copy has to restart at the first row.
@@ -27,18 +27,18 @@ func (c *reader) readBlocks(conn *pgconn.PgConn, columns string) error {
 		err = c.readRanges(conn, columns)
 	}
 	if errors.Is(err, errRewind) {
-		c.send(&Piece{Rewind: true})
+		c.send(&RowBatch{Rewind: true})
 		return nil
 	}
 	return err
 }
 
-// takeSnapshot begins the transaction, and sends a piece with its snapshot. The snapshot must see all transactions
-// whose changes the caller has skipped in the replication stream. That can take several attempts, because Postgres
-// streams a commit before it makes it visible.
+// takeSnapshot begins the copy's transaction, and sends its snapshot to the caller of Read in an empty batch. The
+// snapshot must see all transactions whose changes that caller has skipped in the replication stream. That can take
+// several attempts, because Postgres streams a commit before it makes it visible.
 func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 	answer := make(chan []uint32, 1)
-	c.send(&Piece{Skipped: answer})
+	c.send(&RowBatch{Skipped: answer})
 	var skipped []uint32
 	select {
 	case skipped = <-answer:
@@ -53,8 +53,8 @@ func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 		}
 		s := pgsql.ParseSnapshot(string(results[1].Rows[0][0]))
 		if !slices.ContainsFunc(skipped, func(xid uint32) bool { return !s.Sees(xid) }) {
-			c.piece = &Piece{First: true, Snapshot: s}
-			return c.sendPiece()
+			c.batch = &RowBatch{First: true, Snapshot: s}
+			return c.sendBatch()
 		}
 		if err := conn.Exec(c.ctx, "ROLLBACK").Close(); err != nil {
 			return err
@@ -63,12 +63,14 @@ func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 			return err
 		}
 	}
-	return errRewind // the next Read waits for those transactions without blocking the replication stream
+	// Some skipped transactions are still invisible. Restart the copy: the next Read waits for them without blocking
+	// the replication stream.
+	return errRewind
 }
 
-// filesSQL compares the table %[1]d as of the snapshot with its present state, which it gets from functions that ignore
-// the snapshot. It returns three values: whether the table still has the same files and partitions, the number of
-// blocks in its largest file, and whether the user may read ctid.
+// filesSQL checks whether the table with the OID %[1]d has been rewritten since the snapshot was taken, using functions
+// that ignore the snapshot. It returns three values: whether the table still has the same files and partitions, the
+// number of blocks in its largest file, and whether the user may read ctid.
 const filesSQL = `
 WITH RECURSIVE tree AS (
 	SELECT %[1]d::oid AS oid UNION SELECT inhrelid FROM tree JOIN pg_inherits ON inhparent = tree.oid AND NOT inhdetachpending
@@ -96,20 +98,21 @@ func (c *reader) readRanges(conn *pgconn.PgConn, columns string) error {
 		if string(row[0]) != "t" { // the table has been rewritten, and may look empty to the snapshot
 			return errRewind
 		}
-		if string(row[2]) == "t" { // a role that may read only some columns gets all rows in one chunk
+		// Limit the chunk to a block range if the role may read ctid. Otherwise read all rows in one chunk.
+		if string(row[2]) == "t" {
 			condition += fmt.Sprintf(" AND ctid >= '(%d,0)'", from)
 			if last = from+blocks >= pgsql.ParseInt(string(row[1])); !last {
 				condition += fmt.Sprintf(" AND ctid < '(%d,0)'", from+blocks)
 			}
 		}
-		c.newPiece()
+		c.newBatch()
 		c.rows, c.bytes = 0, 0
 		sql := fmt.Sprintf("COPY (SELECT %s FROM %s WHERE %s) TO STDOUT; ROLLBACK TO chunk", columns, c.From, condition)
 		if _, err := conn.CopyTo(c.ctx, c, sql); err != nil {
 			return err
 		}
-		c.piece.Last = last
-		if err := c.sendPiece(); err != nil || last {
+		c.batch.Last = last
+		if err := c.sendBatch(); err != nil || last {
 			return err
 		}
 		from += blocks

@@ -16,14 +16,16 @@ type KeyOrder []keyColumn
 
 type keyColumn struct {
 	name string // quoted
-	// base is the column's type with domains resolved, because some domains have no operators. The field operators
-	// names the schema of the index's comparison operators. It is needed because, for a type from an extension, the
-	// operators on the search path may sort differently.
+	// base is the column's type with domains resolved, because some domains have no operators.
+	//
+	// operators is the schema that has the index's comparison operators. For a type from an extension, the operators on
+	// the search path may sort differently from the index.
 	base, operators string
 }
 
-// keyColumnSQL returns keyColumn.base and keyColumn.operators for column $2 of table $1, which has the type $3. It
-// considers only B-tree indexes, because other indexes, such as the one behind a WITHOUT OVERLAPS key, define no order.
+// keyColumnSQL returns the base type of a key column, and the schema of its index's comparison operators. $1 is the
+// table, $2 the column number and $3 the column's type. Only B-tree indexes count, because other indexes, such as the
+// one behind a WITHOUT OVERLAPS key, define no order.
 const keyColumnSQL = `
 WITH RECURSIVE types AS (
 	SELECT oid, typbasetype FROM pg_type WHERE oid = $3

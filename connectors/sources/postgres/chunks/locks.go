@@ -33,7 +33,9 @@ func (c *reader) awaitLocks(modes string) error {
 		}
 		if attempt > 0 {
 			writers = slices.DeleteFunc(writers, func(w []string) bool {
-				prepared := w[1] == "0" // keep waiting: PREPARE TRANSACTION changes the owner of the locks
+				// Process ID 0 means a prepared transaction. It may be one of the awaited transactions, whose locks
+				// have changed owner at PREPARE TRANSACTION, so keep waiting for it.
+				prepared := w[1] == "0"
 				return !prepared && !slices.ContainsFunc(awaited, func(a []string) bool { return a[0] == w[0] })
 			})
 		}

@@ -1,6 +1,6 @@
-// Package chunks reads the rows of a table for a copy, on a separate connection. It holds locks only briefly, and
-// yields to the user's migrations. A table with a key is read in one short transaction per chunk, so that the copy does
-// not hold back vacuum.
+// Package chunks reads the existing rows of a table, on a separate connection, so that a source can copy them. It reads
+// in chunks of one COPY statement each, holds locks only briefly, and yields to the user's migrations. For a table with
+// a key, each chunk is a short transaction, so that the copy does not hold back vacuum.
 package chunks
 
 import (
@@ -24,9 +24,9 @@ import (
 )
 
 const (
-	// pieceBytes is the size at which a piece is sent. Storing a piece delays the replication stream, so pieces are
-	// small.
-	pieceBytes = 256 << 10
+	// batchBytes is the size at which Read sends a batch of rows to its caller. It is small, because the caller does
+	// not process the replication stream while it stores a batch.
+	batchBytes = 256 << 10
 	// readBufferBytes is the size of the buffer for the socket.
 	readBufferBytes = 64 << 10
 )
@@ -36,16 +36,16 @@ type Config struct {
 	Dialer     *pgsession.Dialer
 	Connection string
 	Control    *pgsession.Control
-	// RunCtx is the context for statements on Control. It is not canceled with the copy, because canceling a statement
+	// RunCtx is the context for statements on Control. It outlives a single table's copy, because canceling a statement
 	// would close that shared connection.
 	RunCtx context.Context
 	Slot   string // the slot's name, used as the prefix of logical decoding messages
 
-	ChunkBytes     int // roughly the size of a chunk
-	MaxRecordBytes int // limit for the key and the row together
+	ChunkBytes     int // target size of the rows that one COPY statement reads
+	MaxRecordBytes int // size limit for a record: its key and value together
 
 	Report func(waiting string)    // tells the user what the copy is waiting for; "" clears it
-	Go     func(work func() error) // runs work in a goroutine; an error ends the run
+	Go     func(work func() error) // runs work in a goroutine; an error from work stops the source
 }
 
 // Table says which rows to read.
@@ -53,26 +53,26 @@ type Table struct {
 	Name    string // for messages
 	OID     uint32
 	Columns []introspect.Column
-	From    string         // the table in a FROM clause
+	From    string         // the table's SQL name for a FROM clause, possibly with ONLY
 	Within  string         // SQL condition that limits the copy to some partitions, or ""
 	Order   KeyOrder       // empty if the table has no key
 	After   [][]byte       // the key after which to continue, in text format; nil to start over
 	Filter  uint32         // OID of the pg_publication_rel row with the row filter, or 0
-	Layout  *pgtext.Layout // converts rows to records; if nil, Read only waits for the table's writers
+	Layout  *pgtext.Layout // converts rows to records; if nil, Read only waits for open writes to the table
 
-	AwaitsAll bool // Read also has to wait for the writers of all other tables
+	AwaitsAll bool // before copying, Read also waits for open write transactions on all other tables
 }
 
 // reader holds the state of one call of Read. It advances Table.After with each row.
 type reader struct {
 	Config
 	Table
-	ctx    context.Context
-	pieces chan<- *Piece
+	ctx     context.Context
+	batches chan<- *RowBatch
 
-	piece       *Piece // being filled; nil between chunks
-	spare       chan *Piece
-	rows, bytes int // of the current chunk
+	batch       *RowBatch // the batch that Write is filling; nil between COPY statements
+	spare       chan *RowBatch
+	rows, bytes int // number and size of the rows that the current COPY has returned so far
 
 	texts, keyTexts [][]byte
 	unescaped       []byte
@@ -84,32 +84,32 @@ type rowError string
 
 func (e rowError) Error() string { return string(e) }
 
-// Read sends the rows of t to pieces, until the table or ctx ends. It sends a problem with the table as Piece.Problem,
-// and returns only errors that must stop the whole source.
-func Read(ctx context.Context, config Config, t Table, pieces chan<- *Piece) error {
-	c := &reader{Config: config, Table: t, ctx: ctx, pieces: pieces, spare: make(chan *Piece, 2)}
+// Read copies the rows of t, and sends them on the channel batches until all are sent or ctx ends. It reports a problem
+// that affects only this table in RowBatch.Problem, and returns only errors that must stop the whole source.
+func Read(ctx context.Context, config Config, t Table, batches chan<- *RowBatch) error {
+	c := &reader{Config: config, Table: t, ctx: ctx, batches: batches, spare: make(chan *RowBatch, 2)}
 	c.After = slices.Clone(c.After)
 	for i := range c.After {
 		c.After[i] = bytes.Clone(c.After[i])
 	}
 	// Wait for the transactions that are writing to the table, so that the copy sees their rows. The replication stream
-	// may not deliver these rows later: they may predate the table's publication, or may have been delivered already,
-	// because Postgres streams a commit before it makes it visible.
+	// cannot be relied on for these rows. They may have been written before the table was added to the publication. Or
+	// the stream may be past them already, because Postgres streams a commit before it makes it visible.
 	err := c.awaitLocks(writerModes)
 	if err == nil && c.AwaitsAll {
 		err = c.awaitAll()
 	}
 	if err == nil && c.Layout == nil {
-		c.send(&Piece{Last: true})
+		c.send(&RowBatch{Last: true})
 	} else if err == nil {
 		err = c.readChunks()
 	}
 	switch row, isRow := errors.AsType[rowError](err); {
 	case err == nil || ctx.Err() != nil:
 	case isRow:
-		c.send(&Piece{Problem: string(row)})
+		c.send(&RowBatch{Problem: string(row)})
 	case pgerror.IsStatementError(err):
-		c.send(&Piece{Problem: pgerror.Unreadable(err)})
+		c.send(&RowBatch{Problem: pgerror.Unreadable(err)})
 	default:
 		return fmt.Errorf("copy %s: %w", c.Name, err)
 	}
@@ -125,11 +125,12 @@ func (c *reader) readChunks() error {
 			return err
 		}
 		if len(c.Order) == 0 { // a table without a key needs one snapshot, which is lost with the connection
-			c.send(&Piece{Rewind: true})
+			c.send(&RowBatch{Rewind: true})
 			return nil
 		}
-		if c.piece != nil { // c.After is already past the rows of this piece, so send them
-			if err := c.sendPiece(); err != nil {
+		// Send the partly filled batch, because the next attempt resumes at c.After, which is past its rows.
+		if c.batch != nil {
+			if err := c.sendBatch(); err != nil {
 				return err
 			}
 			attempt = 0
@@ -147,7 +148,7 @@ func (c *reader) readChunks() error {
 // the source has terminated the connection because it was blocking another transaction.
 func (c *reader) readOnConnection() (yielded bool, err error) {
 	conn, err := c.Dialer.Connect(c.ctx, c.Connection, func(config *pgconn.Config) {
-		// Force an index scan without parallel workers, see selectAfter.
+		// Force an index scan without parallel workers, so that selectAfter's query returns rows in key order.
 		config.RuntimeParams["enable_sort"], config.RuntimeParams["max_parallel_workers_per_gather"] = "off", "0"
 		config.BuildFrontend = func(r io.Reader, w io.Writer) *pgproto3.Frontend {
 			return pgproto3.NewFrontend(bufio.NewReaderSize(r, readBufferBytes), w)
@@ -166,13 +167,14 @@ func (c *reader) readOnConnection() (yielded bool, err error) {
 	if len(c.Order) == 0 {
 		return false, c.readBlocks(conn, ColumnList(c.Columns))
 	}
-	// The size of the first chunk assumes rows of 4 KiB. Later ones go by the average row of the previous chunk.
+	// Choose the row limit so that a chunk has about ChunkBytes. Assume rows of 4 KiB at first, and then the average
+	// row size of the previous chunk.
 	for limit := max(1, c.ChunkBytes>>12); ; limit = max(1, min(8*limit, c.ChunkBytes/(c.bytes/c.rows))) {
 		if err := c.readChunk(conn, limit); err != nil {
 			return false, err
 		}
-		c.piece.Last = c.rows < limit
-		if err := c.sendPiece(); err != nil || c.rows < limit {
+		c.batch.Last = c.rows < limit
+		if err := c.sendBatch(); err != nil || c.rows < limit {
 			return false, err
 		}
 	}
@@ -181,10 +183,11 @@ func (c *reader) readOnConnection() (yielded bool, err error) {
 // leavesSQL lists the leaf partitions of a table. It is appended to another statement.
 const leavesSQL = `; SELECT relid::oid FROM pg_partition_tree(%d) WHERE isleaf AND level > 0`
 
-// readChunk reads up to limit rows. It sends all pieces but the last, which stays in c.piece.
+// readChunk reads up to limit rows with one COPY statement. It sends each full batch, and leaves the remaining rows in
+// c.batch for the caller to send.
 func (c *reader) readChunk(conn *pgconn.PgConn, limit int) error {
-	// Lock the table before taking the snapshot, because a rewritten table looks empty to an older snapshot. The lock
-	// is taken by a query, which unlike LOCK TABLE needs only the right to read some columns.
+	// Lock the table before taking the snapshot, because a rewritten table looks empty to an older snapshot. Lock it
+	// with a SELECT, which unlike LOCK TABLE works for a role that has only column privileges.
 	results, err := conn.Exec(c.ctx, "BEGIN; SELECT FROM "+c.From+" LIMIT 0; SELECT pg_current_snapshot(); "+
 		c.definitionSQL()+fmt.Sprintf(leavesSQL, c.OID)).ReadAll()
 	if err != nil {
@@ -201,10 +204,10 @@ func (c *reader) readChunk(conn *pgconn.PgConn, limit int) error {
 	if c.Within != "" {
 		from = fmt.Sprintf("(SELECT %s FROM %s WHERE %s) partial", columns, from, c.Within)
 	}
-	c.newPiece()
-	c.piece.First, c.piece.Snapshot, c.rows, c.bytes = true, pgsql.ParseSnapshot(string(results[2].Rows[0][0])), 0, 0
+	c.newBatch()
+	c.batch.First, c.batch.Snapshot, c.rows, c.bytes = true, pgsql.ParseSnapshot(string(results[2].Rows[0][0])), 0, 0
 	for _, row := range results[4].Rows {
-		c.piece.Partitions = append(c.piece.Partitions, uint32(pgsql.ParseInt(string(row[0]))))
+		c.batch.Partitions = append(c.batch.Partitions, uint32(pgsql.ParseInt(string(row[0]))))
 	}
 	_, err = conn.CopyTo(c.ctx, c, "COPY ("+c.Order.selectAfter(columns, from, c.After, limit)+") TO STDOUT; COMMIT")
 	return err
@@ -243,7 +246,8 @@ func (c *reader) checkDefinition(row [][]byte) (filter string, err error) {
 	switch {
 	case uint32(pgsql.ParseInt(string(row[0]))) != c.OID:
 		return "", rowError("the table has been replaced by another one with the same name" + during)
-	case string(row[1]) != "t": // the name of a copied column may now belong to an excluded one
+	case string(row[1]) != "t":
+		// A column was renamed or dropped. Its old name may now refer to a column that must not be copied.
 		return "", rowError("the columns of the table have changed" + during)
 	case row[2] == nil:
 		return "", rowError("the row filter of the table has changed" + during)
@@ -260,16 +264,17 @@ func (c *reader) Write(line []byte) (int, error) {
 	if !ok {
 		return 0, rowError("Postgres has sent a row without its key: check the definition of the table")
 	}
-	p := c.piece
-	from := len(p.bytes)
-	p.bytes = c.Layout.AppendKey(p.bytes, c.keyTexts)
-	keyEnd := len(p.bytes)
-	p.bytes = c.Layout.AppendRow(p.bytes, c.texts, nil)
-	size := len(p.bytes) - from
-	if size > c.MaxRecordBytes && len(c.keyTexts) > 0 { // the caller checks the size of rows without a key
-		return 0, rowError(pgtext.TooLarge(p.bytes[from:keyEnd], size, c.MaxRecordBytes))
+	b := c.batch
+	from := len(b.bytes)
+	b.bytes = c.Layout.AppendKey(b.bytes, c.keyTexts)
+	keyEnd := len(b.bytes)
+	b.bytes = c.Layout.AppendRow(b.bytes, c.texts, nil)
+	size := len(b.bytes) - from
+	// For a table without a key, the caller of Read checks the size instead.
+	if size > c.MaxRecordBytes && len(c.keyTexts) > 0 {
+		return 0, rowError(pgtext.TooLarge(b.bytes[from:keyEnd], size, c.MaxRecordBytes))
 	}
-	p.ends = append(p.ends, recordEnd{keyEnd, len(p.bytes)})
+	b.ends = append(b.ends, recordEnd{keyEnd, len(b.bytes)})
 	c.rows, c.bytes = c.rows+1, c.bytes+size
 	if c.After == nil {
 		c.After = make([][]byte, len(c.keyTexts))
@@ -277,11 +282,11 @@ func (c *reader) Write(line []byte) (int, error) {
 	for i, text := range c.keyTexts {
 		c.After[i] = append(c.After[i][:0], text...)
 	}
-	if len(p.bytes) >= pieceBytes {
-		if err := c.sendPiece(); err != nil {
+	if len(b.bytes) >= batchBytes {
+		if err := c.sendBatch(); err != nil {
 			return 0, err
 		}
-		c.newPiece()
+		c.newBatch()
 	}
 	return len(line), nil
 }
@@ -326,39 +331,39 @@ func (c *reader) unescape(field []byte) []byte {
 	}
 }
 
-func (c *reader) newPiece() {
+func (c *reader) newBatch() {
 	select {
 	case used := <-c.spare:
-		c.piece = &Piece{bytes: used.bytes[:0], ends: used.ends[:0], spare: c.spare}
+		c.batch = &RowBatch{bytes: used.bytes[:0], ends: used.ends[:0], spare: c.spare}
 	default:
-		c.piece = &Piece{spare: c.spare}
+		c.batch = &RowBatch{spare: c.spare}
 	}
 }
 
-// sendPiece sends c.piece, and sets it to nil.
-func (c *reader) sendPiece() error {
-	p := c.piece
-	c.piece = nil
-	// Flush the WAL, so that every transaction that the chunk has seen is durable. Otherwise a crash of Postgres could
-	// undo rows that were copied, and the replication stream would never report that.
-	if p.First {
+// sendBatch sends the current batch of rows to the caller of Read, and sets c.batch to nil.
+func (c *reader) sendBatch() error {
+	b := c.batch
+	c.batch = nil
+	// Flush the WAL, so that every transaction whose rows the COPY has read is durable. Otherwise a crash of Postgres
+	// could undo rows that were copied, and the replication stream would never report that.
+	if b.First {
 		if err := c.Control.FlushWAL(c.RunCtx, c.Slot); err != nil {
 			return err
 		}
 	}
 	for _, text := range c.After {
-		p.After = append(p.After, append([]byte{}, text...))
+		b.After = append(b.After, append([]byte{}, text...))
 	}
-	if !c.send(p) {
+	if !c.send(b) {
 		return c.ctx.Err()
 	}
 	return nil
 }
 
-// send reports whether the piece has been sent before c.ctx ended.
-func (c *reader) send(p *Piece) bool {
+// send delivers a batch to the caller of Read. It returns false if c.ctx ends first.
+func (c *reader) send(b *RowBatch) bool {
 	select {
-	case c.pieces <- p:
+	case c.batches <- b:
 		return true
 	case <-c.ctx.Done():
 		return false

@@ -6,50 +6,51 @@ import (
 	"leat/connectors/sources/postgres/pgsql"
 )
 
-// Piece is a batch of copied rows, converted to records. A chunk, which is the result of one COPY statement, is
-// delivered as one or more pieces.
-type Piece struct {
+// RowBatch is a batch of copied rows, converted to records. Read delivers each chunk, which is the result of one COPY
+// statement, as one or more batches.
+type RowBatch struct {
 	bytes []byte
 	ends  []recordEnd
 	After [][]byte // the key columns of the last row read so far, in text format
 
-	First      bool           // it is the first piece of its chunk
-	Snapshot   pgsql.Snapshot // if First: a snapshot that is no newer than the chunk's
-	Partitions []uint32       // if First: the OIDs of the partitions that the chunk reads
-	Last       bool           // it is the last piece of the table
+	First      bool           // this is the first batch of a chunk (the result of one COPY)
+	Snapshot   pgsql.Snapshot // if First is set: a snapshot taken no later than the one that read the rows
+	Partitions []uint32       // if First is set: the OIDs of the table partitions that the COPY reads
+	Last       bool           // this is the last batch of the table
 	Problem    string         // why the table cannot be read, with a remedy; no other field is set then
 
-	// Skipped and Rewind occur only for a table without a key. If one is set, no other field is.
+	// Skipped and Rewind are control messages from Read, used only for a table without a key. If one is set, no other
+	// field is.
 	//
-	// Skipped is a request from Read. The receiver must reply with the IDs of the transactions that it has skipped in
-	// the replication stream, so that Read can take a snapshot that sees them. Rewind means that Read has ended, and
-	// that the copy has to restart at the first row.
+	// On Skipped, the receiver must send the IDs of the transactions that it has skipped in the replication stream, so
+	// that Read can take a snapshot that sees them. Rewind means that Read has ended, and that the receiver must
+	// restart the copy at the first row.
 	Skipped chan<- []uint32
 	Rewind  bool
 
-	spare chan<- *Piece
+	spare chan<- *RowBatch
 }
 
-// recordEnd has the offsets in Piece.bytes at which the key and the value of a record end.
+// recordEnd has the offsets in RowBatch.bytes at which the key and the value of a record end.
 type recordEnd struct{ key, row int }
 
-// Release returns the memory of the piece to Read for reuse.
-func (p *Piece) Release() {
+// Release returns the memory of the batch to Read for reuse.
+func (b *RowBatch) Release() {
 	select {
-	case p.spare <- p:
+	case b.spare <- b:
 	default:
 	}
 }
 
 // Len returns the number of rows.
-func (p *Piece) Len() int { return len(p.ends) }
+func (b *RowBatch) Len() int { return len(b.ends) }
 
 // Records returns the key and the value of each row. They are valid until Release.
-func (p *Piece) Records() iter.Seq2[[]byte, []byte] {
+func (b *RowBatch) Records() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, row []byte) bool) {
 		from := 0
-		for _, end := range p.ends {
-			if !yield(p.bytes[from:end.key], p.bytes[end.key:end.row]) {
+		for _, end := range b.ends {
+			if !yield(b.bytes[from:end.key], b.bytes[end.key:end.row]) {
 				return
 			}
 			from = end.row

@@ -32,7 +32,9 @@ func IsStatementError(err error) bool {
 		return false
 	}
 	switch e.Code[:2] {
-	case "08", "40", "53", "57", "58": // connection, deadlock, resources, operator, system
+	case "08", "40", "53", "57", "58":
+		// These SQLSTATE classes are connection exception, transaction rollback, insufficient resources, operator
+		// intervention and system error.
 		return false
 	}
 	return true

@@ -19,8 +19,8 @@ func (e advised) Unwrap() error { return e.error }
 // Advised marks an error whose text already has a remedy, so that Advise leaves it alone.
 func Advised(err error) error { return advised{err} }
 
-// Advise appends a remedy to a database or connection error, unless the error already has one. It does not change
-// errors that have a fault.Kind, because those come from Leat's own log and are already explained.
+// Advise appends advice for the user to a database or connection error, unless the error already has some. It does not
+// change errors that have a fault.Kind, because those come from Leat itself and are already explained.
 func Advise(err error) error {
 	if _, has := errors.AsType[advised](err); has || err == nil || fault.As(err) != nil ||
 		errors.Is(err, context.Canceled) {
@@ -37,7 +37,8 @@ func remedy(err error) string {
 	switch code, text := SQLState(err), err.Error(); {
 	case isLocal:
 		return retries + "check the disk of the node that runs it"
-	case code == "" || strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57"): // connection, operator
+	case code == "" || strings.HasPrefix(code, "08") || strings.HasPrefix(code, "57"):
+		// There is no SQLSTATE, or its class is connection exception or operator intervention.
 		return retries + "check that the server is running, and that the nodes reach it at the address in --postgres"
 	case strings.Contains(text, "pg_hba.conf"):
 		return "allow the user to connect from each node in pg_hba.conf, and reload the server"
@@ -51,11 +52,11 @@ func remedy(err error) string {
 		return "end idle connections, or raise max_connections or the CONNECTION LIMIT of the user or the database"
 	case code == "53400":
 		return "drop a slot that is no longer used, or raise max_replication_slots and restart the server"
-	case strings.HasPrefix(code, "53"): // disk, memory
+	case strings.HasPrefix(code, "53"): // insufficient resources, such as disk space or memory
 		return "give the server more disk space or memory; the source then continues by itself"
 	case code == "42501":
 		return "grant the missing right: " + howto.ValidateSource + " prints the statement"
-	case code == LockNotAvailable || strings.HasPrefix(code, "40"): // also a deadlock
+	case code == LockNotAvailable || strings.HasPrefix(code, "40"): // a lock timeout, or a rollback as after a deadlock
 		return retries + "end the transaction that holds the lock, which pg_locks shows"
 	}
 	return retries + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
@@ -65,7 +66,7 @@ func remedy(err error) string {
 func Unreadable(refusal error) string {
 	help := "remove the cause, which the log of the server has with the statement"
 	switch code := SQLState(refusal); {
-	case strings.HasPrefix(code, "22") || strings.HasPrefix(code, "54"): // bad data, too large
+	case strings.HasPrefix(code, "22") || strings.HasPrefix(code, "54"): // a data exception, or a program limit exceeded
 		help = `correct or delete the row that has this value, or leave its column out with "exclude"`
 	case code == "42501":
 		help = remedy(refusal)

@@ -42,7 +42,7 @@ func (d *Dialer) OpenControl(ctx context.Context, connection string) (*Control, 
 // Close closes the connection.
 func (c *Control) Close() { Disconnect(c.conn) }
 
-// Use calls work with exclusive access to the connection. The context of work ends after c.Timeout.
+// Use calls work with exclusive access to the connection, and with a context that ends after c.Timeout.
 func (c *Control) Use(ctx context.Context, work func(context.Context, *pgconn.PgConn) error) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -28,14 +28,15 @@ type Dialer struct {
 	// Timeout limits each attempt to connect, and each use of a Control.
 	Timeout time.Duration
 
-	spares sync.Map // maps each *spare to the name of its connection
+	spares sync.Map // the connections that Connect may close to make room; maps *spare to the connection's name
 }
 
 // spare is an open connection that may be closed to make room for another one.
 type spare struct{ close func() }
 
-// AddSpare registers an optional connection. If the database reaches its connection limit, Connect calls closeConn to
-// make room. The owner calls release when it is done, which also calls closeConn. Either way, closeConn runs only once.
+// AddSpare registers an open connection that its owner can do without. If the database reaches its connection limit,
+// Connect calls closeConn to make room. The owner calls release when it is done, which also calls closeConn. Either
+// way, closeConn runs only once.
 func (d *Dialer) AddSpare(connection string, closeConn func()) (release func()) {
 	s := &spare{closeConn}
 	d.spares.Store(s, connection)
@@ -61,7 +62,7 @@ func (d *Dialer) Settings(connection string) (*pgconn.Config, error) {
 		"statement_timeout": "0", "lock_timeout": "0", "idle_session_timeout": "0",
 		"idle_in_transaction_session_timeout": "0", "jit": "off",
 		"default_transaction_isolation": "read committed", "default_transaction_read_only": "off",
-		// The logical messages of a source have to reach the disk, but they need not wait for a standby.
+		// The source's commits (of logical decoding messages) must be durable, but need not wait for a standby.
 		"synchronous_commit": "local",
 	})
 	for name, value := range session {
@@ -85,10 +86,10 @@ func isPrimary(_ context.Context, conn *pgconn.PgConn) error {
 
 // Connect opens a connection. If adjust is not nil, it may change the configuration first.
 //
-// If the database has reached its connection limit, Connect closes the spare connections and retries briefly, because a
-// closed connection counts until its server process has ended.
+// If the database has reached its connection limit, Connect closes the connections registered with AddSpare. It then
+// retries briefly, because a closed connection counts toward the limit until its server process has ended.
 func (d *Dialer) Connect(ctx context.Context, connection string, adjust func(*pgconn.Config)) (*pgconn.PgConn, error) {
-	const retries = 9 // half a second
+	const retries = 9 // with Backoff, these retries take about half a second in total
 	for attempt := 0; ; attempt++ {
 		conn, err := d.Dial(ctx, connection, adjust)
 		if pgerror.SQLState(err) != pgerror.TooManyConnections || attempt == retries {

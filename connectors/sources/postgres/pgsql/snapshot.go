@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// Snapshot says which transactions were visible to a statement. Postgres streams a commit before it makes it visible,
-// and a synchronous standby can delay visibility indefinitely. The zero value sees no transaction.
+// Snapshot is a Postgres MVCC snapshot: it says which transactions were visible to a statement. A transaction may still
+// be invisible after its commit has arrived in the replication stream, even indefinitely while it waits for a
+// synchronous standby. The zero value sees no transaction.
 //
 // Transaction IDs have 32 bits, as in the replication stream. They wrap around, so only recent ones can be compared.
 type Snapshot struct {
 	valid   bool
-	end     uint32 // xmax
+	end     uint32 // the snapshot's xmax: transactions with this ID or a later one are invisible
 	running []uint32
 }
 

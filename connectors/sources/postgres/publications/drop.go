@@ -21,7 +21,8 @@ func DropSQL(s cdc.Source, slot string) string {
 		OwnSQL(slot, s.Options[Option])+" LOOP EXECUTE 'DROP PUBLICATION ' || quote_ident(p); END LOOP; END") + ";"
 }
 
-// dropWhere drops the publications that match condition, which is a result of OwnSQL.
+// dropWhere drops the publications that match a SQL condition. The condition must include OwnSQL, so that only the
+// source's publications match.
 func dropWhere(ctx context.Context, c *pgsession.Control, condition string) error {
 	rows, err := c.Query(ctx, "SELECT pubname FROM pg_publication WHERE "+condition)
 	if err != nil {

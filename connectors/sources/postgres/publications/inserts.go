@@ -20,9 +20,9 @@ type Publication struct {
 	OID  uint32
 }
 
-// PrepareInserts finds the publication for insert-only tables, or creates it if it is missing and needed is true. Its
-// name matches OwnSQL, and contains the OID of the main publication. So a new main publication also gets a new
-// insert-only publication, and no name is used twice.
+// PrepareInserts finds the publication for insert-only tables. If there is none and the parameter needed is true, it
+// creates one. The name contains the OID of the main publication, so a new main publication also gets a new insert-only
+// publication, and no name is used twice. The name also matches OwnSQL.
 func (p *Set) PrepareInserts(ctx context.Context, needed bool) error {
 	if p.named {
 		return nil

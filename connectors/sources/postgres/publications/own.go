@@ -23,38 +23,39 @@ import (
 // successorPrefix returns the name prefix of the publications that the source with this slot creates after its first
 // one.
 func successorPrefix(slot string) string {
-	const start, maxBytes = len("leat_"), 44 // keep the unique end of the slot name, within 63 bytes
+	// Names have at most 63 bytes. Shorten a long slot name in the middle, because its end is what makes it unique.
+	const start, maxBytes = len("leat_"), 44
 	return slot[:start] + slot[max(start, len(slot)-maxBytes):] + "__"
 }
 
-// OwnSQL returns a condition on pg_publication. It matches the publications that the source with this slot has created,
-// and their copies from a restore. The parameter named is the user's publication from the spec, or "". It never
-// matches.
-func OwnSQL(slot, named string) string {
+// OwnSQL returns a SQL condition on pg_publication. It matches the publications that the source with this slot has
+// created, and copies of them restored from a dump. The condition excludes userPublication, which is the publication
+// that the source's spec names, or "".
+func OwnSQL(slot, userPublication string) string {
 	condition := fmt.Sprintf("(pubname = %s OR starts_with(pubname, %s))", pgsql.QuoteText(slot),
 		pgsql.QuoteText(successorPrefix(slot)))
-	if named != "" {
-		condition += " AND pubname <> " + pgsql.QuoteText(named)
+	if userPublication != "" {
+		condition += " AND pubname <> " + pgsql.QuoteText(userPublication)
 	}
 	return condition
 }
 
-// Prepare sets up the main publication. If the spec names one, Prepare only checks that it exists. Otherwise it finds
-// or creates the source's own. known is the stored OID of the publication that the source last used or created, or 0.
-// Prepare returns the OID that the caller has to store now.
-func (p *Set) Prepare(ctx context.Context, known uint32) (uint32, error) {
+// Prepare sets up the main publication. If the source's spec names an existing publication, Prepare checks that it
+// exists. Otherwise it finds or creates one that the source manages. storedOID is the result of the previous Prepare,
+// or 0. Prepare returns the publication OID that the caller has to store for the next call.
+func (p *Set) Prepare(ctx context.Context, storedOID uint32) (uint32, error) {
 	if p.named {
-		return known, p.prepareNamed(ctx)
+		return storedOID, p.prepareNamed(ctx)
 	}
 	rows, err := p.control.Query(ctx, "SELECT oid, pubname FROM pg_publication WHERE "+p.isOwn)
 	if err != nil {
 		return 0, fmt.Errorf("look for the publication: %w", err)
 	}
-	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(pgsql.ParseInt(row[0])) == known })
-	if i < 0 && known != 0 {
+	i := slices.IndexFunc(rows, func(row []string) bool { return uint32(pgsql.ParseInt(row[0])) == storedOID })
+	if i < 0 && storedOID != 0 {
 		p.publication = successorPrefix(p.slot) + strings.ToLower(rand.Text()[:8])
 	} else if i < 0 {
-		// An earlier run may have created the first publication and ended before it stored the OID.
+		// The source may have created its first publication earlier, and stopped before it stored the OID.
 		i = slices.IndexFunc(rows, func(row []string) bool { return row[1] == p.slot })
 	}
 	if i >= 0 {
@@ -94,9 +95,9 @@ func (p *Set) createPublication(ctx context.Context) error {
 	return nil
 }
 
-// yieldToRestore drops the source's publications if all of their tables have been dropped together with their schemas.
-// Users empty a database in that way before they restore a dump without DROP statements, and such a restore creates the
-// publications again. members are the tables that the publications have now.
+// yieldToRestore drops the source's publications if the database seems to have been emptied for a restore: all
+// published tables are gone, together with their schemas. A dump without DROP statements creates the publications
+// again, and would fail if they still existed. members lists the tables that are in the publications now.
 func (p *Set) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
 	former := p.former
 	p.former = members
@@ -111,6 +112,6 @@ func (p *Set) yieldToRestore(ctx context.Context, members []member) (dropped boo
 	if err != nil || len(left) > 0 {
 		return false, err
 	}
-	// Drop only the publications that existed before. The restore may just have created a new one.
+	// Drop only the publications that the previous Repair saw. A restore in progress may just have created another.
 	return true, dropWhere(ctx, p.control, p.isOwn+" AND oid = ANY ("+pgsql.QuoteText(former[0].allOwn)+")")
 }

@@ -30,11 +30,11 @@ type Set struct {
 	logger  *slog.Logger
 	slot    string
 	tables  int    // number of tables of the source
-	named   bool   // the spec names an existing publication of the user
+	named   bool   // the source's spec names a publication that the user manages
 	isOwn   string // SQL condition for the publications that the source has created
 
 	publication string // the name of the main publication
-	own         uint32 // the OID of the main publication; 0 if named is true
+	own         uint32 // the OID of the main publication; 0 if the user manages it
 	inserts     Publication
 	former      []member // the tables in the publications at the previous Repair
 }

@@ -34,30 +34,33 @@ func (p *Set) members(ctx context.Context) (members []member, err error) {
 	return members, nil
 }
 
-// State describes the publications themselves, as read from the catalogs.
+// State describes the source's publications, apart from their tables, as read from the Postgres catalogs.
 type State struct {
 	OID     uint32 // of the main publication; 0 if it does not exist
-	Altered bool   // its options differ from those that the source has set
-	// InsertsDropped and InsertsAltered say the same about the publication for insert-only tables.
+	Altered bool   // the main publication's options differ from those that the source has set
+	// InsertsDropped is true if the publication for insert-only tables no longer exists, and InsertsAltered if its
+	// options have been changed.
 	InsertsDropped, InsertsAltered bool
 }
 
-// Table is a table as read from the catalogs, in the same snapshot as the State.
+// Table is a table's definition for Repair. It must be read in the same snapshot as the State passed with it.
 type Table struct {
 	introspect.Relation
 	Followable bool // the table can be replicated once it is published
 }
 
-// Repair updates the publications that the source has created. It adds each table that is Followable and removes the
-// others, because Postgres refuses to update a published table that has lost its key. If tables covers the whole
-// source, Repair also removes members that are not in it. It records rejected statements in refusals, by the OID of the
-// table.
+// Repair updates the publications that the source has created. It adds the tables that can be replicated
+// (Table.Followable). It removes the others, because Postgres refuses to update a published table that has lost its
+// key. If tables lists all tables of the source, Repair also removes every unlisted table. When Postgres rejects a
+// statement, Repair stores the error in refusals under the table's OID.
 //
 // The publications never have a column list, because Postgres refuses to drop a listed column or to change its type.
 func (p *Set) Repair(
 	ctx context.Context, seen State, tables []Table, refusals map[uint32]error,
 ) (changed bool, err error) {
-	if p.named || seen.OID != p.own || seen.InsertsDropped { // a restore may be about to add the tables itself
+	// Never change a user's publication. Also do nothing if a publication was dropped or replaced: a restore of a dump
+	// may be in progress, and will add the tables itself.
+	if p.named || seen.OID != p.own || seen.InsertsDropped {
 		return false, nil
 	}
 	members, err := p.members(ctx)
@@ -74,7 +77,7 @@ func (p *Set) Repair(
 	if seen.InsertsAltered {
 		a.alter(ctx, p.inserts.Name, 0, "SET "+p.options(insertsOnly))
 	}
-	stays := map[uint32]string{} // by table OID: the publication to keep it in, or ""
+	stays := map[uint32]string{} // maps a table's OID to the publication in which it stays; "" if none
 	for _, o := range tables {
 		stays[o.OID] = ""
 		if o.Followable && o.Published && !o.Restricted {
@@ -100,10 +103,10 @@ func (p *Set) Repair(
 // never holds the lock of one table while it waits for another.
 type alterations struct {
 	*Set
-	refusals map[uint32]error // rejected statements on the current publications, by table OID
+	refusals map[uint32]error // errors of the statements that Postgres has rejected, by table OID
 	changed  bool
-	waited   bool  // a lock wait timed out; later statements do not wait, as all tables may be locked
-	err      error // the first error that is not in refusals or ignored
+	waited   bool  // a lock wait has timed out, so later statements do not wait: all tables may be locked
+	err      error // the first error other than a rejected statement; no statement runs after it
 }
 
 // vacuumedSQL reports whether autovacuum has locked the table $1. An autovacuum process is recognized by having no

@@ -19,16 +19,16 @@ const postgresEpochUs = 946_684_800_000_000
 // ErrMalformed is the error for a message that cannot be decoded.
 var ErrMalformed = errors.New("the stream of changes has a malformed message")
 
-// Message is a message of the replication protocol. It refers to the memory of its batch.
+// Message is a message of the replication protocol. It points into the buffer that was passed to Next.
 type Message struct {
 	// Data is a message of pgoutput, beginning with its type. It is nil for a keepalive.
 	Data []byte
-	// The other fields are those of a keepalive. WALEnd is how far Postgres has read its WAL.
+	// WALEnd and ReplyRequested are set only for a keepalive. WALEnd is how far Postgres has read its WAL.
 	WALEnd         pglogrepl.LSN
 	ReplyRequested bool
 }
 
-// Next returns the first message of a batch, and the rest of the batch.
+// Next returns the first message of a batch from Stream.Batches, and the rest of the batch.
 func Next(batch []byte) (m Message, rest []byte, err error) {
 	end := 4 + binary.BigEndian.Uint32(batch)
 	switch message := batch[4:end]; {
@@ -59,7 +59,7 @@ func ParseBegin(data []byte) (Begin, error) {
 // ParseCommit decodes a Commit message, and returns the end of the commit record.
 func ParseCommit(data []byte) (end pglogrepl.LSN, _ error) {
 	d := decoder{rest: data[1:]}
-	d.bytes(1 + 8) // the flags, and Begin.CommitLSN again
+	d.bytes(1 + 8) // skip the flags, and the commit LSN, which the Begin message also has
 	end = pglogrepl.LSN(d.integer(8))
 	return end, d.err()
 }
@@ -87,7 +87,7 @@ func ParseRows(data []byte, before, after *Tuple) error {
 	for len(d.rest) > 0 {
 		if d.byte() == 'N' {
 			d.tuple(after)
-		} else { // only the key, or the whole row if the replica identity is FULL
+		} else { // the old row: only its key, or all columns if the replica identity is FULL
 			d.tuple(before)
 		}
 	}

@@ -24,11 +24,11 @@ import (
 )
 
 const (
-	// batchBytes is the size at which a batch is delivered even though its transaction has not ended.
+	// batchBytes is the size at which Receive delivers a batch of messages even in the middle of a transaction.
 	batchBytes = 64 << 10
-	// batches is the total number of batch buffers: being filled, queued or being applied.
+	// batches is the number of buffers for received messages, including those that the caller is still processing.
 	batches = 4
-	// confirmInterval is how often a changed position is confirmed to Postgres.
+	// confirmInterval is how often the caller's stored WAL position is reported to Postgres, if it has changed.
 	confirmInterval = 100 * time.Millisecond
 )
 
@@ -39,11 +39,12 @@ type Stream struct {
 	socket socketReader
 	input  *bufio.Reader
 
-	// A batch is a sequence of protocol messages, each preceded by its length in four bytes. Batches circulate from
-	// free to received, and Recycle returns them to free.
+	// received carries batches of protocol messages to the caller, and free carries the buffers back for reuse. In a
+	// batch, each message is preceded by its length in four bytes.
 	received, free chan []byte
 	asked          chan struct{} // signals that Postgres has requested a status update
-	// confirming is false until the caller has verified that the stream continues at the stored position.
+	// confirming is true once Confirm may report WAL positions to Postgres. The caller enables it after verifying that
+	// the stream resumes at the position that the caller has stored.
 	confirming atomic.Bool
 }
 
@@ -82,7 +83,7 @@ func Open(ctx context.Context, d *pgsession.Dialer, connection string) (_ *Strea
 	s := newStream()
 	s.conn, err = d.Connect(ctx, connection, func(c *pgconn.Config) {
 		c.RuntimeParams["replication"] = "database"
-		// While Postgres decodes changes that it filters out, it answers only once per half of this timeout.
+		// While Postgres skips changes to unpublished tables, it replies only once every wal_sender_timeout/2.
 		c.RuntimeParams["wal_sender_timeout"] = strconv.FormatInt(d.Timeout.Milliseconds(), 10)
 		c.BuildFrontend = s.buildFrontend
 	})
@@ -98,7 +99,7 @@ func (s *Stream) Close() { pgsession.Disconnect(s.conn) }
 // Batches returns the channel of received batches. Next splits a batch into its messages.
 func (s *Stream) Batches() <-chan []byte { return s.received }
 
-// Recycle gives the memory of a batch back. It has to be called once for each batch.
+// Recycle returns the buffer of a batch for reuse. The caller must call it once for each batch from Batches.
 func (s *Stream) Recycle(batch []byte) { s.free <- batch }
 
 // EnableConfirming allows Confirm to report the caller's stored position to Postgres. Until then, Confirm reports none.
@@ -183,9 +184,9 @@ func (s *Stream) inspect(message []byte) (flush bool) {
 	return len(message) > dataHeaderBytes && pglogrepl.MessageType(message[dataHeaderBytes]) == pglogrepl.MessageTypeCommit
 }
 
-// Confirm periodically calls stored, and reports the resulting WAL position to Postgres, until ctx ends or there is an
-// error. It also requests a keepalive once per tick. So if nothing arrives for the duration of timeout, the connection
-// is dead, and Confirm fails.
+// Confirm sends standby status updates to Postgres until ctx ends or there is an error. The function stored supplies
+// the WAL position to report. Confirm also requests a keepalive once per tick, and fails if nothing arrives for the
+// duration of timeout, because the connection must then be dead.
 func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, stored func() (pglogrepl.LSN, bool)) error {
 	ticker := time.NewTicker(min(confirmInterval, tick))
 	defer ticker.Stop()
@@ -220,7 +221,8 @@ func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, store
 		}
 		_ = s.conn.Conn().SetWriteDeadline(now.Add(timeout)) // if the connection is closed, the write fails too
 		if ctx.Err() != nil {
-			return nil // the new deadline may have replaced the one that cancels the write
+			// ctx has ended. Do not write: the deadline set above may have replaced the one that cancellation sets.
+			return nil
 		}
 		if err := pglogrepl.SendStandbyStatusUpdate(ctx, s.conn, update); err != nil {
 			return fmt.Errorf("confirm the stored position: %w", err)

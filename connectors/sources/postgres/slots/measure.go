@@ -22,7 +22,7 @@ SELECT floor(extract(epoch FROM statement_timestamp()) * 1000), pg_current_wal_f
 	s.slot_name, s.active, s.restart_lsn, s.safe_wal_size, s.wal_status, ` + invalidSQL + `
 FROM (SELECT) one LEFT JOIN pg_replication_slots s ON starts_with(s.slot_name, $1) ORDER BY s.slot_name`
 
-// Monitor measures the slots of sources.
+// Monitor measures the lag and the retained WAL of the replication slots of sources.
 type Monitor struct {
 	Dialer *pgsession.Dialer
 	// WarnWALBytes is the amount of retained WAL at which Measure warns.
@@ -40,7 +40,8 @@ type Progress struct {
 
 // Measure returns the lag of a source, the WAL that its slot retains, and warnings about its present and former slots.
 func (m Monitor) Measure(ctx context.Context, s cdc.Source, p Progress) (h source.Health, err error) {
-	h.Warnings = m.SwitchoverWarnings(ctx, s, p.Switchover) // first, because it can be slow and h.ClockMs must be recent
+	// Check for slots on an old primary first: that can be slow, and h.ClockMs, which is read below, must be recent.
+	h.Warnings = m.SwitchoverWarnings(ctx, s, p.Switchover)
 	c, err := m.Dialer.OpenControl(ctx, s.Connection)
 	if err != nil {
 		return h, err

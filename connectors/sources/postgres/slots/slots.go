@@ -42,10 +42,10 @@ func Name(s cdc.Source) string {
 // Slot is a row of pg_replication_slots.
 type Slot struct {
 	Exists    bool
-	Holder    string // the ID of the process that uses it; "" if there is none
+	Holder    string // the ID of the server process that is using the slot; "" if there is none
 	Confirmed pglogrepl.LSN
-	Invalid   string // why Postgres has invalidated it; "" if it is valid
-	Foreign   bool   // it belongs to another database of the server
+	Invalid   string // why Postgres has invalidated the slot; "" if it is valid
+	Foreign   bool   // the slot belongs to another database of the server
 }
 
 // invalidSQL computes Slot.Invalid for the row s of pg_replication_slots. Before Postgres 17, the only possible reason

@@ -31,13 +31,13 @@ const (
 
 // Switchover is a change of the primary, planned or not. The zero value means that there has been none.
 type Switchover struct {
-	TimeMs int64         `json:"time_ms"` // when the source noticed it, by the clock of its node
-	LSN    pglogrepl.LSN `json:"lsn"`     // the stored position at that time; the old primary's slot is not past it
+	TimeMs int64         `json:"time_ms"` // when the source noticed the new primary, by the clock of its node
+	LSN    pglogrepl.LSN `json:"lsn"`     // the source's stored position then; the old primary's slot is not past it
 }
 
-// SwitchoverWarnings returns a warning for each server of the connection that still has the slot from before the given
-// switchover. If not all servers could be checked, or the connection lists only one, it returns a general reminder
-// instead, until SwitchoverReminder has passed.
+// SwitchoverWarnings returns a warning for each former primary that still has the source's slot after a switchover. It
+// checks the hosts in the source's connection string. If a host cannot be checked, or only one is listed, it returns a
+// general reminder instead, until SwitchoverReminder has passed since the switchover.
 func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Switchover) (warnings []string) {
 	if last.TimeMs == 0 {
 		return nil
