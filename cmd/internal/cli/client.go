@@ -29,8 +29,8 @@ func NewClient(servers, token string, secure *tls.Config, onStale func(*client.S
 	return c, nil
 }
 
-// reportOutage implements client.Options.OnStale. It warns when responses become stale, and says when they are fresh
-// again.
+// reportOutage is the client's OnStale callback. It prints a warning when the server's responses become stale, and a
+// notice when they are fresh again, in which case stale is nil.
 func (s *Session) reportOutage(stale *client.Stale) {
 	s.outdated.Store(stale != nil && stale.Reason != "no_leader")
 	if stale == nil {
@@ -98,9 +98,9 @@ func suggestion(e *client.Error) string {
 // value is ready to use.
 type Outage struct{ began time.Time }
 
-// Retry reports whether the caller should repeat a request that has returned err. During the first ten seconds in which
-// the server is unreachable or unavailable, it pauses briefly and returns true. Any other result, including success,
-// ends the outage.
+// Retry reports whether the caller should repeat a request that returned err. If err means that the server is
+// unreachable or unavailable, Retry pauses briefly, and returns true until the outage has lasted ten seconds. For any
+// other err, including nil, it resets the outage and returns false.
 func (o *Outage) Retry(ctx context.Context, err error) bool {
 	const longest, pause = 10 * time.Second, 200 * time.Millisecond
 	var refused *client.Error
@@ -111,7 +111,7 @@ func (o *Outage) Retry(ctx context.Context, err error) bool {
 	if o.began.IsZero() {
 		o.began = time.Now()
 	}
-	_ = tick.Sleep(ctx, pause) // the next call reports that ctx has ended
+	_ = tick.Sleep(ctx, pause) // safe to ignore: if ctx has ended, the retried request fails
 	return time.Since(o.began) < longest
 }
 

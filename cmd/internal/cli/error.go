@@ -25,7 +25,7 @@ const (
 	ExitUnavailable = 5
 )
 
-// Error is an error with an exit code, and with the body that -o json or -o yaml prints.
+// Error is the failure of a command. It carries the exit code of the process, and the error details to print.
 type Error struct {
 	Exit int
 	Code string

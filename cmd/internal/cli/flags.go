@@ -13,10 +13,10 @@ import (
 	"leat/queries/spec"
 )
 
-// sizeFlag is the value of a flag with a number of bytes, which may have a unit, as in 256MiB.
+// sizeFlag is a pflag.Value for a size in bytes. It accepts units, as in 256MiB.
 type sizeFlag[T int | int64] struct{ bytes *T }
 
-// SizeVar is like FlagSet.IntVar for a size.
+// SizeVar defines a flag for a size in bytes. It is like FlagSet.IntVar, but also accepts units, as in 256MiB.
 func SizeVar[T int | int64](flags *pflag.FlagSet, bytes *T, name string, value T, usage string) {
 	*bytes = value
 	flags.Var(sizeFlag[T]{bytes}, name, usage)
@@ -37,8 +37,7 @@ func (f sizeFlag[T]) Set(text string) error {
 
 func (sizeFlag[T]) Type() string { return "size" }
 
-// durationFlag is a flag value with a duration, either as in query specs, such as 7d or 1h30m, or as in Go, such as
-// 100us.
+// durationFlag is a pflag.Value for a duration. It accepts both the syntax of query specs (7d, 1h30m) and Go's (100us).
 type durationFlag struct{ d *time.Duration }
 
 // DurationVar is like FlagSet.DurationVar, but also accepts the durations of query specs, such as 7d.

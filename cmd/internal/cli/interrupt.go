@@ -8,14 +8,14 @@ import (
 	"time"
 )
 
-// An interrupt stops a command from taking more input, but the command finishes what it has taken: it sends the records
-// that it has read, commits the offsets of those that it has printed, and completes the files that it has begun. A
-// second interrupt ends the process at once.
+// On an interrupt (Ctrl-C), a command shuts down gracefully. It stops reading input, sends the records already read,
+// commits the offsets of the records already printed, and finishes its output files. A second interrupt ends the
+// process at once.
 
 const (
 	// gracePeriod is how long a command may take to finish its work after an interrupt.
 	gracePeriod = 10 * time.Second
-	// pendingReadTimeout is how long an interrupt waits for a Read that is already in progress.
+	// pendingReadTimeout is how long a Read that is in progress at an interrupt may take before it is abandoned.
 	pendingReadTimeout = 20 * time.Millisecond
 )
 

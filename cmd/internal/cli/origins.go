@@ -21,7 +21,7 @@ import (
 type origins map[string]origin
 
 type origin struct {
-	place string      // an environment variable, or a key of the configuration file
+	place string      // the environment variable or configuration key that set the flag
 	value pflag.Value // nil if the command does not have the flag
 }
 
@@ -29,8 +29,8 @@ type origin struct {
 // leaves it unchanged.
 var flagOrQuoted = regexp.MustCompile(`"(?:[^"\\]|\\.)*"|\B--[a-z][a-z-]*`)
 
-// reword replaces each flag name in message by the environment variable or configuration key that has set the flag. If
-// message contains only the flag's value, such as a file name or a host, reword appends where that value was set.
+// reword replaces each flag name in message with the environment variable or configuration key that set the flag. If
+// message mentions a path or host that was set in this way, but not its flag, reword appends "; VALUE is set by NAME".
 func (o origins) reword(message string) string {
 	message = flagOrQuoted.ReplaceAllStringFunc(message, func(match string) string {
 		if set, known := o[strings.TrimPrefix(match, "--")]; known {
@@ -53,9 +53,10 @@ func (o origins) reword(message string) string {
 	return message
 }
 
-// connectionOrigin returns a suffix for text, the message of a failed request. The suffix names the environment
-// variable or configuration key that supplied the server's address or the token. It is "" if the value came from a
-// flag, or if text already names its origin.
+// connectionOrigin returns a suffix such as "; the token is set by LEAT_TOKEN" for text, the error message of a failed
+// request. The suffix names the environment variable or configuration key that supplied the rejected token or the
+// unreachable address. It is "" for other failures, for values from the command line, and if text already has that
+// name.
 func (o origins) connectionOrigin(refused *client.Error, text string) string {
 	what, place := "address", o["server"].place
 	if refused.Status == http.StatusUnauthorized || refused.Status == http.StatusForbidden {
@@ -83,6 +84,6 @@ func (s *Session) Reword(message string) string { return s.origins.reword(messag
 // Origin returns the variable or the configuration key that has set a flag, or "" if there is none.
 func (s *Session) Origin(flag string) string { return s.origins[flag].place }
 
-// SetOrigin makes error messages say place, such as an environment variable, wherever they would name flag. It is for
-// flags that the running command does not have.
+// SetOrigin makes error messages refer to a flag by another name, such as that of an environment variable. Use it when
+// shared code mentions a flag that the running command does not have.
 func (s *Session) SetOrigin(flag, place string) { s.recordOrigin(flag, place, nil) }

@@ -22,13 +22,13 @@ func CheckFormat(format string) error {
 }
 
 // requestedFormat returns the value of -o or --output in args. It works even if the rest of args is invalid, so that
-// the parse error can be printed in the requested format. If args has no valid format, it falls back to the first valid
-// one in others.
-func requestedFormat(args []string, others ...string) string {
+// the parse error can be printed in the requested format. If args has no valid format, it returns the first valid
+// format in fallbacks, or else the table format.
+func requestedFormat(args []string, fallbacks ...string) string {
 	format := output.FormatTable
-	for _, other := range slices.Backward(others) {
-		if other = strings.ToLower(other); CheckFormat(other) == nil {
-			format = other
+	for _, fallback := range slices.Backward(fallbacks) {
+		if fallback = strings.ToLower(fallback); CheckFormat(fallback) == nil {
+			format = fallback
 		}
 	}
 	for i, arg := range args {
@@ -49,8 +49,8 @@ func requestedFormat(args []string, others ...string) string {
 	return format
 }
 
-// PrintResponse prints the response to a request. With -o json or -o yaml it prints body, and otherwise it calls draw.
-// If err is not nil, it prints nothing and returns err.
+// PrintResponse prints a server's response. With -o json or -o yaml it prints body; otherwise it calls draw to write
+// human-readable output. If the request failed with err, PrintResponse prints nothing and returns err.
 func (s *Session) PrintResponse(body []byte, err error, draw func(io.Writer) error) error {
 	if err != nil {
 		return err

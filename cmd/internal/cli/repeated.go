@@ -16,7 +16,7 @@ import (
 //   - For any other flag the last value counts, because aliases and wrappers rely on that. A warning says so.
 const (
 	separatorAnnotation = "leat-separator" // the flag takes a list with this separator
-	repeatAnnotation    = "leat-repeat"    // repeatAdds or repeatFails
+	repeatAnnotation    = "leat-repeat"    // what repeating the flag does: repeatAdds or repeatFails
 	repeatAdds          = "adds"
 	repeatFails         = "fails"
 )
@@ -30,8 +30,8 @@ func annotate(f *pflag.Flag, key string, values ...string) {
 
 func annotation(f *pflag.Flag, key string) string { return strings.Join(f.Annotations[key], "") }
 
-// CommaList marks flags whose value is a comma-separated list. Repeating such a flag replaces the list, because the
-// servers or nodes of two clusters must not be mixed.
+// CommaList marks flags whose value is a comma-separated list. If such a flag is repeated, the last list wins: merging
+// the lists could mix the addresses of two clusters.
 func CommaList(flags *pflag.FlagSet, names ...string) {
 	for _, name := range names {
 		annotate(flags.Lookup(name), separatorAnnotation, ",")
@@ -53,8 +53,9 @@ func SingleValued(flags *pflag.FlagSet, names ...string) {
 	}
 }
 
-// ResolveRepeatedFlags handles the flags of c that were given more than once: it joins their values, warns or fails, as
-// described above. cobra must have parsed the flags already.
+// ResolveRepeatedFlags handles the flags of c that were given several times with different values. It joins the values
+// of a Cumulative flag, fails for a SingleValued flag, and otherwise warns that the last value wins. cobra must have
+// parsed the flags already.
 func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
 	given := map[string][]string{} // by flag: its distinct values, in order of last occurrence
 	parser := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
@@ -62,7 +63,8 @@ func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
 	parser.SetOutput(s.Err)
 	// A shell that asks for completions may pass unknown flags.
 	parser.ParseErrorsAllowlist.UnknownFlags = true
-	_ = parser.ParseAll(s.args, func(f *pflag.Flag, value string) error { // cobra has reported all errors
+	// Safe to ignore the error: cobra has already parsed the same arguments and reported any errors.
+	_ = parser.ParseAll(s.args, func(f *pflag.Flag, value string) error {
 		given[f.Name] = append(slices.DeleteFunc(given[f.Name], func(v string) bool { return v == value }), value)
 		return nil
 	})
@@ -78,7 +80,8 @@ func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
 // has already set f to the last value.
 func (s *Session) resolveRepeated(f *pflag.Flag, values []string) error {
 	last, rule := values[len(values)-1], annotation(f, repeatAnnotation)
-	whole := slices.Contains(values, "") || slices.Contains(values, "*") // "" (none) and "*" (all) cannot be joined
+	// The special values "" (none) and "*" (all) cannot be joined with other values.
+	whole := slices.Contains(values, "") || slices.Contains(values, "*")
 	switch {
 	case rule == repeatFails:
 		return Usagef("--%s is given more than once, as %q and %q, and takes only one value: run the command once for each",

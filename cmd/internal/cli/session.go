@@ -26,14 +26,14 @@ type Shell struct {
 
 // Session is one invocation of the program: its environment, and the flags that many commands share.
 type Session struct {
-	// In stops reading at an interrupt, and Err escapes control characters.
+	// Shell has wrapped streams: reads from Shell.In fail after an interrupt, and Shell.Err escapes control characters.
 	Shell
 	Format string // output format, from --output
 	Server string // addresses, separated by commas
 	Token  string
 	CA     string // PEM file from --ca; "" = trust only the system's CAs
 	Config server.ConfigFile
-	// Endless is set by commands that run until they are interrupted. For all others, an interrupt is a failure.
+	// Endless is set by commands that run until they are interrupted, so that an interrupt does not count as a failure.
 	Endless bool
 
 	ctx        context.Context
@@ -41,7 +41,7 @@ type Session struct {
 	args       []string  // the command line
 	origins    origins
 	outdated   atomic.Bool
-	warnedOfS3 bool // the warnings about the S3 settings have been printed
+	warnedOfS3 bool // StoreOptions has already printed its warnings about AWS variables
 }
 
 // NewSession returns the session for a command line. An interrupt cancels ctx.
@@ -96,8 +96,8 @@ func Group(use, short string, commands ...*cobra.Command) *cobra.Command {
 // ExpandPath expands ~ in the name of a file to the home directory. Shells do not expand it after a = or in quotes.
 func (s *Session) ExpandPath(name string) string { return usertext.Path(name, s.Getenv("HOME")) }
 
-// StoreOptions returns the options for the object store at an address. For the first S3 address, it also warns about
-// AWS variables that Leat ignores.
+// StoreOptions returns the options for opening the object store at address. The first time that it is called with an S3
+// address, it also warns about AWS environment variables that Leat ignores.
 func (s *Session) StoreOptions(address string) objectstore.Options {
 	if objectstore.IsURL(address) && !s.warnedOfS3 {
 		s.warnedOfS3 = true

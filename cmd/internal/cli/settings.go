@@ -139,18 +139,18 @@ func normalizeFlag(s *Session, f *pflag.Flag) error {
 	return f.Value.Set(value)
 }
 
-// resolveDataDir returns the data directory to use. name is the path as the user wrote it, and meant is that path with
-// ~ expanded and quotes removed. Older releases took the path literally, so name is used if it already holds a node's
-// data. Otherwise the result is meant.
-func resolveDataDir(s *Session, name, meant string) string {
-	if name == meant {
-		return name
+// resolveDataDir chooses between two spellings of the data directory: literal, as the user wrote it, and expanded, with
+// ~ expanded and quotes removed. It returns expanded, unless literal already holds a node's data. That can happen
+// because older releases took the path literally.
+func resolveDataDir(s *Session, literal, expanded string) string {
+	if literal == expanded {
+		return literal
 	}
-	if _, err := os.Stat(filepath.Join(name, "identity.json")); err != nil {
-		return meant
+	if _, err := os.Stat(filepath.Join(literal, "identity.json")); err != nil {
+		return expanded
 	}
-	fmt.Fprintf(s.Err, "leat: the data is in a directory that is called %q; to have it in %s, stop the node and move it there\n", name, meant)
-	return name
+	fmt.Fprintf(s.Err, "leat: the data is in a directory that is called %q; to have it in %s, stop the node and move it there\n", literal, expanded)
+	return literal
 }
 
 // setFromEnvironment sets f from its environment variables, unless f was given on the command line. It fails if two of

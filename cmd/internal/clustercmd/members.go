@@ -164,7 +164,8 @@ func rejoin(ctx context.Context, c *client.Client, dir, node string) (json.RawMe
 	if err != nil {
 		return nil, err
 	}
-	// A fresh directory was left by an interrupted rejoin, which has already registered the new replica ID.
+	// If dir is already prepared for this member but unused, an interrupted rejoin has registered the new replica ID,
+	// so skip the registration.
 	if !membership.IsFresh(log.OS(), dir, members, node) {
 		if err := membership.CheckRejoin(log.OS(), dir, node, members); err != nil {
 			return nil, err

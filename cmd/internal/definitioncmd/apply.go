@@ -37,7 +37,8 @@ type applyRun struct {
 	leftOut []string // warnings about the files that are not sent
 }
 
-// sourceWait is how long the node may wait for lagging sources to catch up before it rejects the definitions.
+// sourceWait is how long the node may wait for lagging source connectors to catch up. If they do not, it rejects the
+// definition files.
 const sourceWait = 30 * time.Second
 
 func newDiff(s *cli.Session) *cobra.Command {
@@ -71,7 +72,7 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
 			return err
 		}
-		if r.Format == output.FormatTable { // JSON and YAML output includes these warnings
+		if r.Format == output.FormatTable { // with -o json or -o yaml, the warnings are part of the output
 			r.Warn(r.leftOut...)
 		}
 		return r.withProblems(run(cmd.Context()))
@@ -106,8 +107,9 @@ func (r *applyRun) diff(ctx context.Context) error {
 	return err
 }
 
-// send sends the definition files to the node. The first request has a short wait, so that the progress of rebuilds can
-// be shown soon. A rejection may then be due only to a lagging source, so send retries once with sourceWait.
+// send sends the definition files to the node. It first lets the node wait for only a second, so that the progress of
+// query rebuilds can be shown early. That may be too short for a lagging source connector to catch up, so if the node
+// rejects the definitions, send retries once with the longer timeout sourceWait.
 func (r *applyRun) send(ctx context.Context) (client.AppliedDefinitions, error) {
 	options := r.options
 	options.Wait = time.Second
@@ -155,8 +157,9 @@ func (r *applyRun) apply(ctx context.Context) error {
 	})
 }
 
-// awaitRebuilds prints the progress of rebuilds until one of them has finished or failed. It also returns after 30
-// seconds, because only the node knows whether a query is still waiting for another one.
+// awaitRebuilds prints the progress of the named queries' rebuilds until one rebuild has finished or failed. It returns
+// after 30 seconds at the latest, so that the caller can ask the node again: only the node knows whether a query is
+// still waiting for an upstream query.
 func (r *applyRun) awaitRebuilds(ctx context.Context, names []string) error {
 	const pause, polls = 500 * time.Millisecond, 60
 	seen, reportEvery := map[string]bool{}, 10
@@ -169,7 +172,9 @@ func (r *applyRun) awaitRebuilds(ctx context.Context, names []string) error {
 				return ctx.Err()
 			case next == nil: // its rebuild has not begun, because an upstream query is rebuilt first
 				continue
-			case next.State == "failed" && name == names[0]: // later queries may fail only for lack of a rebuilt input
+			case next.State == "failed" && name == names[0]:
+				// Only the first query's failure is final. The others may fail because an upstream query is not rebuilt
+				// yet.
 				return fmt.Errorf("the rebuild of %s has failed: %v; it keeps running with its earlier definition", name, next.Error)
 			case poll%reportEvery == 0:
 				fmt.Fprintf(r.Err, "rebuilding %s: %s\n", name, rebuildProgress(next))
@@ -215,8 +220,8 @@ func printChanges(w io.Writer, changes []client.DefinitionChange) error {
 	return err
 }
 
-// withProblems expands the error for refused definitions to one line per problem, each beginning with its file and line
-// number.
+// withProblems rewrites the error with which the node rejected the definition files, so that it lists each problem as
+// "file:line: message". It returns other errors unchanged.
 func (r *applyRun) withProblems(err error) error {
 	refused, ok := errors.AsType[*client.Error](err)
 	var body struct {

@@ -67,7 +67,8 @@ func checkEmpty(folder string) error {
 	return nil
 }
 
-// writeFolder writes new files. It fails if two names differ only in case and the file system is case-insensitive.
+// writeFolder creates the given files in folder. It never overwrites a file, so on a case-insensitive file system it
+// fails if two names differ only in case.
 func writeFolder(folder string, files []client.DefinitionFile) error {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
@@ -127,7 +128,9 @@ func readFolder(folder string) (files []client.DefinitionFile, warnings []string
 		case isHidden(entry) || entry.IsDir():
 			return nil
 		case !isDefinitionFile(path):
-			if info, err := os.Stat(full); err == nil && info.IsDir() { // if skipped, --prune would drop its objects
+			// A symbolic link to a folder is an error: if it were skipped, --prune would drop the objects defined
+			// there.
+			if info, err := os.Stat(full); err == nil && info.IsDir() {
 				return fmt.Errorf("%s is a link to a folder, which is not followed; copy its files instead", full)
 			}
 			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it is not %s", path, definitionPatterns))

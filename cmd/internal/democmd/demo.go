@@ -71,13 +71,14 @@ You can explore the node and its console until you press Ctrl-C, which also dele
 	return cmd
 }
 
-// optionalPort returns the port on which to serve the Kafka or Postgres protocol, or 0 for none. If the user has chosen
-// port, it is always used. Otherwise port is the default, and is used only if wanted is true and the port is free.
-func optionalPort(port int, chosen, wanted bool) int {
-	if chosen {
+// optionalPort returns the port on which to serve the Kafka or Postgres protocol, or 0 to disable the protocol. A port
+// that the user set explicitly is always returned. A default port is returned only if enabled is true and the port is
+// free.
+func optionalPort(port int, explicit, enabled bool) int {
+	if explicit {
 		return port
 	}
-	if wanted {
+	if enabled {
 		if listener, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(port))); err == nil {
 			_ = listener.Close()
 			return port
@@ -101,7 +102,7 @@ func runDemo(ctx context.Context, s *cli.Session, c server.Settings, listener ne
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	ready, ended := make(chan struct{}), make(chan error, 1)
-	go func() { // runDemo always receives from ended before it returns
+	go func() { // does not outlive runDemo, which waits for the result on the channel
 		ended <- e.Run(ctx, func() error {
 			close(ready)
 			return nil

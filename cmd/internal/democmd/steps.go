@@ -11,7 +11,7 @@ import (
 	"leat/examples"
 )
 
-// The names of the demonstration's query with two stages, of its query over a table, and of that table's topic.
+// Names used in the demo: a two-stage query, a query over the departure board table, and the topic of that table.
 const (
 	busiest  = "busiest_days"
 	byStatus = "board_by_status"
@@ -30,7 +30,8 @@ func (d *demonstration) startExample(ctx context.Context, name string) error {
 	return nil
 }
 
-// stages starts the query with two stages, and prints its first rows.
+// stages runs the part of the demo about multi-stage queries. It starts the query busiest_days and prints its first
+// rows.
 func (d *demonstration) stages(ctx context.Context) error {
 	const shown = 6
 	if err := d.startExample(ctx, busiest); err != nil {

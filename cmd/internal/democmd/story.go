@@ -51,7 +51,7 @@ func runScenario(ctx context.Context, s *cli.Session, url, dir string, once bool
 	return output.WriteDocument(s.Out, s.Format, queries.JSON())
 }
 
-// printer prints text until an error occurs, and keeps that error.
+// printer is a writer of formatted text with a sticky error: after the first failure, it prints nothing more.
 type printer struct {
 	w   io.Writer
 	err error
@@ -84,7 +84,7 @@ type demonstration struct {
 	once     bool
 	out      *printer
 
-	loaded map[string]int64 // topic → records
+	loaded map[string]int64 // number of records appended to each topic
 	days   []dayRow         // the results of the query byDay received so far
 }
 
@@ -209,8 +209,8 @@ func (d *demonstration) follow(ctx context.Context, rows chan<- dayRow) error {
 	}
 }
 
-// showDay prints the average delays of the latest day, if all three airports have their rows and the day is the first
-// of a month.
+// showDay prints the average delay at each of the three airports for the latest day received. It prints only the first
+// day of each month, and only after the rows of all three airports have arrived.
 func (d *demonstration) showDay() {
 	last := len(d.days) - 1
 	if last < 2 || d.days[last].Airport != "LGA" || time.UnixMilli(d.days[last].Day).UTC().Day() != 1 {
@@ -369,8 +369,8 @@ func (d *demonstration) printNextSteps() error {
 	return nil
 }
 
-// demoCalls returns example commands for the node of the demonstration, to be run in this order. rows is the number of
-// results of byDay.
+// demoCalls returns curl commands that the user can try, in order, against the demo node at the URL base. rows is the
+// number of results that the query byDay has produced.
 func demoCalls(base string, rows int) []string {
 	return []string{
 		"curl -s " + base + "/queries/" + bySchedule,
@@ -481,9 +481,9 @@ visibility of less than a quarter mile; the first of them:
 	return nil
 }
 
-// send appends the lines of an example topic to another topic, encoded in the given format.
-func (d *demonstration) send(ctx context.Context, from, to string, partitions int, format *formats.Codec) error {
-	if _, err := d.CreateTopic(ctx, to, &partitions); err != nil {
+// send creates the topic dst and fills it with the example data of the topic src, encoded in the given format.
+func (d *demonstration) send(ctx context.Context, src, dst string, partitions int, format *formats.Codec) error {
+	if _, err := d.CreateTopic(ctx, dst, &partitions); err != nil {
 		return err
 	}
 	topics, err := examples.Topics()
@@ -491,11 +491,11 @@ func (d *demonstration) send(ctx context.Context, from, to string, partitions in
 		return err
 	}
 	for _, topic := range topics {
-		if topic.Name != from {
+		if topic.Name != src {
 			continue
 		}
-		if _, err := topiccmd.Load(ctx, d.Client, to, -1, format, bytes.NewReader(topic.Lines)); err != nil {
-			return fmt.Errorf("load %s: %w", to, err)
+		if _, err := topiccmd.Load(ctx, d.Client, dst, -1, format, bytes.NewReader(topic.Lines)); err != nil {
+			return fmt.Errorf("load %s: %w", dst, err)
 		}
 	}
 	return nil

@@ -28,7 +28,7 @@ func (f *CSVFlags) Register(c *cobra.Command) {
 		"number of a line to ignore in CSV or TSV, such as one with totals; can be repeated")
 }
 
-// Hints checks the flags, and returns them as hints for the reader of a file.
+// Hints validates the flags and converts them to options for parsing CSV and TSV files.
 func (f *CSVFlags) Hints() (h recordfile.Hints, err error) {
 	sign, ok := recordfile.ParseDecimal(f.decimal)
 	if !ok {

@@ -22,8 +22,8 @@ import (
 
 const specFlagAdvice = "give the spec with -f FILE or -f -"
 
-// GetCurrent fetches the named object with get, so that it can be edited and sent back. It skips nodes that are
-// disconnected or lagging, because sending back their stale version would undo newer changes.
+// GetCurrent calls get to fetch the named query or source for editing. It skips nodes that are disconnected or lagging,
+// because saving an edit of their stale copy would undo newer changes.
 func GetCurrent[T any](
 	ctx context.Context, s *cli.Session, c *client.Client, get func(context.Context, string) (T, error), name string,
 ) (object T, err error) {
@@ -37,12 +37,11 @@ func GetCurrent[T any](
 		Text: "the node may have an outdated spec, so nothing was changed; use another node, or " + specFlagAdvice})
 }
 
-// EditSpec opens text in the user's editor, and passes the result to send. name becomes part of the temporary file's
-// name.
+// EditSpec opens text in the user's editor, and passes the edited text to send. name becomes part of the temporary
+// file's name.
 //
-// In a script, a full-screen editor would interpret a piped spec as keystrokes, and could wait for ever if there is no
-// input. So a spec on the standard input is sent without starting such an editor. Other editors, such as "sed -i", run
-// as they do in a terminal.
+// If the editor is a full-screen one and a spec is piped to the standard input, EditSpec sends the piped spec without
+// starting the editor, which would interpret the spec as keystrokes. Other editors, such as "sed -i", are always run.
 func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, send func([]byte, error) error) error {
 	editor := cmp.Or(s.Getenv("VISUAL"), s.Getenv("EDITOR"), "vi")
 	run := func(file string) error {
@@ -65,7 +64,9 @@ func EditSpec(ctx context.Context, s *cli.Session, name string, text []byte, sen
 			return err
 		case isSpec(first):
 			return send(readSpecFrom("the standard input", in))
-		case len(first) > 0 || !output.IsTerminal(s.Err): // else vi can read keys from the terminal on stderr
+		case len(first) > 0 || !output.IsTerminal(s.Err):
+			// Feed the standard input to the editor as keystrokes. The exception is empty input with a terminal on
+			// stderr, because vi then reads the keyboard through stderr.
 			run = func(file string) error { return runWithKeystrokes(s, editorCommand(ctx, editor, file), editor, in) }
 		}
 	}
@@ -105,7 +106,7 @@ func isScreenEditor(command string) bool {
 // input.
 func peekInput(ctx context.Context, in *bufio.Reader) ([]byte, error) {
 	arrived := make(chan []byte, 1)
-	go func() { // ends with the first input, or with the process
+	go func() { // exits when input arrives; until then it may outlive peekInput
 		_, _ = in.Peek(1) // an error means that there is no input
 		first, _ := in.Peek(in.Buffered())
 		arrived <- first
@@ -128,8 +129,8 @@ func editorCommand(ctx context.Context, editor, file string) *exec.Cmd {
 	return exec.CommandContext(ctx, "sh", "-c", editor+` "$1"`, "sh", file)
 }
 
-// runWithKeystrokes runs a full-screen editor with keys as its input. It uses a pipe because vi exits at the end of a
-// pipe, whereas it keeps waiting on /dev/null. The editor's output is shown only on a terminal.
+// runWithKeystrokes runs a full-screen editor and feeds it keystrokes from a reader. It uses a pipe because vi exits at
+// EOF on a pipe, but keeps waiting on /dev/null. The editor's output is discarded unless stderr is a terminal.
 func runWithKeystrokes(s *cli.Session, c *exec.Cmd, editor string, keys io.Reader) error {
 	if output.IsTerminal(s.Err) {
 		c.Stdout, c.Stderr = os.Stdout, os.Stderr
@@ -138,7 +139,7 @@ func runWithKeystrokes(s *cli.Session, c *exec.Cmd, editor string, keys io.Reade
 	if err != nil {
 		return fmt.Errorf("start the editor %q: %w", editor, err)
 	}
-	go func() { // ends with the input, or with the process
+	go func() { // may outlive this function if reading the keystrokes blocks
 		_, _ = io.Copy(pipe, keys) // the editor may end before it has read all
 		_ = pipe.Close()
 	}()

@@ -134,8 +134,9 @@ func warnOfTableFormats(s *cli.Session, name string, all []objectstore.Entry) {
 	}
 }
 
-// isFolderOrPattern reports whether an address may name several files, and whether it is a pattern rather than a
-// folder. An existing file or folder is never a pattern. On S3, any address that is not a file may be a folder.
+// isFolderOrPattern classifies a path or S3 address. several is true if it may be a folder or a glob pattern, and
+// pattern is true if it is a glob pattern. An existing local file or folder is never a pattern. On S3, any address that
+// is not an existing object may be a folder.
 func isFolderOrPattern(ctx context.Context, s *cli.Session, address string) (several, pattern bool) {
 	pattern = objectstore.IsPattern(address)
 	if !objectstore.IsURL(address) {

@@ -29,11 +29,11 @@ type importFolder struct {
 	root *os.Root
 }
 
-// ProtoImports reads the direct and indirect imports of a .proto file with the given text. It searches the folder of
-// the file first, and then the folders in others.
-func ProtoImports(file, text string, others []string) ([]codecs.NamedSchema, error) {
+// ProtoImports reads the transitive imports of a .proto file, whose contents are text. It looks for them in the file's
+// own folder first, and then in importPaths.
+func ProtoImports(file, text string, importPaths []string) ([]codecs.NamedSchema, error) {
 	var folders []importFolder
-	for _, name := range append([]string{filepath.Dir(file)}, others...) {
+	for _, name := range append([]string{filepath.Dir(file)}, importPaths...) {
 		root, err := os.OpenRoot(name)
 		if err != nil {
 			return nil, fmt.Errorf("the folder of imports: %w", err)
@@ -87,9 +87,9 @@ func readImport(folders []importFolder, name string) (string, error) {
 	return "", fs.ErrNotExist
 }
 
-// paths returns the relative paths at which to look for the import name in the folder. The first is name itself. The
-// others omit leading directories of name that the folder's path already ends with: in the folder a/b, the import
-// a/b/x.proto may be x.proto.
+// paths returns the paths, relative to the folder, at which an imported file may be found. The first is the import's
+// full name. If the folder's path ends with leading directories of that name, the name is also tried without them: in
+// the folder a/b, the import a/b/x.proto may be x.proto.
 func (f *importFolder) paths(name string) []string {
 	paths := []string{name}
 	full, err := filepath.Abs(f.name)

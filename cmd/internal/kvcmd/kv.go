@@ -246,7 +246,7 @@ the command reconnects and continues. With -o json, each change is one line of J
 	return c
 }
 
-// printChanges prints up to limit changes, 0 = all.
+// printChanges prints the key changes that w receives. It stops after limit changes; 0 means no limit.
 func printChanges(ctx context.Context, s *cli.Session, w *client.Watcher, limit int64) error {
 	if s.Format == output.FormatTable {
 		if _, err := fmt.Fprintf(s.Out, "%-24s  %-8s  %s\n", "KEY", "CAS", "VALUE"); err != nil {

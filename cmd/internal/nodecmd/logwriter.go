@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// logTimeout is how long Write waits for its line to be written. It is well below an election timeout.
+	// logTimeout is how long Write waits for a log line to be written. It is well below the raft election timeout, so
+	// that a blocked log does not cause an election.
 	logTimeout = 250 * time.Millisecond
 	// logBacklogBytes limits the total size of the lines that are queued while the log output is blocked.
 	logBacklogBytes = 1 << 20
@@ -25,8 +26,8 @@ type logWriter struct {
 
 	mu      sync.Mutex // never held during a write
 	queued  []byte
-	dropped int           // number of lines that were dropped after those in queued
-	drained chan struct{} // closed when drain returns; nil while it does not run
+	dropped int           // lines dropped because the queue was full
+	drained chan struct{} // closed when the drain goroutine exits; nil if none is running
 }
 
 // Write implements io.Writer for one line. It never fails.

@@ -148,7 +148,7 @@ func nodeFlags(flags *pflag.FlagSet, c *server.Settings) {
 	describeNodeFlags(flags)
 }
 
-// connectorFlags adds the flags that name the systems that sources and sinks may use.
+// connectorFlags adds the flags that list the external systems, such as databases, that sources and sinks may access.
 func connectorFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.StringVar(&c.WebhookAllow, "webhook-allow", "",
 		"hosts that queries may send rows to, as HOST[:PORT],…; a private or loopback address must be listed "+
@@ -165,7 +165,7 @@ func connectorFlags(flags *pflag.FlagSet, c *server.Settings) {
 		"schema registries of the clusters in --kafka, as NAME=https://HOST:PORT,…")
 }
 
-// replicaFlags adds the flags that say how the replicas of shards are kept.
+// replicaFlags adds the flags that configure the replication of shards.
 func replicaFlags(flags *pflag.FlagSet, c *server.Settings) {
 	flags.IntVar(&c.Replicas, "replicas", 3, "how many nodes keep a shard: 3, 5 or 7; the highest value of any node counts")
 	flags.StringVar(&c.CompareEvery, "compare-every", "30s", "how often replicas compare checksums of their state")
@@ -203,7 +203,9 @@ func describeNodeFlags(flags *pflag.FlagSet) {
 func inviter(s *cli.Session) func(context.Context, string) (*membership.Invitation, error) {
 	return func(ctx context.Context, member string) (_ *membership.Invitation, err error) {
 		defer func() {
-			if err != nil { // the error may name --ca, --token or --server, which leat serve lacks
+			// The error may mention the client flags --ca, --token or --server. leat serve has none of them, so name
+			// the settings that it uses instead.
+			if err != nil {
 				s.SetOrigin("ca", "LEAT_CA")
 				s.SetOrigin("token", "LEAT_TOKEN")
 				s.SetOrigin("server", cmp.Or(s.Origin("join"), "--join"))

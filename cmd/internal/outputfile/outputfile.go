@@ -29,7 +29,7 @@ type File struct {
 	name    string // a path or s3://…
 	options func(address string) objectstore.Options
 	store   *objectstore.Store // nil for a path
-	object  string             // the name in store
+	object  string             // the object's key in the S3 store
 	file    *os.File           // under its temporary name
 	out     rows.Writer
 
@@ -48,7 +48,7 @@ func (f *File) Create(newWriter func(*os.File) (rows.Writer, error)) (err error)
 	return err
 }
 
-// CloseWriter releases the encoder of a file that will not be committed.
+// CloseWriter closes the row encoder. Call it when abandoning the file instead of calling Commit.
 func (f *File) CloseWriter() error { return f.out.Close() }
 
 func (f *File) openTemp() (err error) {
@@ -91,9 +91,9 @@ func (f *File) Commit(ctx context.Context) error {
 	})
 }
 
-// KeepPartial reports whether to call Commit even though the command has failed with err. It returns true if err is an
-// interrupt, and the file is local and has rows. A partial file never replaces an existing file, so KeepPartial may
-// change the final name, for example from rows.csv to rows.partial.csv.
+// KeepPartial reports whether the caller should Commit the incomplete file although the command has failed with err.
+// That is the case if the user interrupted the command, and the file is local and has rows. To avoid overwriting an
+// existing file, KeepPartial may change the final name, for example from rows.csv to rows.partial.csv.
 func (f *File) KeepPartial(err error) bool {
 	if !errors.Is(err, context.Canceled) || f.Written == 0 || f.store != nil {
 		return false
@@ -125,7 +125,7 @@ func (f *File) Discard() {
 	}
 }
 
-// CreateForPlan creates the file for the rows of a plan.
+// CreateForPlan creates the temporary file for a query's results, and takes their schema from the query plan.
 func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
 	if err := f.openTemp(); err != nil {
 		return err
@@ -155,9 +155,9 @@ func (f *File) CreateForPlan(plan *plan.Plan) (err error) {
 	return err
 }
 
-// createUntyped creates the file for rows whose types may vary, such as the results of an edited query. row is their
-// expected type, and may be nil. name is the name of the record type in the file's schema.
-func (f *File) createUntyped(name string, row *codecs.Type) (err error) {
+// createUntyped creates the temporary file for rows without a fixed schema, such as the results of an edited query.
+// rowType is their expected type, and may be nil. recordName names the record type in the file's schema.
+func (f *File) createUntyped(recordName string, rowType *codecs.Type) (err error) {
 	if err := f.openTemp(); err != nil {
 		return err
 	}
@@ -165,9 +165,9 @@ func (f *File) createUntyped(name string, row *codecs.Type) (err error) {
 	case rows.FileNDJSON:
 		f.out = rows.NewLines(f.file)
 	case rows.FileParquet:
-		f.out, err = rows.NewParquetFile(f.file, row)
+		f.out, err = rows.NewParquetFile(f.file, rowType)
 	default:
-		f.out, err = rows.NewFile(f.file, kind, name, container.Deflate)
+		f.out, err = rows.NewFile(f.file, kind, recordName, container.Deflate)
 	}
 	return err
 }
@@ -222,16 +222,16 @@ func ErrExtension() error {
 	return cli.Usagef("the name of the file of --to ends with .parquet, .avro, .ndjson, .csv or .tsv")
 }
 
-// Write creates the named file, fills it, and returns the number of rows written. The callback each must call put for
-// every row. query is the name of the record type in the file's schema. row is the type of the rows, and may be nil.
-func Write(ctx context.Context, s *cli.Session, name, query string, row *codecs.Type,
-	each func(put func(row []byte) error) error) (written int, _ error) {
+// Write creates the named file, fills it, and returns the number of rows written. The callback produce supplies the
+// rows by calling put for each. recordName names the record type in the file's schema. rowType may be nil.
+func Write(ctx context.Context, s *cli.Session, name, recordName string, rowType *codecs.Type,
+	produce func(put func(row []byte) error) error) (written int, _ error) {
 	file := New(s, name)
 	defer file.Discard()
-	if err := file.createUntyped(query, row); err != nil {
+	if err := file.createUntyped(recordName, rowType); err != nil {
 		return 0, err
 	}
-	ended := each(file.put)
+	ended := produce(file.put)
 	if ended != nil && !file.KeepPartial(ended) {
 		return 0, ended
 	}

@@ -33,8 +33,8 @@ func Command(s *cli.Session) *cobra.Command {
 	return cli.Group("query", "Start, watch and delete queries, and run them once", commands...)
 }
 
-// specCommand completes c as a command that reads a query spec from -f and passes it to send. outcome returns the line
-// to print if the server accepts the spec.
+// specCommand sets up c to read a query spec from the file given with -f and pass it to send. If the server accepts the
+// spec, the command prints the line that the callback outcome returns.
 func specCommand(s *cli.Session, c *cobra.Command,
 	send func(queries client.Queries, ctx context.Context, spec []byte) (client.Accepted, error),
 	outcome func(ctx context.Context, c *client.Client, name string) string) *cobra.Command {
@@ -69,14 +69,14 @@ func newQueryCreate(s *cli.Session) *cobra.Command {
 	return c
 }
 
-// nodeFlag adds --node to c. The parameter otherwise is the description of the default in the help text.
-func nodeFlag(c *cobra.Command, node *string, otherwise string) {
-	c.Flags().StringVar(node, "node", "", "node that runs the query (default: "+otherwise+")")
+// nodeFlag adds --node to c. defaultText describes the flag's default in the help.
+func nodeFlag(c *cobra.Command, node *string, defaultText string) {
+	c.Flags().StringVar(node, "node", "", "node that runs the query (default: "+defaultText+")")
 	cli.SingleValued(c.Flags(), "node")
 }
 
-// createdOutcome returns the line that "leat query create" prints. If the query already existed, it may be paused or
-// have failed.
+// createdOutcome returns the line that "leat query create" prints. The line reports the query's current state, because
+// a query that already existed may be paused or failed.
 func createdOutcome(ctx context.Context, c *client.Client, name string) string {
 	switch stateOf(ctx, c, name) {
 	case "paused":
@@ -114,8 +114,8 @@ func newQueryList(s *cli.Session) *cobra.Command {
 	}
 }
 
-// printQueries writes the table of queries to w. For each query with a NOTE, it writes the errors and warnings behind
-// that note to warnings.
+// printQueries writes the table of queries to w. Queries with problems get a summary in the column NOTE, and their full
+// errors and warnings go to the second writer.
 func printQueries(w, warnings io.Writer, list []client.Query) error {
 	g := &output.Table{Header: []string{"QUERY", "STATE", "LAG", "IN", "USED", "FILTERED", "LATE", "DEAD", "OUT"}}
 	noted := slices.ContainsFunc(list, func(q client.Query) bool { return statusNote(&q) != "" })
@@ -298,7 +298,7 @@ func unmatchedText(j client.Join) string {
 	return text
 }
 
-// sourceNames returns the name of the topic or query behind each partition that q reads.
+// sourceNames returns, for each input partition of q, the name of its topic or upstream query.
 func sourceNames(q *client.Query) []string {
 	var status struct{ Partitions []struct{ Query string } }
 	_ = json.Unmarshal(q.JSON(), &status) // cannot fail: q was decoded from this JSON
@@ -393,8 +393,8 @@ func newQueryActions(s *cli.Session) []*cobra.Command {
 	return commands
 }
 
-// resumedOutcome returns the outcome that "leat query resume" prints. If the state is still "failed" but the server
-// sent no warning, the query is about to restart, and is reported as running.
+// resumedOutcome returns the text that "leat query resume" prints about the query's state. A query that is "failed"
+// without a warning from the server is about to restart, so it is reported as running.
 func resumedOutcome(state string, warnings []string) string {
 	switch {
 	case state == "completed":
@@ -470,22 +470,22 @@ func sendSpec(ctx context.Context, s *cli.Session, q client.Queries, name string
 	})
 }
 
-// editQuerySpec opens the spec of a query in an editor, and passes the result to send. It shows written, the text as
-// its author wrote it. If that is empty, it shows an indented copy of stored. If the user leaves the copy unchanged,
-// stored itself is sent, so that the server does not save the copy as the author's text.
+// editQuerySpec opens the spec of a query in an editor, and passes the edited text to send. The editor shows
+// authorText, the spec as its author wrote it, or if that is empty, an indented copy of storedJSON. If the user leaves
+// that copy unchanged, storedJSON is sent instead, so that the server does not save the copy as the author's text.
 func editQuerySpec(
-	ctx context.Context, s *cli.Session, name, written string, stored []byte, send func([]byte, error) error,
+	ctx context.Context, s *cli.Session, name, authorText string, storedJSON []byte, send func([]byte, error) error,
 ) error {
-	if text := strings.TrimSpace(written); text != "" {
+	if text := strings.TrimSpace(authorText); text != "" {
 		return input.EditSpec(ctx, s, name, []byte(text), send)
 	}
-	shown, err := input.IndentSpec(stored)
+	shown, err := input.IndentSpec(storedJSON)
 	if err != nil {
 		return err
 	}
 	return input.EditSpec(ctx, s, name, shown, func(edited []byte, err error) error {
 		if bytes.Equal(bytes.TrimSpace(edited), shown) {
-			edited = stored
+			edited = storedJSON
 		}
 		return send(edited, err)
 	})

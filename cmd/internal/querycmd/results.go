@@ -42,8 +42,8 @@ func (r *rowRange) check(cmd *cobra.Command) error {
 	return nil
 }
 
-// newRowCommand returns a command that prints rows from the given log of a query, such as its late rows or dead
-// letters.
+// newRowCommand returns a command that prints one of a query's outputs, such as its late rows or dead letters. The
+// parameter log selects the output, and draw formats its rows as a table.
 func newRowCommand(s *cli.Session, use, log, short, example string,
 	draw func([]json.RawMessage) (*output.Table, error)) *cobra.Command {
 	var r rowRange
@@ -60,7 +60,7 @@ func newRowCommand(s *cli.Session, use, log, short, example string,
 	return c
 }
 
-// print prints the rows of a log of a query.
+// print prints the range of rows from one of a query's outputs. log selects results, late rows or dead letters.
 func (r rowRange) print(ctx context.Context, s *cli.Session, queries client.Queries, query, log string,
 	draw func([]json.RawMessage) (*output.Table, error)) error {
 	page, err := queries.Rows(ctx, query, log, r.offset, r.limit)
@@ -296,7 +296,7 @@ func (r rowRange) follow(ctx context.Context, s *cli.Session, queries client.Que
 	defer rows.Close()
 	noted := map[string]bool{}
 	rows.OnNoRows(func(why client.Wait) {
-		if !noted[why.Reason] { // print each reason only once, not after every window
+		if !noted[why.Reason] { // the same reason can recur after every window; print it only once
 			noted[why.Reason] = true
 			noteNoRows(s, why)
 		}
@@ -336,7 +336,7 @@ type rowPrinter struct {
 	heldBytes int
 }
 
-// The buffered rows of a rowPrinter are printed when they reach one of these limits.
+// A rowPrinter flushes its buffer when the buffer reaches one of these limits.
 const (
 	maxHeldLines = 1000
 	maxHeldBytes = 64 << 10

@@ -51,15 +51,15 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 	case status.Changes:
 		s.Warn("the rows of the query change, so the file has every change: of the rows with the same _key, the one " +
 			`with the greatest _offset counts, unless its _op is "delete"; ` + latest)
-	case status.Table && status.Now == nil: // a node of release 0.4, which cannot mark changes
+	case status.Table && status.Now == nil: // a node of release 0.4, whose results lack the changelog fields such as _op
 		s.Warn("the rows of the query change, so the file also has rows that were replaced or deleted; " + latest)
 	}
 	return s.Print(map[string]any{"ok": true, "file": name, "rows": written, "next_offset": r.offset},
 		output.Line("%s to %s", output.Plural(written, "row"), name))
 }
 
-// each calls put for each result in the range, and advances r.offset past it. It stops at the first page that is not
-// full, so that it does not follow a busy query for ever.
+// each reads the results in the range page by page, calls put for every row, and advances r.offset. It stops at the
+// first partial page, so that it ends even if the query keeps producing rows.
 func (r *rowRange) each(s *cli.Session, read func(offset int64, limit int) (client.Rows, error),
 	put func(row []byte) error) error {
 	var warnings []string // only those of the last page, whose counts are the most recent

@@ -33,7 +33,7 @@ import (
 	"leat/queries/spec"
 )
 
-// fileRun has the arguments of a run over files.
+// fileRun holds the arguments of "leat query run --input", which runs a query locally over files.
 type fileRun struct {
 	spec       string
 	inputs     []string
@@ -122,7 +122,7 @@ func splitInput(text string) (topic, file string) {
 	return "", text
 }
 
-// run runs the query and prints its rows. formatGiven says that -o is given.
+// run runs the query and prints its rows. formatGiven is true if the user set -o explicitly.
 func (r fileRun) run(ctx context.Context, s *cli.Session, formatGiven bool) (err error) {
 	if r.zoneinfo != "" {
 		if err := codecs.UseZones(r.zoneinfo); err != nil {
@@ -197,8 +197,8 @@ func (r fileRun) execute(ctx context.Context, s *cli.Session, config filerun.Con
 	return counts, err
 }
 
-// checkUsable returns an error if a run has read no records, or if it has no results because everything became a dead
-// letter. The error quotes the reason of the first entry in dead.
+// checkUsable returns an error if a query run read no records, or if it produced no results because all records became
+// dead letters. The error quotes the reason of the first dead letter.
 func checkUsable(counts checkpoint.RowCounts, dead []json.RawMessage) error {
 	switch {
 	case counts.In == 0:
@@ -305,7 +305,7 @@ func checkPipes(files []string, path func(string) string) error {
 	return nil
 }
 
-// readNow reads the value of --now; nil if there is none.
+// readNow parses the value of --now as Unix milliseconds. It returns nil if text is empty.
 func readNow(text string) (*int64, error) {
 	if text == "" {
 		return nil, nil
@@ -385,7 +385,7 @@ func (w *rowWriter) flush() error {
 	return w.w.Flush()
 }
 
-// runOutput has the destinations for the rows of a run.
+// runOutput holds the destinations for the results, late rows and dead letters of "leat query run".
 type runOutput struct {
 	rows       *rowWriter
 	file       *outputfile.File // used instead of rows if not nil
@@ -396,7 +396,8 @@ type runOutput struct {
 
 func (o *runOutput) close() error { return errors.Join(o.late.file.close(), o.dead.file.close()) }
 
-// rejectLog keeps the first late rows or dead letters, and writes all of them to a file if one is given.
+// rejectLog collects either late rows or dead letters. It keeps the first few in memory for the summary, and writes all
+// of them to a file if the user named one.
 type rejectLog struct {
 	first []json.RawMessage
 	file  *rejectFile

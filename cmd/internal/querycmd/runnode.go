@@ -27,10 +27,11 @@ type nodeRun struct {
 	formatGiven bool // -o is set
 }
 
-// check refuses the flags that apply only to a run over files, and invalid values of the others.
+// check validates the flags for running a query on a node. Flags that apply only to local input files are an error.
 func (r nodeRun) check(cmd *cobra.Command, s *cli.Session) (err error) {
 	cmd.LocalNonPersistentFlags().VisitAll(func(f *pflag.Flag) {
-		isSetting := cli.EnvVars(f) != nil // it may come from the environment
+		// A flag that the environment can set is exempt, because the user may not have passed it to this command.
+		isSetting := cli.EnvVars(f) != nil
 		if f.Changed && !isSetting && !slices.Contains([]string{"to", "timeout"}, f.Name) {
 			err = cli.Usagef("--%s applies only to files: add --input FILE, or leave it out to run the query on a node", f.Name)
 		}

@@ -85,7 +85,8 @@ review the changes before you commit them.`,
 	return c
 }
 
-// sharedInputs returns the files of --input and --kv, keyed as in the file inputs.json.
+// sharedInputs parses the values of --input and --kv, which apply to all test cases. It returns a map from input name
+// to file, with the same keys as in a test case's inputs.json.
 func sharedInputs(s *cli.Session, inputs, namespaces []string) (map[string]string, error) {
 	files := map[string]string{}
 	for i, text := range slices.Concat(inputs, namespaces) {
@@ -135,7 +136,7 @@ func runTestCases(ctx context.Context, s *cli.Session, cases []filerun.Case, upd
 	report.OK = report.Failed == 0
 	err := s.Print(report, func(w io.Writer) error {
 		if !report.OK {
-			return nil // the error has the counts
+			return nil // print nothing: the error returned below reports how many cases failed
 		}
 		return output.Line("%s passed", output.Plural(report.Passed, "case"))(w)
 	})

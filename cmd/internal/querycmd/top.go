@@ -53,9 +53,10 @@ The display refreshes until you press Ctrl-C.`,
 
 // sample is the result of one poll of "leat query top".
 type sample interface {
-	// computeRates sets the per-second rates by comparing this sample with earlier, which was taken seconds ago.
-	computeRates(earlier sample, seconds float64)
-	// table returns the rows, and lines of text below them.
+	// computeRates sets the per-second rates from the difference to the previous sample. elapsedSeconds is the time
+	// between the two samples.
+	computeRates(previous sample, elapsedSeconds float64)
+	// table returns the sample as a table, and the footer lines to print below it.
 	table() (*output.Table, []string)
 }
 

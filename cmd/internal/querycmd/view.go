@@ -100,13 +100,14 @@ func (f *viewFlags) run(cmd *cobra.Command, s *cli.Session, queries client.Queri
 	}
 	found, err := queries.View(ctx, name, f.keys, f.order.WindowStart)
 	if refused, ok := errors.AsType[*client.Error](err); ok && refused.Code == "invalid_parameter" && f.keys == nil {
-		f.order.Limit = defaultViewRows // without a limit, the node does not list the rows of a windowed query
+		// Retry with a limit: the node lists the rows of a windowed query only page by page.
+		f.order.Limit = defaultViewRows
 		return f.printPage(ctx, s, queries, name)
 	}
 	if refused, ok := errors.AsType[*client.Error](err); ok {
 		found.Stale, found.Warnings = refused.Stale, refused.Warnings
 	}
-	if err != nil || s.Format == output.FormatTable { // otherwise the document includes the warnings
+	if err != nil || s.Format == output.FormatTable { // on success, JSON and YAML output includes the warnings
 		s.Warn(found.Warnings...)
 	}
 	warnIfStale(s, found.Stale)
@@ -134,7 +135,9 @@ func (f *viewFlags) writeTo(ctx context.Context, s *cli.Session, queries client.
 	if err != nil {
 		return err
 	}
-	if row != nil { // drop the withdrawal marker from the type; a user's field of that name is still written
+	// The rows of a view are never withdrawals, so drop the field that marks withdrawals from the row type. If the user
+	// has a field of the same name, that field is still written.
+	if row != nil {
 		row.Fields = slices.DeleteFunc(row.Fields, func(f codecs.TypeField) bool {
 			return f.Name == operators.WithdrawnMember
 		})
@@ -181,7 +184,7 @@ func (f *viewFlags) selectsAll() bool {
 
 // noteEmptyView says that a view is empty, with the reason if the query has written no row.
 func noteEmptyView(ctx context.Context, s *cli.Session, queries client.Queries, name string) {
-	// A token with only the scope view may not read the results.
+	// Ignore errors: a token that has only the "view" scope is not allowed to read the query's results.
 	if results, err := queries.Rows(ctx, name, client.Results, 0, 1); err == nil && results.NoRows != nil {
 		noteNoRows(s, *results.NoRows)
 	} else {
@@ -211,7 +214,7 @@ func (f *viewFlags) printChanges(ctx context.Context, s *cli.Session, queries cl
 	}
 	defer changes.Close()
 	var outage cli.Outage
-	var stale *client.Stale // staleness of the last change that had an offset
+	var stale *client.Stale // the staleness last reported to the user; nil if the view is fresh
 	printer := &rowPrinter{w: s.Out}
 	for {
 		change, err := changes.Next()

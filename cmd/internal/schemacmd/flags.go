@@ -77,9 +77,9 @@ func (f *schemaFlags) read(s *cli.Session, cmd *cobra.Command) (d localSchema, e
 	return d, nil
 }
 
-// readImports reads the files that --import names. Without that flag, it finds and reads the imports of main, if main
-// is a Protobuf schema.
-func (f *schemaFlags) readImports(s *cli.Session, main registry.Draft) (files []client.SchemaFile, _ error) {
+// readImports reads the files that --import names. If that flag is absent and root is a Protobuf schema, it instead
+// finds and reads the files that root imports.
+func (f *schemaFlags) readImports(s *cli.Session, root registry.Draft) (files []client.SchemaFile, _ error) {
 	for _, name := range f.imports {
 		d, err := readSchema(s, name)
 		if err != nil {
@@ -87,13 +87,13 @@ func (f *schemaFlags) readImports(s *cli.Session, main registry.Draft) (files []
 		}
 		files = append(files, client.SchemaFile{Name: filepath.Base(name), Content: []byte(d.Text)})
 	}
-	if files != nil || main.Type != registry.Protobuf {
+	if files != nil || root.Type != registry.Protobuf {
 		return files, nil
 	}
-	if !slices.ContainsFunc(protocodec.Imports(main.Text), func(name string) bool { return !protocodec.BuiltIn(name) }) {
+	if !slices.ContainsFunc(protocodec.Imports(root.Text), func(name string) bool { return !protocodec.BuiltIn(name) }) {
 		return nil, nil
 	}
-	found, err := input.ProtoImports(s.ExpandPath(f.file), main.Text, filepath.SplitList(s.ExpandPath(f.folders)))
+	found, err := input.ProtoImports(s.ExpandPath(f.file), root.Text, filepath.SplitList(s.ExpandPath(f.folders)))
 	if err != nil {
 		return nil, &cli.Error{Exit: cli.ExitFailure, Code: "invalid_schema", Text: fmt.Sprintf("%s: %v", f.file, err)}
 	}
@@ -103,7 +103,8 @@ func (f *schemaFlags) readImports(s *cli.Session, main registry.Draft) (files []
 	return files, nil
 }
 
-// readSchema reads a schema file. An Avro container file may have any size, because its schema comes first.
+// readSchema reads a schema file of at most input.MaxBytes. An Avro container file may be larger, because only the
+// schema in its header is needed.
 func readSchema(s *cli.Session, name string) (d registry.Draft, _ error) {
 	in, _, err := input.Open(s, name)
 	if err != nil {

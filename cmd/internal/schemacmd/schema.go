@@ -76,7 +76,7 @@ you get the subject's newest version. -o json and -o yaml also show the schema's
 			}
 			return s.PrintResponse(found.JSON(), err, func(w io.Writer) error {
 				if !output.IsTerminal(w) {
-					w = s.Out // write the schema to a file without escaping
+					w = s.Out // the output is redirected, so do not escape control characters
 				}
 				return output.Line("%s", strings.TrimSuffix(found.Text, "\n"))(w)
 			})

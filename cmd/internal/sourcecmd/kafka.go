@@ -27,9 +27,9 @@ func kindFlag(c *cobra.Command, kind *string) {
 	c.Flags().StringVar(kind, "kind", "", "postgres or kafka, if both have a connection of this name")
 }
 
-// connectionKind returns whether the named connection is to Postgres or to Kafka. flag is the value of --kind; if it is
-// empty, the node is asked. When in doubt, the result is Postgres, and the caller's next request reports the unknown
-// name or the refused token.
+// connectionKind returns postgresKind or kafkaKind for the named connection. It returns flag, the value of --kind, if
+// that is set, and otherwise asks the node. If the node does not know the name or rejects the token, it guesses, and
+// leaves it to the caller's next request to report the error.
 func connectionKind(ctx context.Context, c *client.Client, name, flag string) (string, error) {
 	if flag == postgresKind || flag == kafkaKind {
 		return flag, nil

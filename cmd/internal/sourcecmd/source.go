@@ -151,7 +151,8 @@ func printSource(w io.Writer, source *client.Source) error {
 	}
 	err := draw(w, source)
 	for _, t := range source.Tables {
-		shown := t.State == "stopped" || source.Kind == kafkaKind && t.State == "waiting" // the reason is already printed
+		// In these states, the table's Reason has already been printed.
+		shown := t.State == "stopped" || source.Kind == kafkaKind && t.State == "waiting"
 		if err == nil && t.Reason != "" && !shown {
 			_, err = fmt.Fprintf(w, "%s: %s\n", t.Name, howto.Commands(t.Reason))
 		}
@@ -172,7 +173,8 @@ func printTables(w io.Writer, source *client.Source) error {
 	return g.Write(w)
 }
 
-// dropSQL formats the field drop_sql of a response. It returns "" if sql is empty.
+// dropSQL formats the SQL with which a user can drop a source's replication slot by hand, as an indented block headed
+// "drop_sql:". It returns "" if sql is empty.
 func dropSQL(sql string) string {
 	if sql == "" {
 		return ""

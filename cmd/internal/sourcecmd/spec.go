@@ -16,8 +16,9 @@ import (
 	"leat/internal/howto"
 )
 
-// sourceSpecCommand completes c as a command that passes the spec of a source to send. The spec is read from -f, or
-// built from the arguments and flags. outcome returns the text to print if the server accepts the spec.
+// sourceSpecCommand sets up c to pass the spec of a source to send. The spec is read from the file given with -f, or
+// built from the arguments and flags. If the server accepts it, the command prints the text that the callback outcome
+// returns.
 func sourceSpecCommand(s *cli.Session, c *cobra.Command,
 	send func(sources client.Sources, ctx context.Context, spec []byte) (client.AcceptedSource, error),
 	outcome func(name string) string) *cobra.Command {

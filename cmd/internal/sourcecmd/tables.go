@@ -45,28 +45,28 @@ func errStartNeedsKafka(connection string) error {
 	return cli.Usagef("--start is for topics of Kafka, and %s is not a connection to Kafka", connection)
 }
 
-// newSpec returns the spec of a new source. plain holds the command's arguments as a Postgres spec, which is converted
-// if the connection is one to Kafka. kind is the value of --kind.
-func (f *sourceFlags) newSpec(ctx context.Context, c *client.Client, plain client.SourceSpec,
+// newSpec returns the JSON spec of a new source. fromArgs holds the command's arguments in the form of a Postgres spec;
+// newSpec converts it if the connection turns out to be to Kafka. kind is the value of --kind.
+func (f *sourceFlags) newSpec(ctx context.Context, c *client.Client, fromArgs client.SourceSpec,
 	kind string) ([]byte, error) {
-	spec, err := f.apply(plain, nil) // report invalid flags before contacting the server
+	spec, err := f.apply(fromArgs, nil) // report invalid flags before contacting the server
 	if err == nil {
-		kind, err = connectionKind(ctx, c, plain.Postgres, kind)
+		kind, err = connectionKind(ctx, c, fromArgs.Postgres, kind)
 	}
 	switch {
 	case err != nil:
 		return nil, err
 	case kind == postgresKind && f.start != "":
-		return nil, errStartNeedsKafka(plain.Postgres)
+		return nil, errStartNeedsKafka(fromArgs.Postgres)
 	case kind == postgresKind:
 		return spec, nil
-	case plain.Publication != "":
-		return nil, cli.Usagef("%s is a connection to Kafka, and --publication is for Postgres", plain.Postgres)
+	case fromArgs.Publication != "":
+		return nil, cli.Usagef("%s is a connection to Kafka, and --publication is for Postgres", fromArgs.Postgres)
 	}
-	for _, t := range plain.Tables {
+	for _, t := range fromArgs.Tables {
 		f.add = append(f.add, t.Table)
 	}
-	return f.applyToKafka(client.KafkaSourceSpec{Name: plain.Name, Kafka: plain.Postgres})
+	return f.applyToKafka(client.KafkaSourceSpec{Name: fromArgs.Name, Kafka: fromArgs.Postgres})
 }
 
 // editedSpec returns the spec of a source with the changes that the flags ask for.
@@ -88,11 +88,11 @@ func (f *sourceFlags) editedSpec(source *client.Source) ([]byte, error) {
 	return f.apply(spec, source.Tables)
 }
 
-// tableDraft is a table of a spec that is being changed.
+// tableDraft is one database table of a source while the source's spec is being edited.
 type tableDraft struct {
 	client.SourceTableSpec
 	status client.SourceTable // the zero value for a new table
-	listed bool               // it has an entry in the spec's "tables"
+	listed bool               // the table is listed explicitly in the spec's "tables"
 }
 
 // findRenamed is like findDraft, but also finds a renamed table by its new name.
@@ -137,7 +137,8 @@ func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable)
 			return nil, errNoTable(spec.Name, name)
 		}
 		t := tables[i].status
-		if len(spec.Schemas) > 0 { // exclude it, or "schemas" would add it again
+		// The source follows whole Postgres schemas, so exclude the table, or it would be added again.
+		if len(spec.Schemas) > 0 {
 			spec.Except = appendNew(spec.Except, t.Name, t.RenamedTo)
 		}
 		tables = slices.Delete(tables, i, i+1)
@@ -160,8 +161,8 @@ func (f *sourceFlags) apply(spec client.SourceSpec, status []client.SourceTable)
 	return json.Marshal(spec)
 }
 
-// setOptions applies --columns, --exclude and --insert-only. A table that is followed only through --schema gets its
-// own entry in the spec, to hold these options.
+// setOptions applies --columns, --exclude and --insert-only. If a table is included only because the source follows its
+// whole Postgres schema, setOptions adds the table to the spec's "tables" to hold these options.
 func (f *sourceFlags) setOptions(spec *client.SourceSpec, tables []tableDraft) ([]tableDraft, error) {
 	for _, option := range []struct {
 		flag   string

@@ -185,8 +185,8 @@ func (r *sqlRun) stream(ctx context.Context, s client.Statement) error {
 	return err
 }
 
-// completeLineWriter forwards only complete lines. A failed download ends with an error message that has no line break,
-// so the message stays out of the output.
+// completeLineWriter forwards only lines that end with a line break. If a download fails midway, the server appends an
+// error message without a line break, which this writer therefore keeps out of the output.
 type completeLineWriter struct {
 	to   io.Writer
 	rest []byte
@@ -233,19 +233,19 @@ func (r *sqlRun) writeFile(ctx context.Context, s client.Statement) error {
 		output.Line("%s to %s", output.Plural(written, "row"), name))
 }
 
-// withPosition extends the error of a SQL statement with the line of script at which it occurred, and a caret below the
-// position. several is true if script has more than one statement.
-func (r *sqlRun) withPosition(err error, script string, piece sqltext.Piece, several bool) error {
+// withPosition adds to an SQL error the script line at which it occurred, with a caret under the position. statement is
+// the part of the script that failed. multiStatement is true if the script has more than one statement.
+func (r *sqlRun) withPosition(err error, script string, statement sqltext.Piece, multiStatement bool) error {
 	e, ok := errors.AsType[*client.Error](err)
 	if !ok || e.SQLState == "" {
 		return err
 	}
 	f := cli.Classify(err)
 	f.Text = fmt.Sprintf("%s (SQLSTATE %s)", howto.Commands(e.Message), e.SQLState)
-	characters := []rune(piece.Text)
-	if e.Position > 0 || several {
+	characters := []rune(statement.Text)
+	if e.Position > 0 || multiStatement {
 		before := string(characters[:min(max(e.Position-1, 0), len(characters))])
-		f.Text += "\n" + markPosition(script, piece.Offset+len(before))
+		f.Text += "\n" + markPosition(script, statement.Offset+len(before))
 	}
 	if e.Hint != "" {
 		f.Text += "\nhint: " + howto.Commands(e.Hint)

@@ -236,7 +236,7 @@ func runLoad(ctx context.Context, c *client.Client, l benchLoad) (benchResult, e
 	return summarize(l, stats, time.Since(started)), nil
 }
 
-// run makes one request after another until ctx ends. It does not count the request that is cancelled then.
+// run sends requests one after another until ctx ends. The last request, which ctx cancels, is not counted.
 func (t *connectionStats) run(ctx context.Context, request benchRequest) error {
 	for {
 		began := time.Now()
@@ -256,7 +256,7 @@ func (t *connectionStats) run(ctx context.Context, request benchRequest) error {
 	}
 }
 
-// produce returns a request that appends the same records every time.
+// produce returns a benchRequest that appends the same batch of records on every call.
 func (l *benchLoad) produce(c *client.Client) benchRequest {
 	send, body := c.Produce, bytes.Repeat([]byte{'x'}, l.size)
 	if l.batch > 1 {
@@ -268,8 +268,8 @@ func (l *benchLoad) produce(c *client.Client) benchRequest {
 	}
 }
 
-// consume returns a request that reads the next page of a partition, and starts over at its end. It does not decode the
-// records, because only the server is measured.
+// consume returns a benchRequest that reads the next page of a partition on every call, and wraps around at the
+// partition's end. It does not decode the records, so that the benchmark measures only the server.
 func (l *benchLoad) consume(c *client.Client, partition client.Partition) benchRequest {
 	next := partition.First
 	path := client.Path("broker", "consume", l.topic, "leat-bench", strconv.Itoa(partition.Partition))

@@ -30,9 +30,9 @@ type consumeOptions struct {
 	topic      string
 	group      string
 	share      bool
-	member     string // this consumer's name in the group; only with share
+	member     string // this consumer's name in the group; used only with --share
 	partitions []int  // none = all
-	offset     int64  // -1 = after the group's committed offset, or the first record
+	offset     int64  // first offset to read; -1 = resume from the group's position, or from the oldest record
 	limit      int64  // 0 = no limit
 	limitSet   bool   // --limit is given
 	from       time.Time
@@ -154,7 +154,8 @@ func (r *consumeOptions) register(c *cobra.Command, from *string) {
 func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumeOptions) (err error) {
 	s.Endless = r.follow
 	partitions := slices.Compact(slices.Sorted(slices.Values(r.partitions)))
-	if (len(partitions) == 0 || r.follow) && !r.share { // --follow first checks that the server is up
+	// Fetch the topic to list its partitions. With --follow, this also fails early if the server is down.
+	if (len(partitions) == 0 || r.follow) && !r.share {
 		topic, err := c.Topic(ctx, r.topic)
 		if err != nil {
 			return err
@@ -185,30 +186,32 @@ func consume(ctx context.Context, s *cli.Session, c *client.Client, r consumeOpt
 	return p.read(ctx, partitions)
 }
 
-// start returns the first offset to read in each partition. nil means that the group or --from determines it.
+// start returns the first offset to read in each partition. It returns nil if the server should choose the offset, from
+// the consumer group's position or the time in --from.
 func (r *consumeOptions) start() *int64 {
 	switch {
 	case r.offset >= 0:
 		return &r.offset
 	case r.group == "" && r.from.IsZero():
-		return new(int64(0)) // explicit, so that the server reports how many records have been deleted
+		// Ask for offset 0 explicitly, so that the server reports how many records have been deleted.
+		return new(int64(0))
 	}
 	return nil
 }
 
-// recordPrinter prints the records of any partitions, or writes them to a file.
+// recordPrinter prints the records that "leat consume" reads, or writes them to a file.
 type recordPrinter struct {
 	*cli.Session
 	client *client.Client
 	consumeOptions
-	finish        context.Context // for decoding and committing the records that have arrived, also after an interrupt
+	finish        context.Context // outlives an interrupt, to decode received records and commit their offsets
 	headerPrinted bool
 	rows          rows.Reader      // nil = print values without decoding them
 	file          *outputfile.File // nil = print to the standard output
 	leftOut       int              // number of records that could not be written to the file
 	deletes       bool             // a tombstone record with a key was left out of the file
 	last          map[int]int64    // by partition, the offset to be committed when the file is complete
-	noted         map[int]int64    // by partition, the start time of the last open transaction reported
+	noted         map[int]int64    // by partition, start time of the open transaction last reported to the user
 }
 
 // read prints the existing records, one partition after another.
@@ -243,10 +246,10 @@ func (p *recordPrinter) read(ctx context.Context, partitions []int) error {
 	return nil
 }
 
-// noteLimit tells the user that there may be more records, if the default limit has been reached. left is how many more
-// records the limit allows.
-func (p *recordPrinter) noteLimit(left int64) {
-	if p.limit > 0 && left == 0 && !p.limitSet {
+// noteLimit tells the user that there may be more records, if the default limit has been reached. remaining is the
+// limit minus the number of records printed.
+func (p *recordPrinter) noteLimit(remaining int64) {
+	if p.limit > 0 && remaining == 0 && !p.limitSet {
 		output.NoteLimit(p.Err, "record", int(p.limit))
 	}
 }
@@ -393,8 +396,8 @@ func (p *recordPrinter) printOne(r *client.Record) error {
 	return output.WriteItem(p.Out, p.Format, text)
 }
 
-// recordJSON encodes a record as the server does, which is also the format of "leat produce --envelope". A key or value
-// that is not valid UTF-8 is added in base64, because a JSON string cannot hold all of its bytes.
+// recordJSON encodes a record in the server's JSON format, which "leat produce --envelope" also accepts. If the key or
+// value is not valid UTF-8, it is also included in base64, as key_b64 or value_b64.
 func recordJSON(r *client.Record) ([]byte, error) {
 	text := fmt.Appendf(nil, `{"offset":%d,"partition":%d`, r.Offset, r.Partition)
 	add := func(name string, value []byte) {
@@ -437,7 +440,7 @@ func (p *recordPrinter) line(r *client.Record, value string) error {
 	return err
 }
 
-// printRow prints a record as a row, or the reason why it cannot be decoded.
+// printRow decodes a record and prints the resulting row. If decoding fails, it prints the reason instead.
 func (p *recordPrinter) printRow(r *client.Record) (err error) {
 	row, reason := p.rows.Row(r.Value)
 	if reason != "" && len(r.Value) == 0 { // a tombstone: it deletes its key
@@ -542,8 +545,8 @@ func (p *recordPrinter) consumeTo(ctx context.Context, partitions []int) (err er
 		output.Line("%s to %s%s", output.Plural(p.file.Written, "row"), p.to, note))
 }
 
-// warnOfChanges warns if the topic is known to hold the changes of a table. The file then also has rows that were
-// replaced or deleted.
+// warnOfChanges warns if the topic is known to be the changelog of a table, because the output file then also contains
+// rows that have since been replaced or deleted.
 func (p *recordPrinter) warnOfChanges() {
 	var settings struct{ Cleanup string }
 	topic, err := p.client.Topic(p.finish, p.topic)
@@ -557,8 +560,8 @@ func (p *recordPrinter) warnOfChanges() {
 	}
 }
 
-// fileReader returns the reader that decodes the records for --to, and the schema for an Avro file. That is the schema
-// of --schema or of the topic's subject, or nil if there is neither.
+// fileReader returns the decoder for the records that --to writes to a file, and the schema to use if that file is
+// Avro. The schema comes from --schema or from the topic's subject in the schema registry, and is nil without either.
 func (r *consumeOptions) fileReader(ctx context.Context, c *client.Client) (reader rows.Reader, schema *formats.Codec,
 	err error) {
 	if r.rows.schema != "" && r.fileKind() == rows.FileAvro {
@@ -583,8 +586,8 @@ func (r *consumeOptions) fileReader(ctx context.Context, c *client.Client) (read
 	return reader, schema, nil
 }
 
-// fileKind returns the format of the file that --to names. It goes by the extension, and assumes Avro if the extension
-// is unknown but --schema is given. Otherwise it returns "".
+// fileKind returns the format of the file that --to names, based on its extension. For an unknown extension it returns
+// Avro if --schema is given, and "" otherwise.
 func (r *consumeOptions) fileKind() string {
 	if kind := rows.FileKind(r.to); kind != "" || r.rows.schema == "" {
 		return kind

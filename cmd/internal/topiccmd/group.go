@@ -105,8 +105,9 @@ records after the committed offset. If the group has not committed yet, all reco
 	}
 }
 
-// serverLags asks the node for the lag of a group in each partition. That is needed only if aborted transactions have
-// taken up offsets in the topic. Otherwise it returns nil, and the caller computes the lag from the offsets.
+// serverLags asks the node for a consumer group's lag in each partition, if the topic has records of aborted
+// transactions. Those records occupy offsets but do not count as lag. For other topics serverLags returns nil, and the
+// caller computes the lag by subtracting offsets.
 func serverLags(ctx context.Context, c *client.Client, topic client.Topic, group string) (map[int]int64, error) {
 	if !slices.ContainsFunc(topic.Partitions, func(p client.Partition) bool { return p.Hidden > 0 }) {
 		return nil, nil
@@ -121,7 +122,7 @@ func serverLags(ctx context.Context, c *client.Client, topic client.Topic, group
 	return lags, err
 }
 
-// noteHolds says on standard error which open transactions withhold records.
+// noteHolds prints to standard error which open transactions keep consumers from reading newer records.
 func noteHolds(s *cli.Session, holds ...client.Hold) {
 	for _, h := range holds {
 		fmt.Fprintf(s.Err, "leat: %v; \"leat transactions list\" says more\n", h)

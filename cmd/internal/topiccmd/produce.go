@@ -163,8 +163,8 @@ func splitHeader(header string) (name, value string) {
 	return strings.TrimSpace(header[:at]), strings.TrimSpace(header[at+1:])
 }
 
-// options returns the options of a request. batch is the number of the batch, counted across all files, or -1 for a
-// single record.
+// options returns the options for one produce request. batch is the batch's sequence number across all files, which is
+// appended to the idempotency key. It is -1 when a single record is sent.
 func (p *produceOptions) options(batch int) client.ProduceOptions {
 	o := client.ProduceOptions{IdempotencyKey: p.idempotencyKey, Envelope: p.envelope, Repartition: p.repartition}
 	for _, h := range p.headers {
@@ -174,7 +174,8 @@ func (p *produceOptions) options(batch int) client.ProduceOptions {
 		}
 		o.Headers[name] = value
 	}
-	if p.envelope { // only the node parses envelopes
+	// With --envelope, the values are nested in JSON lines that only the node parses, so the node must encode them.
+	if p.envelope {
 		o.Subject = p.rows.subject
 		o.Message = p.rows.message
 	}
@@ -220,7 +221,7 @@ type produceSummary struct {
 	OK         bool   `json:"ok"`
 	Topic      string `json:"topic"`
 	Records    int64  `json:"records"`
-	Duplicates int64  `json:"duplicates"` // how many of Records had been appended before
+	Duplicates int64  `json:"duplicates"` // how many of the counted records an earlier request had already appended
 	Batches    int64  `json:"batches"`
 	Bytes      int64  `json:"bytes"`
 	ElapsedMs  int64  `json:"elapsed_ms"`
@@ -233,7 +234,7 @@ type uploadInput struct {
 	name, path string
 	file       io.Reader         // nil for a folder or a pattern
 	files      []recordfile.File // the files of a folder or a pattern
-	isPipe     bool              // the size of file is unknown
+	isPipe     bool              // the input's size is unknown, as for a pipe
 }
 
 func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produceOptions) (err error) {
@@ -271,7 +272,7 @@ func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produc
 	if errors.Is(err, context.Canceled) && p.idempotencyKey != "" {
 		err = fmt.Errorf("%w; the lines of the unfinished batch are not sent, so that repeating the command with the "+
 			"same --idempotency-key writes exactly what is missing", context.Canceled)
-	} else if errors.Is(err, context.Canceled) && ctx.Err() != nil && !u.unanswered {
+	} else if errors.Is(err, context.Canceled) && ctx.Err() != nil && !u.batchFailed {
 		err = ctx.Err() // omit the line number, which is of no use after an interrupt
 	}
 	if err != nil && total.Records > 0 {
@@ -292,17 +293,17 @@ func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produc
 // upload sends the records of files to a topic.
 type upload struct {
 	produceOptions
-	show       func(warnings ...string) // prints warnings; if nil, they are only added to total
-	client     *client.Client
-	bar        *output.Progress
-	read       atomic.Int64 // bytes read so far from all files
-	total      produceSummary
-	declared   *declaredColumns // set by the first call of open
-	unanswered bool             // a batch has failed, so it may or may not be written
+	show        func(warnings ...string) // prints warnings; if nil, they are only collected in the summary
+	client      *client.Client
+	bar         *output.Progress
+	read        atomic.Int64 // bytes read so far from all files
+	total       produceSummary
+	declared    *declaredColumns // set by the first call of open
+	batchFailed bool             // sending a batch failed, so the server may or may not have stored it
 }
 
-// Load appends the records of a file to a topic as "leat produce -f" does, and returns their number. partition -1 lets
-// the server choose. format encodes the records, and may be nil.
+// Load appends the records of a file to a topic as "leat produce -f" does, and returns how many it appended. If
+// partition is -1, the server chooses the partitions. format encodes the records; if nil, they are not re-encoded.
 func Load(
 	ctx context.Context, c *client.Client, topic string, partition int, format *formats.Codec, file io.Reader,
 ) (records int64, _ error) {
@@ -317,10 +318,12 @@ func (u *upload) open(ctx context.Context, in uploadInput, hints recordfile.Hint
 	if u.declared == nil {
 		u.declared = newDeclaredColumns(ctx, u.client, u.topic)
 	}
-	if u.format.IsPlain() && !u.envelope { // with a schema, the schema determines the types
+	// Without a schema, take the column types from the SQL tables that are declared on the topic.
+	if u.format.IsPlain() && !u.envelope {
 		o.Declared, o.LineTables = u.declared.cells, u.declared.lines
 	}
-	if u.envelope { // envelopes get no columns from folder names such as city=York
+	// With --envelope, do not add columns from Hive-style partition folders such as city=York.
+	if u.envelope {
 		in.path = ""
 	}
 	o.Path, o.Prompt = in.path, in.isPipe && u.idempotencyKey == ""
@@ -362,9 +365,9 @@ func (u *upload) send(ctx context.Context, in uploadInput) error {
 		u.warn(name, unregisteredSchema(ctx, u.client.Schemas(), u.topic, file.Schema()))
 	}
 	next := b.Next
-	if in.files != nil { // regular files never block, so batches need no timeout
+	if in.files != nil { // regular files never block, so partial batches need no flush timer
 		defer file.Close()
-	} else if u.idempotencyKey == "" { // idempotent retries need identical batches, so no timeout then
+	} else if u.idempotencyKey == "" { // no flush timer with an idempotency key: a retry needs identical batches
 		var stop func()
 		next, stop = b.Prompt(lingerTime)
 		defer stop()
@@ -381,7 +384,7 @@ func (u *upload) send(ctx context.Context, in uploadInput) error {
 			return nil
 		}
 		if err := u.sendBatch(sending, name, lines, binary); err != nil {
-			u.unanswered = true
+			u.batchFailed = true
 			err = fmt.Errorf("lines from %d on: %w", lines.Line, adviseOnKeys(err))
 			if lines.File != "" {
 				err = fmt.Errorf("%s: %w", lines.File, err)
@@ -426,12 +429,13 @@ func adviseOnKeys(err error) error {
 func (u *upload) sendBatch(ctx context.Context, name string, lines rows.Batch, binary bool) error {
 	o := u.options(int(u.total.Batches))
 	o.Base64 = binary
-	o.Text = !u.envelope // recordfile already warns about a header line
+	// Turn off the server's warning about a CSV header line: package recordfile has already checked for one.
+	o.Text = !u.envelope
 	done, err := u.client.ProduceLines(ctx, u.topic, lines.Bytes, o)
 	if err != nil {
 		return err
 	}
-	if done.Records == 0 { // the response for a duplicate may lack the count
+	if done.Records == 0 { // the response to a deduplicated request may lack the record count
 		done.Records = lines.Lines
 	}
 	u.warn(name, done.Warnings())
@@ -483,7 +487,7 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Stat describes the input if it is a file. ReadAt works only in that case.
+// Stat returns the FileInfo of the underlying reader, or errors.ErrUnsupported if that reader is not a file.
 func (c *countingReader) Stat() (os.FileInfo, error) {
 	if file, ok := c.r.(interface{ Stat() (os.FileInfo, error) }); ok {
 		return file.Stat()

@@ -14,8 +14,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// declaredColumns provides the columns that SQL tables declare for a topic. It requests them lazily, so a file of JSON
-// objects causes no request. It is safe for concurrent use.
+// declaredColumns provides the columns of the SQL tables that are declared on a topic. It fetches them from the node on
+// first use, so input that needs no column types, such as JSON objects, causes no request. It is safe for concurrent
+// use.
 type declaredColumns struct {
 	load func() ([]sqltable.Member, error)
 
@@ -38,7 +39,7 @@ func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *de
 			m := sqltable.Member{Name: column.Name, Line: sqltable.Line{
 				Format: column.Format, Position: column.Position, Delimiter: column.Delimiter, Skips: column.Skips,
 			}}
-			if m.Type.UnmarshalText([]byte(column.Type)) != nil { // a later release may have more types
+			if m.Type.UnmarshalText([]byte(column.Type)) != nil { // a newer server may send an unknown type; treat it as text
 				m.Type = sqltype.Of(sqltype.Text)
 			}
 			members = append(members, m)
@@ -57,12 +58,13 @@ func (d *declaredColumns) members() []sqltable.Member {
 	return members
 }
 
-// cells implements recordfile.Declared.
+// cells returns how to parse the CSV cells of a column, given its declared SQL type. It is a recordfile.Declared.
 func (d *declaredColumns) cells(column string) recordfile.Cells {
 	return sqltable.CellsOf(d.members(), column)
 }
 
-// lines implements recordfile.Options.LineTables.
+// lines returns the topic's SQL tables if all of them read records as text or CSV lines, and nil otherwise. It is the
+// callback for recordfile.Options.LineTables.
 func (d *declaredColumns) lines() []recordfile.LineTable { return sqltable.LineTables(d.members()) }
 
 func (d *declaredColumns) err() error {

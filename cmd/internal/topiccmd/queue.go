@@ -100,8 +100,8 @@ under the name GROUP, so you can repeat it after a failure.`,
 	}
 }
 
-// takeJobs takes records, waiting up to o.Wait for them even if the server restarts meanwhile. The first request does
-// not wait, so that an unreachable server is reported at once.
+// takeJobs leases records from a queue. It waits up to o.Wait for records, even if the server restarts meanwhile. The
+// first request does not wait, so that an unreachable server is reported at once.
 func takeJobs(ctx context.Context, q client.Queue, o client.TakeOptions) (client.Taken, error) {
 	end := time.Now().Add(o.Wait)
 	o.Wait = 0
@@ -120,7 +120,7 @@ func takeJobs(ctx context.Context, q client.Queue, o client.TakeOptions) (client
 	}
 }
 
-// printJobs prints the records that a worker has taken.
+// printJobs prints the records that "leat queue take" has leased.
 func printJobs(s *cli.Session, jobs []client.Job) error {
 	t := &output.Table{Header: []string{"RECORD", "ATTEMPT", "KEY", "VALUE"}}
 	body := []byte(`{"messages":[`)
@@ -143,10 +143,10 @@ func printJobs(s *cli.Session, jobs []client.Job) error {
 	return s.PrintResponse(body, nil, t.Write)
 }
 
-// newSettleCommand returns the command ack, nack or extend. The command parses its PARTITION/OFFSET arguments, and
-// passes these leased records to the callback end.
+// newSettleCommand returns one of the queue commands ack, nack and extend. The command passes the leased records that
+// its PARTITION/OFFSET arguments identify to the callback settle.
 func newSettleCommand(s *cli.Session, name, short, long string,
-	end func(client.Queue, context.Context, ...client.Job) (client.Settled, error)) *cobra.Command {
+	settle func(client.Queue, context.Context, ...client.Job) (client.Settled, error)) *cobra.Command {
 	return &cobra.Command{
 		Use:     name + " TOPIC GROUP PARTITION/OFFSET...",
 		Short:   short,
@@ -163,7 +163,7 @@ func newSettleCommand(s *cli.Session, name, short, long string,
 				}
 				jobs = append(jobs, client.Job{Record: client.Record{Partition: p, Offset: o}})
 			}
-			done, err := end(c.Queue(args[0], args[1]), cmd.Context(), jobs...)
+			done, err := settle(c.Queue(args[0], args[1]), cmd.Context(), jobs...)
 			return s.PrintResponse(done.JSON(), err, output.Line("%d of %s", done.Count, output.Plural(len(jobs), "record")))
 		}),
 	}

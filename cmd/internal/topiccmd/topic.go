@@ -198,8 +198,8 @@ With --cleanup compact,delete, the topic is compacted and the limits apply too.`
 	return c
 }
 
-// retentionLine returns a function that prints the retention policy that was set. A limit that policy leaves unset is
-// described only as inherited, because the response does not include the inherited value.
+// retentionLine returns a function that prints the retention policy that was just set. For a limit that is inherited
+// from a broader policy, it prints no value, because the response does not include one.
 func retentionLine(set *client.Retained, policy client.Retention) func(io.Writer) error {
 	where := "topic " + set.Topic
 	if set.Topic == "*" {
