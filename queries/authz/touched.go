@@ -20,8 +20,8 @@ import (
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
 	Subjects []string // schema registry subjects of its inputs and outputs
-	// Queries is set by TouchedBySpec if the spec reads other queries or has a "sql" field. Such inputs are missing
-	// from Topics and Subjects; access to them is checked during compilation (see WithAccess).
+	// Queries is true if the spec reads other queries or has a "sql" field; only TouchedBySpec sets it. Topics and
+	// Subjects then omit those inputs, and access to them is checked during compilation (see WithAccess).
 	Queries bool
 	// Table is true if the object being checked is a topic, namespace or view named in SQL, rather than a query.
 	Table bool
@@ -102,9 +102,9 @@ func TouchedByVersion(v *catalogue.Query) (t Touched) {
 	return t
 }
 
-// CheckCreatorMayRead returns an error if the plan next would make q read a new topic that is outside the prefixes of
-// the token that created q. Without this check, replacing a view could send rows to q's sink that q's creator may not
-// read.
+// CheckCreatorMayRead returns an error if next, the new plan of q, reads an additional topic that the access token of
+// q's creator does not cover. Without this check, replacing a view could make q send rows to its sink that its creator
+// may not read.
 func CheckCreatorMayRead(q *catalogue.Query, next *plan.Query) error {
 	present := TouchedByVersion(q).Topics
 	for _, topic := range touchedBy(next, nil).Topics {

@@ -15,9 +15,9 @@ import (
 // errStateMismatch says that a query cannot keep its state after a change of its source tables.
 var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
 
-// adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. old
-// is the plan of that version. Both q and its downstream queries keep their state. If one of them cannot, the error
-// satisfies isRefusal.
+// adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. The
+// parameter old is that version's plan. Both q and its downstream queries keep their state. If any of them cannot, the
+// error is permanent (see isRefusal).
 func (tf *tableFollower) adoptTables(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
 ) error {
@@ -26,7 +26,7 @@ func (tf *tableFollower) adoptTables(
 	next.Tables = old.AdoptedTables(present)
 	if v.SQL != nil {
 		var err error
-		if next.SQL, err = tf.compiler.widenedPins(ctx, &next); err != nil {
+		if next.SQL, err = tf.compiler.widenedTableDefs(ctx, &next); err != nil {
 			return err
 		}
 		next.SQL = next.SQL.WithLabels(old.PresentLabels(present))
@@ -40,7 +40,8 @@ func (tf *tableFollower) adoptTables(
 	}
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := tf.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // q changed concurrently, which makes runRebuilds try again
+		if err != nil || now.Revision != q.Revision {
+			// Another change of q came first. Store nothing: the rebuilder sees that change and examines q again.
 			return true, nil
 		}
 		e := now.Entry

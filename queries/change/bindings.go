@@ -13,13 +13,14 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// A change must not silently make a name in a view refer to another column. To prevent that, a non-materialized view
-// stores bindings (sql.Binding), which record the column that each name refers to. Views created by release 0.6 have no
-// bindings, and get them when a change would affect their names. Materialized views never have bindings. For a view
-// without bindings, a change that would redirect a name counts as breaking the view.
+// A schema change must not silently make a column reference in a view resolve to a different column. To prevent that, a
+// non-materialized view stores bindings (sql.Binding), which record the column that each reference resolves to.
+//
+// Views created by release 0.6 get their bindings only when a change would otherwise alter a reference. Materialized
+// views never have bindings. If a view has none, a change that would alter a reference counts as breaking the view.
 
-// checkMeaning returns an error if a name in the SQL of version v would refer to a different column in the new plan
-// next.
+// checkMeaning returns an error if a column reference in the SQL of version v would resolve to a different column in
+// next, the new plan for v.
 func checkMeaning(v *catalogue.Query, next *plan.Plan) error {
 	if v.SQL == nil {
 		return nil

@@ -19,7 +19,8 @@ type brokers struct {
 	catalogue *catalogue.Catalogue
 	version   feature.Source
 	kinds     sink.Kinds
-	// origin returns the connection and the remote topic from which a source copies a local topic. It may be nil.
+	// origin reports whether a local topic is a mirror. If so, it returns the kind of the external system, the
+	// connection to it, and the topic's name there. The field may be nil.
 	origin func(topic string) (kind, connection, name string, ok bool)
 	dryRun bool // create no topic, and register no schema
 }
@@ -28,8 +29,8 @@ func (b brokers) driver(to *sink.Target) sink.BrokerDriver {
 	return b.kinds.Driver(to).(sink.BrokerDriver)
 }
 
-// stored looks up the named query in the catalogue, and returns its sink if that sink writes to the given target.
-// Otherwise it returns nil.
+// stored returns the sink of the named query as stored in the catalogue. It returns nil if there is no such query, or
+// if its sink does not write to the given target.
 func (b brokers) stored(query string, to *sink.Target) *sink.Sink {
 	q, err := b.catalogue.Find(query)
 	if err != nil {
@@ -43,8 +44,8 @@ func (b brokers) stored(query string, to *sink.Target) *sink.Sink {
 	return nil
 }
 
-// isUnchanged reports whether the stored query already has sink s. The broker then need not be contacted, so the query
-// can be changed while the broker is down.
+// isUnchanged reports whether the named query is already stored with sink s. If so, the Kafka broker need not be
+// contacted, and the query can be changed even while that broker is down.
 func (b brokers) isUnchanged(query string, s *sink.Sink) bool {
 	old := b.stored(query, &s.Target)
 	return old != nil && old.Text() == s.Text()
@@ -95,7 +96,7 @@ func (b brokers) Formats(query string, to *sink.Target) sink.Formats {
 	return brokerFormats{b.driver(to).Formats(to), cmp.Or(b.stored(query, to), &sink.Sink{}), b.dryRun}
 }
 
-// brokerFormats resolves the formats of a query's next version in the schema registry of a broker.
+// brokerFormats looks up the record formats for a Kafka sink in the external cluster's schema registry.
 type brokerFormats struct {
 	formats sink.Formats
 	stored  *sink.Sink // the sink of the existing query, with the schema versions that it uses

@@ -26,34 +26,36 @@ type cascade struct {
 	ids    *catalogue.IDs
 	result Redefined
 
-	// root is the query whose spec the change replaces, already updated with the new spec. It is nil if a table or a
-	// non-materialized view is changed.
+	// root is the query whose spec is being replaced. It already has the new spec. root is nil if the changed object is
+	// a table or a non-materialized view.
 	root        *catalogue.Query
 	rootChanged bool
-	rootPlan    *plan.Plan // plan of the rebuild that the change starts for root; nil if it starts none
-	// rootEditable is true if root could keep its state, had the caller asked to apply the new spec to future records
-	// only (FromNowRequested).
+	// rootPlan is the plan of the changed query's new version. It is nil unless the change starts a rebuild of that
+	// query.
+	rootPlan *plan.Plan
+	// rootEditable is true if the changed query could have been edited without a rebuild, by applying its new spec to
+	// future records only (FromNowRequested). It selects a hint for the user.
 	rootEditable bool
 
 	// repeated is true if the caller repeats a change that is already stored. Only missing or failed rebuilds are then
 	// started.
 	repeated bool
 
-	// held is the set of queries that keep running with the old definition. It is filled only if Redefinition.Lenient
-	// is set.
-	held map[string]bool
+	// skipped holds the names of the dependent queries that are not updated, and keep running with the old definition.
+	// It is empty unless Redefinition.Lenient is set.
+	skipped map[string]bool
 	pass
 }
 
-// pass is the result of one walk over the dependent queries. Whenever a walk adds queries to cascade.held, the walk is
-// repeated without them.
+// pass is the result of checking each dependent query once against the change. If that check finds queries that must
+// keep the old definition (cascade.skipped), another pass is made without them.
 type pass struct {
-	future    *forecast
-	rerun     map[string]bool // queries that will be rebuilt, or are being rebuilt already
-	caused    map[string]bool // the queries in rerun that are rebuilt because of this change
-	updates   []update
-	obstacles []obstacle
-	accepted  []string // warnings about rebuilds that lose or repeat rows, which AllowLoss permits
+	future     *forecast
+	rebuilding map[string]bool // queries that will be rebuilt, or are being rebuilt already
+	caused     map[string]bool // queries that are rebuilt because of this change
+	updates    []update
+	obstacles  []obstacle
+	accepted   []string // warnings about rebuilds that lose or repeat rows, which AllowLoss permits
 
 	brokenViews []string // names of the non-materialized views that the change would break
 }
@@ -62,7 +64,7 @@ type pass struct {
 type update struct {
 	query *catalogue.Query
 	entry catalogue.Entry
-	plan  *plan.Plan // plan of entry.Rebuild if this change starts that rebuild; otherwise nil
+	plan  *plan.Plan // plan of the query's new version if this change starts a rebuild; otherwise nil
 }
 
 // run adds the updated catalogue entries of the dependent queries to c.txn. The caller has already added the changed
@@ -72,9 +74,9 @@ func (c *cascade) run() error {
 	if err != nil {
 		return err
 	}
-	c.held, c.repeated = map[string]bool{}, len(c.txn.Puts) == 0 && !c.rootChanged && c.change.Erase == nil
-	for heldBefore := -1; len(c.held) > heldBefore; {
-		heldBefore = len(c.held)
+	c.skipped, c.repeated = map[string]bool{}, len(c.txn.Puts) == 0 && !c.rootChanged && c.change.Erase == nil
+	for skippedBefore := -1; len(c.skipped) > skippedBefore; {
+		skippedBefore = len(c.skipped)
 		if err := c.walk(affected); err != nil {
 			return err
 		}
@@ -83,7 +85,7 @@ func (c *cascade) run() error {
 				return o.err
 			}
 			if o.err != nil && o.query != "" {
-				c.hold(affected, o.query)
+				c.skip(affected, o.query)
 			}
 			c.warn(o.warning)
 		}
@@ -116,10 +118,10 @@ func (c *cascade) affected() ([]*catalogue.Query, error) {
 	return list, err
 }
 
-// walk simulates the change in a new forecast of the catalogue, and checks each affected query and view against it. The
-// outcome is in c.pass.
+// walk applies the change to a fresh in-memory simulation of the catalogue, and checks each affected query and view
+// against that simulation. It stores the outcome in c.pass.
 func (c *cascade) walk(affected []*catalogue.Query) error {
-	c.pass = pass{future: c.compiler.forecast(), rerun: map[string]bool{}, caused: map[string]bool{}}
+	c.pass = pass{future: c.compiler.forecast(), rebuilding: map[string]bool{}, caused: map[string]bool{}}
 	if err := c.future.apply(c.ctx, *c.txn); err != nil {
 		return err
 	}
@@ -128,7 +130,7 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 		if err := c.follow(q); err != nil {
 			return err
 		}
-		if c.rerun[q.Name] {
+		if c.rebuilding[q.Name] {
 			names = append(names, q.Name)
 		}
 	}
@@ -144,11 +146,11 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 	return c.walk(affected)
 }
 
-// follow decides whether the dependent query q keeps its state, is rebuilt, or is an obstacle to the change. It records
-// the outcome in the forecast.
+// follow decides whether the dependent query q keeps its state, must be rebuilt, or prevents the change. It records the
+// outcome in c.pass and in the simulated catalogue.
 func (c *cascade) follow(q *catalogue.Query) error {
 	v := newest(q)
-	if c.held[q.Name] || v.Unreadable != nil {
+	if c.skipped[q.Name] || v.Unreadable != nil {
 		return nil
 	}
 	if q == c.root && c.rootPlan != nil {
@@ -159,7 +161,7 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	if err != nil {
 		return err
 	}
-	pins, changed, err := c.future.tables.Redeclared(v)
+	tableDefs, changed, err := c.future.tables.Redeclared(v)
 	if err != nil {
 		return err
 	}
@@ -168,10 +170,10 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	}
 	failed := q.Rebuild != nil && c.statuses.HasFailed(q.Rebuild)
 	needed := c.readsErased(v) || failed && c.retries(q)
-	// q is rebuilt later, after the upstream query has switched to its new version. For now, only check that q will
-	// compile.
-	if outdated != "" || reads(c.rerun) {
-		_, _, err := c.replan(q, pins, changed != nil || needed || reads(c.caused))
+	// An upstream query of q has, or will get, a new version. The rebuilder starts q's rebuild later, once that version
+	// is current. For now, only check that q can be rebuilt.
+	if outdated != "" || reads(c.rebuilding) {
+		_, _, err := c.replan(q, tableDefs, changed != nil || needed || reads(c.caused))
 		return err
 	}
 	switch {
@@ -179,12 +181,12 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	case changed == nil:
 		return c.keep(q, q.Entry, failed)
 	default:
-		if e, continues := c.withPins(q, pins); continues {
+		if e, continues := c.withTableDefs(q, tableDefs); continues {
 			c.updates = append(c.updates, update{q, e, nil})
 			return c.keep(q, e, failed)
 		}
 	}
-	next, p, err := c.replan(q, pins, true)
+	next, p, err := c.replan(q, tableDefs, true)
 	if p != nil {
 		e := q.Entry
 		e.Rebuild = next
@@ -193,20 +195,21 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	return err
 }
 
-// retries reports whether the change restarts the failed rebuild of q, even though the plan of q stays the same. That
-// is the case if q is the changed query itself. For a dependent query, the change must be a repetition, and the failed
-// rebuild must have the spec that q already runs with.
+// retries reports whether the change should restart the failed rebuild of q, even though q's plan stays the same. It
+// should if q is the changed query itself. If q is a dependent, it should only if the user is repeating an earlier
+// change, and the failed rebuild has the same spec as q's current version.
 func (c *cascade) retries(q *catalogue.Query) bool {
 	return q == c.root || c.repeated && spec.Differences(q.Spec, q.Rebuild.Spec) == nil
 }
 
-// keep records in the forecast that q needs no new rebuild. e is the catalogue entry of q. If a rebuild of q is already
-// in progress and has not failed, it is reported as one that the caller has to wait for.
+// keep handles a query q for which the change starts no rebuild; e is its catalogue entry. It makes q's newest version
+// current in the simulated catalogue, and marks any rebuild already in progress as one to wait for. If that rebuild has
+// failed, keep does nothing.
 func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error {
 	if failed {
 		return nil
 	}
-	c.rerun[q.Name] = e.Rebuild != nil
+	c.rebuilding[q.Name] = e.Rebuild != nil
 	return c.future.switchTo(c.ctx, q, *cmp.Or(e.Rebuild, &e.Version))
 }
 
@@ -229,12 +232,12 @@ func (c *cascade) readsErased(v *catalogue.Query) bool {
 	})
 }
 
-// withPins returns the catalogue entry of q, with pins as the stored table definitions of its newest version. If the
-// query would compute something else with those definitions, withPins returns the existing entry and false.
-func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue.Entry, ok bool) {
+// withTableDefs returns the catalogue entry of q, with the SQL table definitions of its newest version replaced by
+// tableDefs. If that would change what the query computes, it returns the unchanged entry and false.
+func (c *cascade) withTableDefs(q *catalogue.Query, tableDefs *sqltable.Pins) (e catalogue.Entry, ok bool) {
 	v := newest(q)
 	next := v.Version
-	next.SQL = pins.WithNewNames(c.resolvesToQuery)
+	next.SQL = tableDefs.WithNewNames(c.resolvesToQuery)
 	old, errOld := c.catalogue.Compile(c.ctx, v)
 	p, err := c.catalogue.Compile(c.ctx, q.WithVersion(next, v.Role))
 	if errOld != nil || err != nil || !p.ComputesLike(old) {
@@ -252,21 +255,22 @@ func (c *cascade) withPins(q *catalogue.Query, pins *sqltable.Pins) (e catalogue
 	return e, true
 }
 
-// replan compiles the newest spec of q against the forecast, with the table definitions in pins. The resulting version
-// becomes the current version of q in the forecast. caused is true if this change is the reason for the rebuild. If q
-// cannot be rebuilt, replan records an obstacle and returns a nil plan.
+// replan compiles the newest spec of q with the SQL table definitions in tableDefs, and makes the result q's current
+// version in the simulated catalogue. The parameter caused is true if this change is the reason for the rebuild. If q
+// cannot be rebuilt, replan adds the reason to c.obstacles and returns a nil plan.
 func (c *cascade) replan(
-	q *catalogue.Query, pins *sqltable.Pins, caused bool,
+	q *catalogue.Query, tableDefs *sqltable.Pins, caused bool,
 ) (*catalogue.Version, *plan.Plan, error) {
 	v, ctx := newest(q), authz.Unrestricted(c.ctx)
 	next := successor(v, c.ids.Next())
-	p, compileErr, err := c.future.recompile(ctx, v, pins, next)
+	p, compileErr, err := c.future.recompile(ctx, v, tableDefs, next)
 	if p != nil && q != c.root {
 		if compileErr = checkMeaning(v, p); compileErr != nil {
 			p = nil
 		}
 	}
-	if compileErr != nil && err == nil && c.change.Erase != nil { // a truncation can rebuild with the old definitions
+	// A table truncation changes no definition, so q can still be rebuilt with its stored table definitions.
+	if compileErr != nil && err == nil && c.change.Erase != nil {
 		p, compileErr, err = c.future.recompile(ctx, v, v.SQL, next)
 	}
 	if compileErr != nil && err == nil {
@@ -282,14 +286,14 @@ func (c *cascade) replan(
 	return next, p, nil
 }
 
-// addBroken records an obstacle for query q, which would no longer compile after the change.
+// addBroken adds an entry to c.obstacles for query q, which would no longer compile after the change.
 func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	v := newest(q)
-	pins, _, err := c.compiler.tables.Redeclared(v)
+	tableDefs, _, err := c.compiler.tables.Redeclared(v)
 	if err != nil {
 		return err
 	}
-	present, before, err := c.compiler.recompile(authz.Unrestricted(c.ctx), v, pins, successor(v, v.ID))
+	present, before, err := c.compiler.recompile(authz.Unrestricted(c.ctx), v, tableDefs, successor(v, v.ID))
 	if present != nil {
 		before = checkMeaning(v, present)
 	}
@@ -305,9 +309,9 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	return err
 }
 
-// rebuild records in the forecast that q is rebuilt as version next. caused is true if this change is the reason. In
-// that case, rebuild records an obstacle instead if the caller may not change q, or if rows would be lost without
-// AllowLoss.
+// rebuild records in the simulated catalogue that q is rebuilt as version next. The parameter caused is true if this
+// change is the reason for the rebuild. Such a rebuild is refused, by adding to c.obstacles, if the user may not change
+// q, or if it would lose rows and AllowLoss is not set.
 func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 	if caused && !c.isAuthorized(q) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
@@ -323,7 +327,7 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 			return nil
 		}
 	}
-	c.rerun[q.Name], c.caused[q.Name] = true, caused
+	c.rebuilding[q.Name], c.caused[q.Name] = true, caused
 	return c.future.switchTo(c.ctx, q, next.Version)
 }
 
@@ -356,16 +360,16 @@ func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 	return authz.CheckQuery(c.ctx, q) == nil
 }
 
-// hold leaves the named query running with the old definition. It does the same for the upstream queries that the
-// change would rebuild, because their rebuild would force a rebuild of the named query.
-func (c *cascade) hold(affected []*catalogue.Query, name string) {
+// skip excludes the named query from the change, so that it keeps running with the old definition. It also excludes any
+// of its upstream queries that the change would rebuild, because that would force a rebuild of the named query too.
+func (c *cascade) skip(affected []*catalogue.Query, name string) {
 	at := slices.IndexFunc(affected, func(q *catalogue.Query) bool { return q.Name == name })
-	c.held[name] = true
+	c.skipped[name] = true
 	for _, writer := range affected[at].WriterNames() {
-		if !c.caused[writer] || c.held[writer] {
+		if !c.caused[writer] || c.skipped[writer] {
 			continue
 		}
-		c.hold(affected, writer)
+		c.skip(affected, writer)
 		if q, err := c.catalogue.Find(writer); err == nil && c.isAuthorized(q) {
 			c.warn(fmt.Sprintf("materialized view %q keeps the earlier definition of %q, because a view that reads it "+
 				"cannot be rebuilt", writer, c.change.Name))
@@ -379,9 +383,9 @@ func (c *cascade) warn(text string) {
 	}
 }
 
-// report adds q to c.result if it is being rebuilt and the caller may see it.
+// report lists q in c.result if q is or will be rebuilt, and the user has permission to access q.
 func (c *cascade) report(q *catalogue.Query) {
-	if !c.rerun[q.Name] || !c.isAuthorized(q) {
+	if !c.rebuilding[q.Name] || !c.isAuthorized(q) {
 		return
 	}
 	if c.caused[q.Name] {
@@ -415,12 +419,12 @@ func (c *cascade) store() (err error) {
 	return nil
 }
 
-// queriesWithCaseMismatch returns the queries in whose SQL the given name was resolved to a table that is spelled in a
-// different letter case.
+// queriesWithCaseMismatch returns the queries whose SQL uses name for a table that is spelled with different letter
+// case, such as "orders" for the table "Orders".
 func (c *cascade) queriesWithCaseMismatch(name string) (names []string) {
 	all, _ := c.catalogue.All() // safe to ignore: a query that cannot be decoded does not run
 	for _, q := range all {
-		if pins := newest(q).SQL; pins != nil && pins.Tables[name] != nil && pins.Tables[name].Name != name {
+		if defs := newest(q).SQL; defs != nil && defs.Tables[name] != nil && defs.Tables[name].Name != name {
 			names = append(names, q.Name)
 		}
 	}

@@ -56,7 +56,7 @@ type Config struct {
 	// TablesChanged signals that a job on this node is blocked by a change of a source table. It comes from
 	// runner.Runner.TablesChanged.
 	TablesChanged <-chan struct{}
-	// Driver returns the driver that writes to a target.
+	// Driver returns the sink driver that writes to the given target.
 	Driver func(to *sink.Target) sink.Driver
 	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
 	NodeOf func(shard uint64) string
@@ -113,5 +113,6 @@ func New(c Config) *Service {
 // RunRebuilds advances the rebuilds of this node until ctx ends.
 func (s *Service) RunRebuilds(ctx context.Context) { s.rebuilder.runRebuilds(ctx) }
 
-// PlanNames returns the environment in which a spec or a statement resolves the current topics, tables and queries.
+// PlanNames returns the name resolution environment for planning a spec or an SQL statement against the current topics,
+// tables and queries.
 func (s *Service) PlanNames(ctx context.Context) plan.Names { return s.compiler.currentNames(ctx) }

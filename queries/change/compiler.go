@@ -39,9 +39,9 @@ type compiler struct {
 	planned   plannedTables // simulated changes of source tables; nil outside a DryRun
 }
 
-// names returns the name resolution environment that all compilations start from. pins are the stored format versions
-// of the query; nil selects the current formats. schemasOf lists the prefixes of the topics whose schemas the query may
-// use; nil allows all.
+// names returns the base environment for name resolution, which callers extend. pins lists the record formats, with
+// their schema versions, that are stored with the query; nil selects the current formats. The query may use only the
+// schemas of topics that start with a prefix in schemasOf; nil allows all schemas.
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
@@ -63,7 +63,8 @@ func (c *compiler) resolver(ctx context.Context) queryResolver {
 	return queryResolver{c.topics, c.catalogue, ctx}
 }
 
-// currentNames returns the environment in which a spec or a statement resolves the current queries and tables.
+// currentNames returns the name resolution environment for planning a spec or an SQL statement against the current
+// topics, tables and queries.
 func (c *compiler) currentNames(ctx context.Context) plan.Names {
 	names := c.names(ctx, nil, authz.SchemasOf(ctx))
 	names.Others, names.PresentRows = c.resolver(ctx), c.catalogue
@@ -75,15 +76,16 @@ func (c *compiler) currentNames(ctx context.Context) plan.Names {
 // feature.LaterPlanners.
 const planner05 = 1
 
-// newNames returns the environment for checking a new spec. It gives access to the last records of the inputs, which
-// may reveal mistakes in the spec.
+// newNames returns the name resolution environment for planning a new spec. It also lets the planner sample the latest
+// records of the inputs, which may reveal mistakes in the spec.
 func (c *compiler) newNames(ctx context.Context) plan.Names {
 	names := c.currentNames(ctx)
 	version := c.version.Get()
 	names.Joins06 = !version.Has(feature.PairsOnArrival)
 	if !version.Has(feature.ExactRecords) {
 		names.Records06 = true
-		names.SQLTables = c.tables.Resolver(ctx, names) // the columns of topics depend on Records06
+		// Create the resolver again, because the Records06 compatibility flag affects the columns of topics.
+		names.SQLTables = c.tables.Resolver(ctx, names)
 	}
 	names.Records, names.Sinks, names.Writers = c.topics, sinkCheck{c.catalogue, c.driver}, c.writers
 	if !version.Has(feature.LaterPlanners) {
@@ -108,8 +110,9 @@ func (c sinkCheck) Check(query string, to sink.Target) error {
 	return c.driver(&to).Check(&to, before)
 }
 
-// editedTables returns the resolver of SQL table names for an edit that gives q the spec in text. The table definitions
-// stored with q keep their types. If the edit changes the SQL, further tables and columns are looked up.
+// editedTables returns the resolver of SQL table names to use when q is edited; text is the new spec. The tables and
+// columns that are stored with q keep their types. If the edit changes the SQL, other tables and columns are looked up
+// in the current catalogue.
 func (c *compiler) editedTables(
 	ctx context.Context, names plan.Names, q *catalogue.Query, text []byte,
 ) sqltable.Resolver {
@@ -119,9 +122,9 @@ func (c *compiler) editedTables(
 	return q.SQL
 }
 
-// compileLatest is like compile, but first waits until this node sees all topics, schemas and records that were
-// acknowledged before the call. Stale information would have a lasting effect, because a query stores what it was
-// planned with, such as the newest version of a schema.
+// compileLatest compiles the spec in body, after waiting until this node sees all topics, schemas and records that were
+// acknowledged before the call. A stale read would have a lasting effect, because a query permanently stores inputs of
+// its planning, such as schema versions.
 func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
 	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
 		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
@@ -132,7 +135,9 @@ func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, 
 // compile plans the spec in body, which may have comments. text is that spec without comments and white space.
 func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
 	body = usertext.PlainJSON(body)
-	version := c.version.Get() // read first: if the cluster is upgraded meanwhile, the check below stays strict
+	// Read the cluster version before compiling. If the cluster is upgraded meanwhile, the plan's features are then
+	// still checked against the older version.
+	version := c.version.Get()
 	names := c.newNames(ctx)
 	p, w, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
@@ -166,9 +171,9 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	return v, err
 }
 
-// revalidate recompiles a spec inside a catalogue transaction, if the spec reads other queries or SQL declarations. The
-// transaction then conflicts with any concurrent change of those inputs. p is the plan that was made before the
-// transaction. sequence is the catalogue's change counter, read before p was made.
+// revalidate recompiles the spec in body inside a catalogue transaction, so that the transaction conflicts with any
+// concurrent change of the queries and SQL declarations that the spec reads. p is the plan made before the transaction,
+// and is returned as is if it cannot be stale. sequence is the catalogue's change counter, read before p was made.
 func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
 	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
 		return p, nil

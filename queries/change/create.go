@@ -113,8 +113,8 @@ func (ed *editor) newVersion(
 	return v, p, err
 }
 
-// claim records whether a topic already has the name of a new query. SQL later uses the claim to decide whether the
-// name refers to the query or to the topic.
+// claim records which topic, if any, already has the name that a query is being given. A query and a topic may share a
+// name, and SQL uses this record to resolve the name to the older of the two.
 func (ed *editor) claim(ctx context.Context, name string) *catalogue.Claim {
 	topic, _ := ed.topics.Topic(name)
 	return &catalogue.Claim{Topic: topic.ID, Foreign: authz.CheckTable(ctx, name) != nil}

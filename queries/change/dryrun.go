@@ -69,8 +69,8 @@ func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string
 	return err
 }
 
-// brokenDependents finds the views and queries that read the given topics and do not compile. The values of the map
-// describe them for the user. The keys serve only to compare the results of two calls.
+// brokenDependents finds the views and queries that read the given topics and do not compile. It returns a map from an
+// opaque key, which identifies the view or query across calls, to a description for the user.
 func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[string]string, error) {
 	found, all := map[string]string{}, authz.Unrestricted(ctx)
 	note := func(kind, name, reason string, access error) {
@@ -128,7 +128,8 @@ func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	if err != nil {
 		return ""
 	}
-	present, _ := old.PresentTables(t.service.compiler.currentTables(ctx)) // after an error there is nothing to compare
+	// Safe to ignore: if their definitions cannot be loaded, the source tables count as unchanged.
+	present, _ := old.PresentTables(t.service.compiler.currentTables(ctx))
 	change := old.ChangeOfTables(present, false)
 	if change.Effect == tablechange.Relabeled {
 		return change.String()

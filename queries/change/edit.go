@@ -126,15 +126,16 @@ func (ed *editor) edit(ctx context.Context, q *catalogue.Query, e *catalogue.Ent
 	if len(problems) > 0 {
 		return problems.Fault()
 	}
-	// waiting means that the state may hold changes that have not been emitted. With an emit interval, assume so: the
-	// job may buffer changes between this check and the time it stops.
-	waiting := saved.HoldsChanges() || old.ChangesEveryMs > 0
-	if bad := plan.Incompatible(old, next, waiting); len(bad) > 0 {
+	// The state may hold buffered changes that have not been emitted yet. If the query has an emit interval, assume
+	// that it does, because the job may buffer more changes before it stops.
+	mayHoldChanges := saved.HoldsChanges() || old.ChangesEveryMs > 0
+	if bad := plan.Incompatible(old, next, mayHoldChanges); len(bad) > 0 {
 		return fault.New(fault.Conflict, codeIncompatible,
 			"the state of the query does not fit the new spec because of %s: %s computes it anew",
 			strings.Join(bad, ", "), howto.RebuildWithSpec.For(q.Name)).With("differences", bad)
 	}
-	// After an edit of a sink's "batch" option, a node of release 0.6 may drop rows when it resends a batch.
+	// A node of release 0.6 may drop rows if it resends a webhook batch after the "batch" option was edited. So such an
+	// edit requires that all nodes have been upgraded.
 	if !slices.EqualFunc(old.Sinks, next.Sinks, sameBatch) {
 		if err := ed.compiler.version.Get().Require(feature.WebhookBatchEdits); err != nil {
 			return fault.New(fault.Conflict, codeIncompatible, "%v", err).With("differences", []string{"/sink"})

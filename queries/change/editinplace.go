@@ -16,9 +16,9 @@ type FromNow uint8
 
 // The values of FromNow.
 const (
-	FromNowUnavailable FromNow = iota // always rebuild; the user's command has no such option
-	FromNowOffered                    // rebuild; if that is refused, suggest the option where it would help
-	FromNowRequested                  // rebuild only if the state is incompatible with the new spec
+	FromNowUnavailable FromNow = iota // always rebuild; the user's command cannot ask for future records only
+	FromNowOffered                    // rebuild; if that is refused, suggest "future records only" where it would work
+	FromNowRequested                  // keep the existing rows; rebuild only if the state does not fit the new spec
 )
 
 // editInPlace tries to give q the spec in text without a rebuild, and returns the resulting catalogue entry. ok is
@@ -32,7 +32,8 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 	switch requested := c.change.FromNow == FromNowRequested; {
 	case !sameRows && !requested:
 		c.rootEditable = fits
-		return e, false, nil // err is dropped: the edit was planned only to choose a hint for the user
+		// Ignore err: the edit was only a trial, to find out whether to suggest it to the user.
+		return e, false, nil
 	case fits:
 		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
 		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
@@ -55,14 +56,17 @@ func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catal
 	if err == nil {
 		fits, err = c.editSuitsDependents(q, q.WithEntry(e))
 	}
-	if fault.KindOf(err) == fault.Conflict || isRefusal(err) { // the new spec may not match q's stored schemas
+	// These errors only mean that an edit is impossible, for example because the new spec does not match the schemas
+	// stored with q. A rebuild may still work.
+	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
 		return e, false, nil
 	}
 	return e, fits, err
 }
 
-// editSuitsDependents reports whether the views and queries that name q in SQL stay correct after an edit of q. An edit
-// does not resolve their column references again. So if there are any, the edit must not change the columns of q.
+// editSuitsDependents reports whether the views and queries whose SQL refers to q stay correct after an edit of q. An
+// edit does not resolve their column references again. So if q has such dependents, the names and types of its columns
+// must stay the same.
 func (c *cascade) editSuitsDependents(q, edited *catalogue.Query) (bool, error) {
 	views, err := c.compiler.tables.ViewsMentioning(q.Name)
 	if err != nil || views == nil && c.dependencies.QueriesNaming(q.Name) == nil {

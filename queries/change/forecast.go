@@ -15,7 +15,7 @@ type forecast struct {
 	changes *overlay.Documents
 }
 
-// forecast returns a new forecast, which is initially equal to the current catalogue.
+// forecast returns a new in-memory simulation of the catalogue, initially equal to the real one.
 func (c *compiler) forecast() *forecast {
 	changes, own := overlay.NewDocuments(c.docs), *c
 	own.catalogue = c.catalogue.Over(changes)
@@ -23,14 +23,14 @@ func (c *compiler) forecast() *forecast {
 	return &forecast{&own, changes}
 }
 
-// apply applies transaction t to the forecast.
+// apply applies transaction t to the simulated catalogue.
 func (f *forecast) apply(ctx context.Context, t bus.Txn) error {
 	t.Shard = bus.MetaShard
 	_, err := f.changes.Transact(ctx, t)
 	return err
 }
 
-// switchTo makes v the current version of q in the forecast.
+// switchTo makes v the current version of q in the simulated catalogue.
 func (f *forecast) switchTo(ctx context.Context, q *catalogue.Query, v catalogue.Version) error {
 	var t bus.Txn
 	e := q.Entry

@@ -8,8 +8,8 @@ import (
 	"leat/queries/plan"
 )
 
-// labelsSeen returns, for each source table of p, the schema version of the latest change of its enum labels. A new
-// spec stores the result, so that earlier label changes do not stop the query.
+// labelsSeen returns, for each source table of p, the schema version in which the table's enum labels last changed. The
+// result is stored with a new query version, whose job then stops only for label changes after that schema version.
 func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
 	present, err := p.PresentTables(c.currentTables(ctx))
 	for _, t := range present {
@@ -24,8 +24,9 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 	return seen, err
 }
 
-// editedLabelsSeen returns the enum label changes that version v accounts for after an edit from plan old to plan next.
-// If the edit does not adapt the spec to a renamed label, the result is v.LabelsSeen, and the query stays stopped.
+// editedLabelsSeen returns the new value of v.LabelsSeen, the enum label changes that no longer stop the query, for an
+// edit from plan old to plan next. If the edit does not adapt the spec to a renamed label, the value is unchanged, and
+// the query stays stopped.
 func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {
@@ -36,14 +37,15 @@ func (c *compiler) editedLabelsSeen(
 	return c.labelsSeen(ctx, next)
 }
 
-// formerLabels returns a warning if version v uses an enum label that has been renamed, and its replacement next still
-// uses the old label.
+// formerLabels returns a warning if version v uses an enum label that has since been renamed in the database, and the
+// new plan next still uses the old label.
 func (c *compiler) formerLabels(ctx context.Context, v *catalogue.Query, next *plan.Plan) []string {
 	old, err := c.catalogue.Compile(ctx, v)
 	if err != nil {
 		return nil
 	}
-	present, _ := old.PresentTables(c.currentTables(ctx)) // after an error there is nothing to compare
+	// Safe to ignore: if their definitions cannot be loaded, the source tables count as unchanged.
+	present, _ := old.PresentTables(c.currentTables(ctx))
 	if kept := old.LabelsKeptBy(next, present); kept != "" {
 		return []string{kept + ", but the spec has not been adapted to that"}
 	}

@@ -104,7 +104,8 @@ func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 	if err != nil {
 		return false
 	}
-	failed, _ := failuredoc.Load(lc.docs, v, saved.Generation) // after an error, HasFailed is false too
+	// Safe to ignore: if the failure cannot be read, the query is not reported as failed, so it is not retried.
+	failed, _ := failuredoc.Load(lc.docs, v, saved.Generation)
 	return failed.Deleted && failed.Resumes == v.Resumes
 }
 
@@ -128,15 +129,17 @@ func (lc *lifecycle) setPaused(
 	return before, err
 }
 
-// Restart runs a query again from the start position in its spec, with empty state and with result offsets from 0. Its
-// old logs are deleted as by Delete; if it has a sink, that happens after the sweep. A rebuild in progress restarts
-// too. The node is chosen as for a new query: by load, or with OnNode.
+// Restart runs a query again from the start position in its spec, with empty state. The offsets of its results start
+// again at 0. A rebuild in progress restarts too. The node is chosen as for a new query: by load, or with OnNode.
+//
+// The old logs are deleted asynchronously. If the query has a sink, the old results are kept until the sweep has
+// deleted the stale keys from the sink's target.
 func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		e := q.Entry
 		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
-		if err := lc.compiler.repin(ctx, q, &e.Version); err != nil {
+		if err := lc.compiler.refreshDependencies(ctx, q, &e.Version); err != nil {
 			return true, err
 		}
 		e.RestartSemantics()

@@ -59,9 +59,9 @@ type jobLoad struct {
 	completed    bool
 }
 
-// shardFor chooses the shard for a version that starts without state. If without is not empty, it names a query whose
-// jobs are about to end, and whose load is therefore ignored.
-func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
+// shardFor chooses the shard for a query version that starts with empty state. ignoredQuery is empty, or names a query
+// whose jobs are about to end, and whose load therefore does not count.
+func (p *placer) shardFor(ctx context.Context, ignoredQuery string) (uint64, error) {
 	var shards []placement.Shard
 	var leaders []string
 	named := requestedNode(ctx)
@@ -83,7 +83,7 @@ func (p *placer) shardFor(ctx context.Context, without string) (uint64, error) {
 	case 1:
 		return shards[0].ID, nil
 	}
-	return placement.Choose(shards, p.jobs(without), p.nodeOf), nil
+	return placement.Choose(shards, p.jobs(ignoredQuery), p.nodeOf), nil
 }
 
 // shardOfRebuild chooses the shard for a rebuild of q. That is the shard of q, unless the caller has requested another
@@ -114,14 +114,13 @@ func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.W
 		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 
-// jobs returns the shard and the load of every job. It leaves out the jobs of the query whose name is in the parameter
-// without.
-func (p *placer) jobs(without string) (jobs []placement.Job) {
+// jobs returns the shard and the load of every job, except the jobs of the query named ignoredQuery.
+func (p *placer) jobs(ignoredQuery string) (jobs []placement.Job) {
 	list, _ := p.catalogue.All() // safe to ignore: a query that cannot be decoded has no job
 	now := p.clock.Now()
 	loads := p.loadsAt(now)
 	for _, q := range list {
-		if q.Name == without {
+		if q.Name == ignoredQuery {
 			continue
 		}
 		for _, v := range q.Jobs() {

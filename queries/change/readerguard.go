@@ -45,13 +45,14 @@ func errBreaks(reader, reason string) error {
 		With("readers", []string{reader})
 }
 
-// revision maps the names of queries to the descriptions that their results will have after a change.
-type revision map[string]*spec.Writer
+// upstreamUpdates describes the results that queries will have after a change, by query name. Each downstream query
+// stores a copy of such a description (a spec.Writer), which has to be updated.
+type upstreamUpdates map[string]*spec.Writer
 
-// applyTo returns a copy of v, a version of q, in which the stored descriptions of upstream queries are replaced by
-// those in r. It returns nil if nothing would change. If sameID is set, a description is replaced only if the old and
-// the new one have the same version ID.
-func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
+// applyTo returns a copy of v, a version of q, with its stored descriptions of upstream queries (v.Reads) updated from
+// r. It returns nil if nothing would change. If sameID is set, it updates only descriptions of the same upstream
+// version.
+func (r upstreamUpdates) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 	next, changed := v.Version, false
 	next.Reads = slices.Clone(next.Reads)
 	for i := range next.Reads {
@@ -68,11 +69,13 @@ func (r revision) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 
 func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bus.EncodeDoc(b)) }
 
-// revise recompiles the direct and indirect downstream queries of a changed query. edit is true if the change is an
-// edit, and false if it is a rebuild. For each affected version v that has a job, revise calls visit: next is v with
-// updated descriptions of its upstream queries, and p is the plan of next. The error is Conflict "query_has_readers" if
-// a downstream query no longer compiles.
-func (g *readerGuard) revise(
+// recompileDownstream recompiles the queries that read a changed query, directly or indirectly. The parameter edit is
+// true if that query was edited in place, and false if it is being rebuilt.
+//
+// It calls visit for each affected version v that has a job. The argument next is v adapted to the changed upstream
+// results, and p is the plan of next. The error is Conflict "query_has_readers" if a downstream query no longer
+// compiles.
+func (g *readerGuard) recompileDownstream(
 	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
 ) error {
 	dependents, err := g.catalogue.Dependents(changed.Name)
@@ -83,11 +86,12 @@ func (g *readerGuard) revise(
 	if err != nil {
 		return err
 	}
-	r := revision{w.Name: w}
+	r := upstreamUpdates{w.Name: w}
 	for _, q := range dependents {
 		for _, v := range q.Jobs() {
 			next := r.applyTo(q, v, edit)
-			if next == nil || !edit && v == q && q.Rebuild != nil { // only q.Rebuild will read the rebuilt upstream query
+			// If q is being rebuilt too, skip its current version, which will never read the rebuilt upstream query.
+			if next == nil || !edit && v == q && q.Rebuild != nil {
 				continue
 			}
 			var w *spec.Writer
@@ -132,14 +136,15 @@ func (g *readerGuard) explainBreak(ctx context.Context, v *catalogue.Query, err 
 
 // checkReadersFit returns an error if the rebuilt version next would break a query that depends on it.
 func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query) error {
-	return g.revise(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
+	return g.recompileDownstream(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
 }
 
-// editReaders stores the new description of an edited query's results in each downstream query, in transaction t. It
-// returns an error if a downstream query cannot keep its state.
+// editReaders updates the queries downstream of an edited query, in transaction t. Each of them stores a description of
+// the results that it reads (a spec.Writer), which is replaced. It returns an error if a downstream query cannot keep
+// its state.
 func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
 	var entries []catalogue.Entry
-	err := g.revise(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
+	err := g.recompileDownstream(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {
 		old, err := g.catalogue.Compile(ctx, v)
 		if err == nil && !p.ReadsAlike(old) && !g.compiler.continuesWidened(p, old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+

@@ -104,8 +104,9 @@ func AllowingLoss(ctx context.Context) context.Context {
 	return context.WithValue(ctx, allowLossKey{}, true)
 }
 
-// reasonToKeep returns a warning if the rebuild must not start, because the spec is unchanged and rows would be lost.
-// Otherwise it returns "". built is the new version of q, and next is its plan.
+// reasonToKeep returns a warning if q should keep its current version instead of being rebuilt, because the spec is
+// unchanged and a rebuild would lose rows. Otherwise it returns "". The parameter built is the proposed new version,
+// and next is its plan.
 func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) string {
 	hasSpec := func(v *catalogue.Query) bool {
 		return v != nil && spec.Differences(spec.Reworded(v.Spec, built.Spec), built.Spec) == nil
@@ -119,7 +120,7 @@ func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, n
 		return ""
 	}
 	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) {
-		return "" // the table change has stopped q, and only a rebuild lets it continue
+		return "" // a source table has changed and stopped q, and only a rebuild lets q continue
 	}
 	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
 		strings.Join(losses, "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
@@ -147,12 +148,13 @@ func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 // tablesHaveChanged reports whether a migration of a source table has changed keys, column types or enum labels that p
 // relies on.
 func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
-	present, _ := p.PresentTables(ed.compiler.currentTables(ctx)) // after an error there is nothing to compare with
+	// Safe to ignore: if their definitions cannot be loaded, the source tables count as unchanged.
+	present, _ := p.PresentTables(ed.compiler.currentTables(ctx))
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
-// rebuildOf returns the version that the status of q shows as being rebuilt, or nil. That is normally q.Rebuild. After
-// the new version has become current, it is q itself until the logs of the old version have been closed.
+// rebuildOf returns the version of q that counts as being rebuilt, or nil. That is normally q.Rebuild. A rebuild is not
+// finished until the old version's logs are closed, so between the switch and that point the result is q itself.
 func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	parts, err := results.PartsOf(ed.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {

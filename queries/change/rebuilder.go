@@ -47,7 +47,8 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 		list, _ := rb.catalogue.All() // safe to ignore: the runner logs undecodable catalogue entries
 		for _, q := range list {
 			if !rb.node.Leads(newest(q).Shard) {
-				// Another node runs the rebuild. The call below only adds advice to the status of the current version.
+				// Another node runs the rebuild. If this node runs the current version, and a table change has blocked
+				// that version's job, followTables adds advice for the user to its status.
 				if rb.node.Leads(q.Shard) {
 					_, _ = rb.follower.followTables(ctx, q)
 					poll = rb.node.Clock.After(rebuildPollInterval)
@@ -102,10 +103,10 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	return false, rb.replace(ctx, q)
 }
 
-// retire closes the logs of version v, which a rebuild has replaced. The sinks of the versions in the list sending may
-// still append rejected rows to v's dead-letter log, so retire stops those appends first.
-func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sending []*catalogue.Query) error {
-	for _, from := range sending {
+// retire closes the logs of version v, which a rebuild has replaced. First it fences the sinks of sinkVersions, which
+// could otherwise still append rejected rows to v's dead-letter log.
+func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersions []*catalogue.Query) error {
+	for _, from := range sinkVersions {
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
 			continue
 		}
@@ -188,12 +189,13 @@ func (rb *rebuilder) followWriters(ctx context.Context, q *catalogue.Query) (sta
 func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error {
 	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
-		if err != nil || now.Revision != q.Revision { // q changed concurrently, which makes runRebuilds try again
+		if err != nil || now.Revision != q.Revision {
+			// Another change of q came first. Store nothing: the rebuilder sees that change and examines q again.
 			return true, nil
 		}
 		v := newest(now)
 		next := successor(v, ids.Next())
-		if err := rb.compiler.repin(ctx, v, next); err != nil {
+		if err := rb.compiler.refreshDependencies(ctx, v, next); err != nil {
 			return true, err
 		}
 		e := now.Entry

@@ -17,7 +17,8 @@ import (
 
 // This file recompiles the spec of a stored version after its tables or its upstream queries have changed.
 
-// successor returns a new version with the given ID and the spec of v. repin fills in the remaining fields.
+// successor returns a new version with the given ID and the spec of v. The fields that come from compiling the spec are
+// left for refreshDependencies to fill in.
 func successor(v *catalogue.Query, id string) *catalogue.Version {
 	next := &catalogue.Version{
 		ID: id, Spec: v.Spec, Text: v.Text, Shard: v.Shard, SchemasOf: v.SchemasOf, LabelsSeen: v.LabelsSeen,
@@ -26,16 +27,17 @@ func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return next
 }
 
-// repin compiles the spec of q against the current catalogue, and stores in next what the plan depends on: upstream
-// queries, tables, formats, time zone rules and stateful operators. next is a new version with the spec of q. If the
-// spec no longer compiles, the last three are nil, and the job reports the error. If the spec does not compile with the
-// current SQL declarations, repin falls back to the declarations stored with q.
-func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
-	pins, changed, err := c.tables.Redeclared(q)
+// refreshDependencies compiles the spec of q against the current catalogue. It stores in next, a new version with that
+// spec, what the plan depends on: upstream queries, tables, formats, time zone rules and stateful operators.
+//
+// If the spec does not compile with the current SQL declarations, the declarations stored with q are used. If it still
+// does not compile, next gets no formats, time zone rules or operators, and its job reports the error.
+func (c *compiler) refreshDependencies(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
+	tableDefs, changed, err := c.tables.Redeclared(q)
 	if err != nil {
 		return err
 	}
-	p, compileErr, err := c.recompile(ctx, q, pins, next)
+	p, compileErr, err := c.recompile(ctx, q, tableDefs, next)
 	if compileErr != nil && changed != nil {
 		p, _, err = c.recompile(ctx, q, q.SQL, next)
 	}
@@ -45,21 +47,22 @@ func (c *compiler) repin(ctx context.Context, q *catalogue.Query, next *catalogu
 	return err
 }
 
-// recompile is like repin, but compiles with the SQL table definitions in pins. It leaves next.Formats nil, because
-// filling that field may register a schema. It returns exactly one of a plan, a compile error and a transient error.
+// recompile compiles the spec of q with the SQL table definitions in tableDefs, and stores in next what the plan
+// depends on. It leaves next.Formats nil, because filling that field may register a schema. Exactly one result is
+// non-nil: the plan, compileErr for an invalid spec, or err for a transient error.
 func (c *compiler) recompile(
-	ctx context.Context, q *catalogue.Query, pins *sqltable.Pins, next *catalogue.Version,
+	ctx context.Context, q *catalogue.Query, tableDefs *sqltable.Pins, next *catalogue.Version,
 ) (_ *plan.Plan, compileErr, err error) {
 	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
 		return nil, nil, err
 	}
 	names := c.names(ctx, nil, q.SchemasOf)
 	names.Existing, names.Semantics, names.Others = true, next.Semantics(), next.Reads
-	if pins != q.SQL { // a view that has been replaced may read other queries
+	if tableDefs != q.SQL { // a redefined view may read upstream queries that q did not read before
 		names.Others = pinnedResolver{next.Reads, c.resolver(ctx)}
 	}
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
-	names.SQLTables = pins.Renewed(c.tables.Resolver(ctx, names))
+	names.SQLTables = tableDefs.Renewed(c.tables.Resolver(ctx, names))
 	// Start with the old table definitions. They remain if the SQL no longer compiles, and the job then detects that
 	// the tables have changed.
 	if q.SQL != nil {
@@ -78,7 +81,7 @@ func (c *compiler) recompile(
 	default:
 		return nil, refusal, nil
 	}
-	if pins != q.SQL && q.SchemasOf != nil {
+	if tableDefs != q.SQL && q.SchemasOf != nil {
 		parsed, _ := names.Parse(q.Spec) // cannot fail: the spec has just been compiled
 		if compileErr := authz.CheckCreatorMayRead(q, parsed); compileErr != nil {
 			return nil, compileErr, nil
@@ -115,9 +118,9 @@ func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalo
 	return list, nil
 }
 
-// widenedPins returns the SQL table definitions stored with v, with updated column types. Each column gets the possibly
-// wider type that it has in v's source tables (v.Tables) or upstream queries (v.Reads). No columns are added.
-func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
+// widenedTableDefs returns the SQL table definitions stored with v, with each column's type updated to the possibly
+// wider one in v's source tables (v.Tables) or upstream queries (v.Reads). No columns are added.
+func (c *compiler) widenedTableDefs(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
 	names := c.names(ctx, v.Formats, v.SchemasOf)
 	names.Tables, names.Semantics, names.Others = v.Tables, v.Semantics(), v.Reads
 	names.SQLTables = v.SQL.Renewed(c.tables.Resolver(ctx, names))
@@ -128,14 +131,14 @@ func (c *compiler) widenedPins(ctx context.Context, v *catalogue.Version) (*sqlt
 	return v.SQL.Widened(parsed.SQLPins()), nil
 }
 
-// withWidenedStages returns q with updated column types for the "with" stages that its SQL reads. A query stores these
-// types, so they become stale when revision.applyTo gives q an upstream query with wider columns.
+// withWidenedStages returns q with updated column types for the stages (named subqueries) that its SQL reads. These
+// types are stored with the query, so they become stale when a column of an upstream query gets a wider type.
 func (c *compiler) withWidenedStages(ctx context.Context, q *catalogue.Query) (_ *catalogue.Query, err error) {
 	if !q.SQL.HasStages() {
 		return q, nil
 	}
 	next := q.Version
-	if next.SQL, err = c.widenedPins(ctx, &next); err != nil {
+	if next.SQL, err = c.widenedTableDefs(ctx, &next); err != nil {
 		return nil, err
 	}
 	return q.WithVersion(next, q.Role), nil
@@ -148,7 +151,8 @@ func (c *compiler) continuesWidened(p, old *plan.Plan) bool {
 }
 
 // checkSpec returns the reason why the spec of version v is incompatible with the current tables, or "". The spec is
-// compatible if a new query with it would be accepted without additional warnings. old is the plan of v.
+// compatible if it would be accepted for a new query, with no warnings beyond those that v already has. The parameter
+// old is the plan of v.
 func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.Plan) (obstacle string, err error) {
 	names := c.names(ctx, nil, v.SchemasOf)
 	names.Semantics, names.Others = v.Semantics(), v.Reads
@@ -168,9 +172,11 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 	}
 	names.Tables, names.SQLTables = v.Tables, v.SQL
 	_, before, _ := names.Compile(ctx, v.Spec)
-	before = append(before, c.tables.TextWarnings(v)...) // compiling with the stored tables omits these warnings
+	// Add the warnings about columns that v treats as plain text, unlike Postgres. Compiling with the stored table
+	// definitions does not produce them.
+	before = append(before, c.tables.TextWarnings(v)...)
 	for _, w := range warnings {
-		// Compare by prefix, because an earlier warning may end with advice to rebuild.
+		// Compare by prefix, because the existing form of the same warning may have advice to rebuild appended.
 		known := slices.ContainsFunc(before, func(b string) bool { return strings.HasPrefix(b, w) })
 		if !known && w != next.MarkerWarning() {
 			return "its spec would get a warning: " + w, nil

@@ -20,11 +20,12 @@ import (
 // An existing view must give the same rows as a new view would under the current definitions. So changing a definition
 // also changes the queries that depend on it:
 //
-//  1. The change is applied to a forecast, which is an in-memory simulation of the catalogue. Each dependent is
-//     planned there, in dependency order; see cascade.go.
-//  2. If a dependent breaks or would lose rows, the change is refused. With Lenient, that dependent is skipped.
-//  3. One transaction stores the definition and the rebuilds that can start now. Queries further downstream are
-//     rebuilt, with the current declarations, after their upstream queries have switched to the new versions; see
+//  1. The change is applied to an in-memory simulation of the catalogue. Each dependent is planned there, in
+//     dependency order; see cascade.go.
+//  2. If a dependent would break or lose rows, the change is refused. If Redefinition.Lenient is set, that dependent
+//     keeps the old definition instead.
+//  3. One transaction stores the definition and starts the rebuilds of the direct dependents. Each query further
+//     downstream is rebuilt later, once its upstream queries have switched to their new versions; see
 //     rebuilder.followWriters.
 //
 // The transaction conflicts with every other change of the catalogue, so it cannot miss a dependent that is created
@@ -33,12 +34,13 @@ import (
 // Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
 type Redefinition struct {
 	Name string
-	// Declare returns the new declaration of a table or a view. present is the existing declaration, or nil. Declare
-	// and Erase may be called several times. Unless Replace is set, Name must not be in use.
+	// Declare returns the new declaration of a table or a view, given the existing one, which is nil if there is none.
+	// Unless Replace is set, Name must not be in use. Declare and Erase are called again if the catalogue transaction
+	// is retried.
 	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
 	Replace bool
-	// Check is an optional precondition for Declare. It is called in each attempt of the catalogue transaction. No
-	// other change takes effect between that call and the transaction's commit.
+	// Check is an optional precondition for Declare: an error aborts the change. Check is called inside each attempt of
+	// the catalogue transaction, so the catalogue cannot change between the check and the transaction's commit.
 	Check func() error
 	// Spec is the new spec of an existing query.
 	Spec []byte
@@ -51,7 +53,7 @@ type Redefinition struct {
 	Lenient bool
 	// AllowLoss permits rebuilds that cannot compute all rows again, or that write them to a sink a second time.
 	AllowLoss bool
-	// FromNow says whether Spec may apply to new records only.
+	// FromNow says whether the new Spec may be applied to future records only, which avoids a rebuild.
 	FromNow FromNow
 }
 
@@ -78,14 +80,14 @@ type redefiner struct {
 // reports which are still pending. Errors have a fault.Kind or a SQLSTATE: DependentObjectsStillExist if a dependent
 // would break, and ObjectNotInPrerequisiteState if a dependent would lose rows.
 func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result Redefined, err error) {
-	var basis, declared *sqltable.Definition // the declaration that is replaced, and the new one
+	var replaced, declared *sqltable.Definition // the declaration that is replaced, and the new one
 	erased := false
 	prepare := func(t *bus.Txn, ids *catalogue.IDs) (done bool, err error) {
 		c := &cascade{redefiner: r, ctx: ctx, change: &change, txn: t, ids: ids}
 		switch {
 		case change.Declare != nil:
-			if basis, declared, err = r.declare(ctx, &change, basis, declared); err == nil {
-				err = c.declare(declared, basis == nil)
+			if replaced, declared, err = r.declare(ctx, &change, replaced, declared); err == nil {
+				err = c.declare(declared, replaced == nil)
 			}
 		case change.Spec != nil:
 			err = c.replaceSpec()
@@ -110,7 +112,7 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 		if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil {
 			return result, err
 		}
-		if basis, declared, err = r.declare(ctx, &change, nil, nil); err != nil {
+		if replaced, declared, err = r.declare(ctx, &change, nil, nil); err != nil {
 			return result, err
 		}
 	}
@@ -118,16 +120,17 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	return result, err
 }
 
-// declare returns the existing declaration and the new declaration to store. basis and declared are the two results of
-// the previous call, or nil. They are returned again if the existing declaration has not changed since.
+// declare returns the existing declaration of change.Name, and the new declaration to store. The parameters replaced
+// and declared are the results of the previous call, or nil. They are reused if the existing declaration has not
+// changed since.
 func (r *redefiner) declare(
-	ctx context.Context, change *Redefinition, basis, declared *sqltable.Definition,
+	ctx context.Context, change *Redefinition, replaced, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {
 	if change.Replace {
 		present, err = r.compiler.tables.Declaration(ctx, change.Name)
 	}
-	if err != nil || declared != nil && bytes.Equal(bus.EncodeDoc(present), bus.EncodeDoc(basis)) {
-		return basis, declared, err
+	if err != nil || declared != nil && bytes.Equal(bus.EncodeDoc(present), bus.EncodeDoc(replaced)) {
+		return replaced, declared, err
 	}
 	if next, err = change.Declare(present); err != nil {
 		return present, nil, err
@@ -185,7 +188,9 @@ func (c *cascade) replaceSpec() error {
 		return err
 	}
 	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
-	if e.Resumes != q.Resumes { // q was edited without a rebuild, and its downstream queries are already updated
+	// An edit in place increments Resumes. Such an edit needs no rebuild, and has already updated q's downstream
+	// queries.
+	if e.Resumes != q.Resumes {
 		return catalogue.Put(c.txn, e)
 	}
 	c.root, c.rootChanged = q.WithEntry(e), !bytes.Equal(bus.EncodeDoc(e), bus.EncodeDoc(q.Entry))
@@ -209,7 +214,7 @@ func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.En
 	}
 	e = c.editor.withoutRebuild(c.txn, q)
 	own, same := reworded(q)
-	if same { // back to the running spec: only cancel the rebuild in progress
+	if same { // text is the current version's spec, so only cancel any rebuild in progress
 		e.Spec = own
 		return e, nil
 	}

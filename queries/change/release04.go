@@ -25,8 +25,8 @@ func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	return next.ExactKeys && dependsOn04(ctx, next, v)
 }
 
-// retypedSince04 returns a warning for each result field that is untyped under the arithmetic of release 0.4, and gets
-// a temporal type through the rebuild. Consumers may not expect a new type for an unchanged expression.
+// retypedSince04 returns a warning for each result field that has no logical type under the rules of release 0.4, but
+// gets a date or time type when q is rebuilt. Consumers may not expect the type of an unchanged expression to change.
 func retypedSince04(
 	ctx context.Context, queries *catalogue.Catalogue, q *catalogue.Query, next *plan.Plan,
 ) (warnings spec.Warnings) {

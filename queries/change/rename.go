@@ -20,7 +20,8 @@ import (
 // non-materialized views that use the old name do not work.
 func (ed *editor) Rename(ctx context.Context, from, to string) error {
 	if err := ed.compiler.version.Get().Require(feature.RenamedQueries); err != nil {
-		return fault.New(fault.Conflict, codeIncompatible, "%v", err) // not retryable, so that callers can fall back
+		// Not all nodes support renaming yet. Return a permanent error, so that callers do not keep retrying.
+		return fault.New(fault.Conflict, codeIncompatible, "%v", err)
 	}
 	return ed.catalogue.Alter(ctx, "rename", from, func(t *bus.Txn, _ *catalogue.IDs, q *catalogue.Query) (bool, error) {
 		if _, err := ed.catalogue.Find(to); fault.KindOf(err) != fault.NotFound {
@@ -72,8 +73,8 @@ func (ed *editor) IsReproducible(q *catalogue.Query) bool {
 	return err == nil && len(q.Sinks) == 0 && !slices.ContainsFunc(all, loses)
 }
 
-// nameChange replaces a query's name in catalogue entries: in that of the renamed query, and in those of the queries
-// that read it. first is the name with which the query was created.
+// nameChange renames a query within catalogue entries: its own entry, and those of its downstream queries. The field
+// first is the name with which the query was originally created.
 type nameChange struct{ from, to, first string }
 
 func (n nameChange) entry(e catalogue.Entry) catalogue.Entry {
@@ -104,8 +105,8 @@ func (n nameChange) version(v catalogue.Version) catalogue.Version {
 	return v
 }
 
-// withNewNames handles a new spec, text, whose SQL only refers to renamed upstream queries by their new names. It
-// returns the updated catalogue entry of q, which keeps its state. ok is false if text changes anything else.
+// withNewNames avoids a rebuild when the new spec (text) differs only in that its SQL uses the new names of renamed
+// upstream queries. It returns the updated catalogue entry of q. ok is false if the spec changes anything else.
 func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool) {
 	if q.Rebuild != nil || q.SQL.OldNames() == nil || !slices.Equal(spec.ChangedMembers(q.Spec, text), []string{"sql"}) {
 		return e, false

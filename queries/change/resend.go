@@ -16,18 +16,18 @@ import (
 // Deployment scripts resend all their specs each time they run. That has to succeed even if a spec would now be refused
 // for a new query, because a topic, a schema, a node setting or a validation rule has changed since.
 
-// resend says which operation was called with a spec that the query may already have.
+// resend identifies the API call (Create, Edit or Rebuild) through which a client has resent a query's existing spec.
 type resend uint8
 
 const (
-	resendCreate  resend = iota // Create: changes nothing
-	resendEdit                  // Edit: stores the spec's original text, and cancels any rebuild
-	resendRebuild               // Rebuild: like Edit, but a running rebuild with this spec continues
+	resendCreate  resend = iota // a Create call: the query stays as it is
+	resendEdit                  // an Edit call: stores the spec's comments and layout, and cancels any rebuild
+	resendRebuild               // a Rebuild call: like resendEdit, but a rebuild with the same spec continues
 )
 
-// handleResend finishes a Create, Edit or Rebuild whose spec failed to compile with the error refusal. If the query
-// already has this spec, the call succeeds, and the compile errors become warnings. No rebuild is started. If the spec
-// is new, handleResend returns refusal.
+// handleResend finishes a Create, Edit or Rebuild whose spec failed to compile; refusal is the compile error. If the
+// query already has this spec, the call succeeds without starting a rebuild, and the compile error becomes warnings. If
+// the spec is new, handleResend returns the compile error.
 func (ed *editor) handleResend(
 	ctx context.Context, call resend, body []byte, refusal error,
 ) (name string, warnings spec.Warnings, existing bool, err error) {
@@ -37,7 +37,8 @@ func (ed *editor) handleResend(
 		return "", nil, false, refusal
 	}
 	name = root.Member("name").Value.Str
-	var outcome string // the warning for resendRebuild if no rebuild is in progress afterwards
+	// outcome is the warning that tells a caller of Rebuild why no rebuild is in progress; "" if one is.
+	var outcome string
 	err = ed.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := ed.catalogue.Find(name)
 		existing, outcome = false, ""

@@ -36,9 +36,9 @@ func (s *Service) HasToFollow(ctx context.Context, of *spec.Writer) bool {
 	})
 }
 
-// eachSourceTopic calls take for each topic that SourceTopics would return. It also passes the query that reads the
-// topic directly.
-func (s *Service) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, bus.Topic)) error {
+// eachSourceTopic calls visit for each topic that a source connector writes and that the given query reads, directly or
+// through other queries. visit also receives the query that reads the topic directly.
+func (s *Service) eachSourceTopic(of *spec.Writer, visit func(*catalogue.Query, bus.Topic)) error {
 	for names, i := []string{of.Name}, 0; i < len(names); i++ {
 		q, err := s.catalogue.Readable(names[i])
 		if err != nil {
@@ -46,7 +46,7 @@ func (s *Service) eachSourceTopic(of *spec.Writer, take func(*catalogue.Query, b
 		}
 		for _, input := range q.Parsed.Topics() {
 			if topic, _ := s.compiler.topics.Topic(input.Topic); topic.Source() != "" {
-				take(q, topic)
+				visit(q, topic)
 			} else if input.Writer != nil && !slices.Contains(names, input.Writer.Name) {
 				names = append(names, input.Writer.Name)
 			}

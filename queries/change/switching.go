@@ -19,8 +19,8 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	// Upstream queries are checked before the queries that read them. So if an upstream query switches to its new
-	// version during the loop, either it or its reader is still seen as pending.
+	// Check upstream queries before their downstream queries. Then, if an upstream query switches to its new version
+	// during the loop, at least one of the two is still seen as pending.
 	for _, q := range list {
 		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
 			continue
@@ -117,10 +117,11 @@ func errRebuildFailed(name, cause string) error {
 		"change, or go back to the earlier definition.")
 }
 
-// AwaitSwitch waits until Rebuilding no longer lists at least one of the named queries, and returns the queries that
-// are still pending. If ctx ends first, it returns all of them, without an error.
+// AwaitSwitch waits until at least one of the named queries is no longer waiting to switch to a new version (see
+// Rebuilding). It returns the queries that are still pending. If ctx ends first, it returns all of them, and no error.
 func (r *redefiner) AwaitSwitch(ctx context.Context, names []string) (pending []string, err error) {
-	const failureCheck = 50 * time.Millisecond // failures and retired logs do not change the catalogue, so poll
+	// Poll, because the catalogue does not change when a rebuild fails or when the old version's logs are closed.
+	const failureCheck = 50 * time.Millisecond
 	if err := r.compiler.topics.Barrier(ctx, bus.MetaShard); err != nil && ctx.Err() == nil {
 		return nil, err
 	}

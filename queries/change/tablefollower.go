@@ -22,14 +22,15 @@ import (
 // When a source table changes so that it no longer matches the plan of a job, the job stops, and the query keeps its
 // last result. The node that runs the job then takes the first of these actions that applies:
 //
-//   - If the change does not affect existing rows, the query adopts the new table definition and keeps its state, see
-//     adopt.go. Examples are a column that it only passes through, a longer varchar, and a new enum label.
-//   - If the spec still has the same meaning and recomputing the results loses nothing, the query is rebuilt.
-//   - If the state is compatible with the new column type, the query keeps its state. Only later rows get that type.
-//   - Otherwise the status says what the user has to edit.
+//   - If the change does not affect existing rows, the query adopts the new table definition and keeps its state; see
+//     adopt.go. Examples are a longer varchar, a new enum label, and a change of a column that the query only copies.
+//   - If the spec still has the same meaning and recomputing the results loses no rows, the query is rebuilt.
+//   - If a column's type has changed and the query's state is compatible with the new type, the query keeps its state.
+//     Only later rows get the new type.
+//   - Otherwise the query's status tells the user what to edit.
 
-// tableFollower adapts the queries of this node to changes of their source tables, as described above. Only the
-// goroutine of the rebuilder calls it, so this node never adapts a query and advances its rebuild at the same time.
+// tableFollower adapts the queries of this node to schema changes of their source tables, in place or by a rebuild.
+// Only the rebuilder's goroutine calls it, so this node never adapts a query and advances its rebuild concurrently.
 type tableFollower struct {
 	runs         runner.Runs
 	readerGuard  *readerGuard
@@ -165,7 +166,7 @@ func isRefusal(err error) bool {
 // lossByRebuild returns the reason why rebuilding version v might lose or duplicate rows, or "".
 func lossByRebuild(v *catalogue.Query, change tablechange.Change) string {
 	if v.Parsed == nil {
-		return "" // it does not run
+		return "" // a version whose spec cannot be parsed does not run, so it has nothing to lose
 	}
 	for _, s := range v.Parsed.Topics() {
 		if s.Table == nil || s.Described == nil && (s.Writer == nil || s.Writer.Sources == nil) {

@@ -67,8 +67,9 @@ func (o queryResolver) Names() (names []string) {
 	return names
 }
 
-// pinnedResolver implements spec.Others for an existing query. For the upstream queries that it already reads, the
-// stored descriptions are returned. All other names are looked up in the catalogue.
+// pinnedResolver implements spec.Others, the lookup of upstream queries, for an existing query. If that query already
+// reads the named upstream query, it gets the spec.Writer that it has stored. Other names are looked up in the
+// catalogue.
 type pinnedResolver struct {
 	pinned spec.Pinned
 	queryResolver
@@ -82,8 +83,8 @@ func (e pinnedResolver) Writer(name, reader string) (*spec.Writer, error) {
 	return e.queryResolver.Writer(name, reader)
 }
 
-// describe compiles version v. It returns the description of v's results that downstream queries store, and the plan of
-// v.
+// describe compiles version v. It returns v's plan, and a spec.Writer, which describes v's results to downstream
+// queries.
 func describe(ctx context.Context, queries *catalogue.Catalogue, v *catalogue.Query) (*spec.Writer, *plan.Plan, error) {
 	p, err := queries.Compile(ctx, v)
 	if err != nil {

@@ -1,4 +1,4 @@
-// Package cleanup deletes the logs and documents that deleted queries and discarded versions leave behind.
+// Package cleanup deletes the logs and documents of deleted queries, and of query versions that are no longer needed.
 package cleanup
 
 import (
@@ -87,8 +87,8 @@ func (cl *Cleaner) CleanUp(ctx context.Context, list []*catalogue.Query, sequenc
 	return failed
 }
 
-// CleanUpDiscarded deletes the logs of discarded versions in the shards that this node leads, except the logs that a
-// sweep needs. The jobs of these versions must have been stopped.
+// CleanUpDiscarded deletes the logs of the versions that restarts have discarded, in the shards that this node leads.
+// It keeps their results and views, which a later sweep needs. The jobs of these versions must have been stopped.
 func (cl *Cleaner) CleanUpDiscarded(ctx context.Context, list []*catalogue.Query) error {
 	var unused []string
 	for _, q := range list {
@@ -143,7 +143,8 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: DocumentKeys(left.ID)}}
 	if left.KV != "" {
-		// The namespace's prefix is listed in Deletes so that the transaction fails while the namespace is moving.
+		// The query's sink wrote to a key-value namespace, whose shard holds the sink's progress. Listing the
+		// namespace's key prefix in Deletes makes the transaction fail while the namespace is moving between shards.
 		shard, prefix := cl.Spaces.Space(left.KV)
 		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
 	} else if left.KVShard != 0 {

@@ -27,7 +27,8 @@ const (
 	versionsPerInterval = 100
 )
 
-// RunOrphanScan periodically looks for orphans in the shards that this node leads, until ctx ends.
+// RunOrphanScan periodically looks for leftover logs and documents of deleted queries in the shards that this node
+// leads, and schedules their cleanup. It returns when ctx ends.
 func (cl *Cleaner) RunOrphanScan(ctx context.Context) {
 	cl.Node.Sleep(ctx, orphanScanInterval)
 	cl.Node.Repeat(ctx, orphanScanInterval, slog.LevelDebug, "queries: the search for data of deleted queries has failed",
@@ -44,7 +45,8 @@ func (cl *Cleaner) RunOrphanScan(ctx context.Context) {
 		})
 }
 
-// scheduleOrphans writes a cleanup record for each version in stored that has been deleted.
+// scheduleOrphans schedules the cleanup of deleted query versions that still have data. The parameter stored lists all
+// versions that have data, whether deleted or not.
 func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Cleanup) (err error) {
 	if stored, err = cl.onlyDeleted(stored); err != nil || len(stored) == 0 {
 		return err
@@ -68,7 +70,7 @@ func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Clean
 // versionsWithData returns the query versions that have logs or documents in a shard that this node leads. A version
 // with data in several such shards is listed once, with any one of them.
 func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
-	shards := make(map[string]uint64) // by ID
+	shards := make(map[string]uint64) // by version ID
 	for topic, shard := range cl.Topics.InternalTopics() {
 		if _, id, _ := strings.Cut(topic, "/"); cl.Node.Leads(shard) && slices.Contains(logTopics(id), topic) {
 			shards[id] = shard

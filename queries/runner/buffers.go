@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// Busy jobs get 1/jobShare of the pool, and busy sinks 1/sinkShare. The rest is for idle jobs and sinks, for shared
-	// decoded records, and for the local stores.
+	// Busy jobs may use 1/jobShare of the node's query buffer pool, and busy sinks 1/sinkShare. The rest is for idle
+	// jobs and sinks, for feeds, and for the on-disk state stores.
 	jobShare, sinkShare = 2, 8
-	// Config.StateBytes also limits the buffers of jobs, but never to less than minBufferBytes.
+	// minBufferBytes is a floor for the limit on job buffers, which is otherwise derived from Config.StateBytes.
 	minBufferBytes = 32 << 20
 	maxFeedBytes   = 64 << 20
 )

@@ -18,12 +18,13 @@ import (
 // A query that crashes its node does so again after each restart, because it continues with the same records. In a
 // cluster it also crashes the next node that runs it. The crashGuard ends such a loop:
 //
-//   - A run is listed in the node's CrashLog from its start until it has caught up with its inputs.
+//   - From its start until it has caught up with its inputs, a query is listed in the node's CrashLog, a list that
+//     survives a crash.
 //   - After a crash, the node increments the crash count of each listed query. The counts are in the catalogue, so the
 //     crashes of all nodes add up.
-//   - After isolateAfter crashes, a query starts only when no other query is catching up on the node. That separates
-//     the faulty query from those that happened to start with it.
-//   - After pauseAfter crashes, a query is paused if it was the only one listed.
+//   - Once its count reaches isolateAfter, a query starts only when no other query is catching up on the node. That
+//     separates the faulty query from those that happened to start with it.
+//   - Once its count reaches pauseAfter, a query is paused if it was the only one listed.
 //   - When a query catches up, its count is reset.
 
 // CrashLog stores a list of version IDs that survives a crash of the process.
@@ -38,18 +39,20 @@ type CrashLog interface {
 const (
 	isolateAfter = 2
 	pauseAfter   = 3
-	// pauseAllAfter is the crash count at which a query is paused even if other queries were in the CrashLog too.
+	// pauseAllAfter is the number of node crashes after which a query is paused even if other queries were catching up
+	// at the same time, and so may be the cause.
 	pauseAllAfter = 6
 )
 
 const (
-	// settleInterval is how often the guard checks whether a run has caught up. It is also how long a run stays in the
-	// CrashLog afterwards.
+	// settleInterval is how often the crashGuard checks whether a query has caught up with its inputs. For one more
+	// interval after that, a crash of the node is still blamed on the query.
 	settleInterval = 250 * time.Millisecond
-	// maxCatchUpTime is the time after which a run is removed from the CrashLog even if it has not caught up.
+	// maxCatchUpTime is how long after its start a query can be blamed for a crash of the node, if it never catches up.
 	maxCatchUpTime = 10 * time.Minute
-	// isolationWait limits how long a query that must start alone waits for other runs to catch up. The time is counted
-	// from the most recent start of any run. The limit doubles with each further crash.
+	// isolationWait limits how long a query that is suspected of crashing the node waits for other queries to catch up,
+	// so that it can start alone. The time counts from the latest start of any query on the node. The limit doubles
+	// with each further crash, up to 16 times this value.
 	isolationWait = 30 * time.Second
 )
 
@@ -87,7 +90,7 @@ type crashGuard struct {
 	crashes   CrashLog // may be nil
 	catalogue *catalogue.Catalogue
 	cause     string
-	suspects  []string      // version IDs in the CrashLog when the previous process crashed
+	suspects  []string      // IDs of the query versions that were catching up when the previous process crashed
 	counted   chan struct{} // closed once the suspects' crash counts are updated in the catalogue
 
 	mu         sync.Mutex
@@ -115,7 +118,8 @@ func (g *crashGuard) countCrash(ctx context.Context) {
 		if err := g.catalogue.Change(ctx, g.addCrash); err != nil {
 			return err
 		}
-		return g.topics.Barrier(ctx, bus.MetaShard) // so that runs waiting in admit see the new counts
+		// Wait until this node sees the new crash counts, because admit reads them before it starts a suspected query.
+		return g.topics.Barrier(ctx, bus.MetaShard)
 	})
 	if !counted {
 		return
@@ -153,7 +157,8 @@ func (g *crashGuard) suspectedQueries() []*catalogue.Query {
 
 // addCrash increments the crash counts of the suspects in transaction t.
 func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err error) {
-	t.Frees = true // a full disk must not keep the suspects from starting
+	// Allow this write even on a full disk, because the suspected queries cannot start until it succeeds.
+	t.Frees = true
 	suspected := g.suspectedQueries()
 	for _, q := range suspected {
 		before := q.Crashes
@@ -179,9 +184,9 @@ func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err erro
 	return len(t.Puts) == 0, nil
 }
 
-// watch lets run r start when its turn comes, and keeps r in the crash log until it has caught up. After that, it
-// resets the query's crash count whenever the catalogue has one. It returns when r is stopped. The caller must call
-// unregister after r has ended.
+// watch lets run r start, after a delay if its query is suspected of crashing the node. It keeps r in the CrashLog
+// until r has caught up with its inputs. From then on, it resets any crash count that the catalogue has for the query.
+// It returns when r is stopped. The caller must call unregister after r has ended.
 func (g *crashGuard) watch(r *Run) {
 	if g.crashes == nil {
 		close(r.admitted)
@@ -201,7 +206,9 @@ func (g *crashGuard) watch(r *Run) {
 	g.unregister(r)
 	for {
 		select {
-		case <-r.crashCounted: // possibly an old crash that another node has only now counted
+		case <-r.crashCounted:
+			// The query has caught up, so reset its count. The count may arrive late, from another node's earlier
+			// crash.
 			g.retry(r.Context(), func() error { return g.clearCrashes(r) })
 		case <-r.Context().Done():
 			return
@@ -221,14 +228,16 @@ func (g *crashGuard) admit(r *Run) bool {
 		if q, err := g.catalogue.Find(r.query.Name); err == nil {
 			c = q.Crashes
 			if q.Paused {
-				return false // Apply stops the run
+				return false // the query has been paused for its crashes; Runner.Apply will stop this run
 			}
 		}
 	}
 	if !isolated(c, id) {
 		return g.register(id, 0)
 	}
-	wait := 2 * settleInterval // lets the other queries go first
+	// Wait, so that unsuspected queries start first. Among suspects, the one that started last before the crash is the
+	// likeliest cause, and goes first.
+	wait := 2 * settleInterval
 	if c.Last {
 		wait = settleInterval
 	}
@@ -243,8 +252,8 @@ func (g *crashGuard) admit(r *Run) bool {
 	return false
 }
 
-// register adds a run to the crash log and returns true. If another run is in the log and the most recent start was
-// less than maxWait ago, it does nothing and returns false.
+// register adds a query version to the CrashLog, the list of versions that are catching up, and returns true. If the
+// list is not empty and its latest addition was less than maxWait ago, register does nothing and returns false.
 func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -22,17 +22,18 @@ import (
 // originally processed them. The replay starts as soon as the query has failed or is paused. Until it succeeds,
 // ReplayGuard keeps those records from being deleted.
 
-// originOf encodes the spec of version q as engine.Config.Origin, so that the same plan can be compiled again later to
-// recompute deferred state.
+// originOf encodes the spec of version q for engine.Config.Origin. The job stores this value in its checkpoint, so that
+// state that was not saved before a crash can be recomputed with the same plan, even after an edit.
 func originOf(q *catalogue.Query) json.RawMessage {
 	return bus.EncodeDoc(catalogue.Version{}.WithSpecOf(&q.Version))
 }
 
-// saveOwner is the suffix of the owner name of a job that only saves deferred state.
-const saveOwner = "-save"
+// saveJobSuffix is appended to the name (engine.Config.Owner) of a job that only recomputes and saves unsaved state.
+const saveJobSuffix = "-save"
 
-// saveDeferred recomputes the deferred state of version q and saves it, using the spec in origin. It ignores the state
-// limits: the query may have failed at one of them, and the recomputed state is no larger than the original.
+// saveDeferred recomputes the state that an earlier job of version q did not save, and saves it. origin is the spec
+// that the earlier job ran with. The query's limits on state size are ignored: it may have failed by reaching one, and
+// the recomputed state is no larger than the original.
 func (u *Runner) saveDeferred(
 	ctx context.Context, q *catalogue.Query, config engine.Config, origin json.RawMessage,
 ) error {
@@ -46,7 +47,7 @@ func (u *Runner) saveDeferred(
 	}
 	p.MaxStateBytes, p.MaxDiskBytes = 0, 0
 	config.Plan, config.StateNumbers, config.Origin = p, original.StateNumbers, origin
-	config.Owner += saveOwner
+	config.Owner += saveJobSuffix
 	return engine.NewJob(config).SaveDeferred(ctx)
 }
 
@@ -62,8 +63,8 @@ func (u *Runner) saveAfterFailure(ctx context.Context, q *catalogue.Query, attem
 	}
 }
 
-// saveTask returns a task that saves the deferred state of the paused version q. The task is needed if q's job could
-// not save the state, for example because q was paused right after a crash.
+// saveTask returns a task that recomputes and saves any state that the job of the paused version q left unsaved. That
+// happens, for example, if q was paused right after a crash.
 func (u *Runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 	save := func(ctx context.Context) {
 		attempt := 0
@@ -89,7 +90,7 @@ func (u *Runner) saveTask(q *catalogue.Query) supervisor.Task[struct{}] {
 	}
 }
 
-// saveStopped makes one attempt to save the deferred state of a version that has no job.
+// saveStopped makes one attempt to recompute and save the unsaved state of a version that has no running job.
 func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt int) error {
 	if err := u.topics.Barrier(ctx, q.Shard); err != nil {
 		return err
@@ -97,10 +98,11 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 	saved, _, err := checkpoint.Load(u.docs, q.Shard, q.ID)
 	// The save itself may have crashed the node, so an interrupted save is not started again.
 	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
-		attempt == 1 && strings.HasSuffix(saved.Owner, saveOwner) {
+		attempt == 1 && strings.HasSuffix(saved.Owner, saveJobSuffix) {
 		return err
 	}
-	// A new job would invalidate the failure record, which the next resume needs in order to skip deleted records.
+	// Do not start a job if the query failed because unread records were deleted. A new job would invalidate the stored
+	// failure, which tells the next resume to skip those records.
 	if failed, err := failuredoc.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
 		return err
 	}

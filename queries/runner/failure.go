@@ -35,17 +35,18 @@ func (u *Runner) recordFailure(r *Run, err error) {
 	}
 }
 
-// generation returns the job generation under which a failure of r is recorded. Each job increments the generation in
-// the checkpoint when it claims the query, so this is the generation of this node's last job, or the one found at the
-// start if no job got that far. own is false if another node has claimed the query since.
+// generation returns the checkpoint generation (the fencing token) under which a failure of r is recorded. Each job
+// increments the generation when it claims the query. So the result is the generation of this node's last job, or the
+// unchanged generation if no job of r claimed the query. own is false if another node has claimed the query since.
 func (u *Runner) generation(r *Run) (generation uint64, own bool) {
-	found := r.found.Load()
+	beforeClaim := r.generationBeforeClaim.Load()
 	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
 	if err != nil || version == 0 {
-		return found, true
+		return beforeClaim, true
 	}
-	return saved.Generation, saved.Generation == found || strings.HasPrefix(saved.Owner, u.ownerOf(r.query.ID))
+	return saved.Generation, saved.Generation == beforeClaim || strings.HasPrefix(saved.Owner, u.ownerOf(r.query.ID))
 }
 
-// ownerOf returns the prefix of the owner names of all jobs of a query on this node.
+// ownerOf returns the common prefix of the names (engine.Config.Owner) that this process gives to the jobs of the query
+// version with the given ID.
 func (u *Runner) ownerOf(id string) string { return fmt.Sprintf("%s/%s/", u.config.Owner, id) }

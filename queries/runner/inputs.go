@@ -32,9 +32,9 @@ func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return nil
 }
 
-// awaitCaughtUp waits until the upstream queries of version v have caught up. It starts with the queries furthest
-// upstream, so that each query must also process what its own inputs wrote while catching up. A query that caught up
-// once and is now paused or failed does not block its readers. done holds the version IDs already visited.
+// awaitCaughtUp waits until the upstream queries of version v have caught up with their inputs. It waits for the
+// queries furthest upstream first, so that the backlog of each later query includes their output. A paused or failed
+// query is not waited for if it has caught up before. done holds the IDs of the versions already visited.
 func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, done map[string]bool) error {
 	for i := range v.Reads {
 		w := &v.Reads[i]
@@ -57,8 +57,8 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 				}
 				r.monitor.AwaitsWriter(w.Name)
 			}
-			// An upstream query that follows a database source may be blocked at an older cut. Downstream queries can
-			// start from that cut, so they do not wait for the backlog.
+			// An upstream query over database tables may be blocked at an older cut. Its results at that cut are
+			// consistent, so downstream queries need not wait until it has read its backlog.
 			return saved.CatchUp == nil && (saved.FollowsSource() || saved.HasRead(backlog)), err
 		})
 		r.monitor.AwaitsWriter("")
@@ -117,10 +117,12 @@ func errOutdated(writer string) error {
 	return fault.New(fault.Unavailable, "not_ready", "query %q has just been rebuilt or restarted", writer)
 }
 
-// openSources waits until the job of r can read its upstream queries, and returns the job's access to its input topics
-// and to those queries. In two cases it also waits until the upstream queries have caught up. A query over tables must
-// not emit results for a partial table. And a rebuild that starts for the first time must not replace the current
-// version before it has all rows.
+// openSources waits until the upstream queries of r have started, and returns the job's handles on its input topics and
+// on those queries. The parameter starts is true if the version has no checkpoint yet.
+//
+// In two cases it also waits until the upstream queries have caught up:
+//   - The query reads tables, and must not emit results for a partly loaded table.
+//   - The job is the first of a rebuild, which must not replace the current version before it has all rows.
 func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, eventtime.Writers, error) {
 	ctx := r.Context()
 	if p.Tables || starts && r.query.Role == catalogue.Building {

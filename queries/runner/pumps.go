@@ -34,7 +34,7 @@ func (u *Runner) startSinks(r *Run, q *catalogue.Query) {
 		}
 	}
 	for _, at := range order {
-		r.Go(func(context.Context) { // continues after the job has ended
+		r.Go(func(context.Context) { // the sinks keep running after the job has ended
 			if !r.awaitAdmission() {
 				return
 			}
@@ -70,7 +70,8 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 	for _, s := range v.Parsed.Topics() {
 		config.Sources = append(config.Sources, s.Topic)
-		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil { // a sink may need the input's partitions
+		// A sink may need the partition count of the input, so wait until the upstream query has created its log.
+		if _, exists := u.topics.Topic(s.Topic); !exists && s.Writer != nil {
 			// The error can be ignored: if the upstream query is gone, the job reports that.
 			_ = u.AwaitWriters(r.Context(), spec.Pinned{*s.Writer})
 		}
@@ -84,8 +85,8 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 			err = p.Run(r.Context())
 			return p.Progressed(), err
 		},
-		// A conflict is retried. It means that another pump has stored the sink's progress, or that the object to be
-		// created already exists.
+		// Retry conflicts too. A conflict means that another pump has concurrently stored this sink's progress, or that
+		// something the sink tried to create already exists.
 		Permanent: func(err error) bool { return !fault.Retryable(err) && fault.KindOf(err) != fault.Conflict },
 		Failed: func(err error, backoff time.Duration) time.Duration {
 			if shouldReport(err, backoff) {
@@ -106,7 +107,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 }
 
-// rounds implements sink.Rounds with the checkpoint of a version.
+// rounds implements sink.Rounds. It reads from a version's checkpoint where the last complete round of results ends.
 type rounds struct {
 	docs    catalogue.Documents
 	version *catalogue.Query

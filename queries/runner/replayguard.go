@@ -16,8 +16,9 @@ import (
 	"leat/queries/spec"
 )
 
-// ReplayGuard tells retention and compaction which records queries need in order to recompute deferred state, see
-// deferredstate.go. It is safe for concurrent use.
+// ReplayGuard tells retention and compaction which input records they must keep. A busy job saves its state less often
+// than its checkpoint, and after a crash it replays these records to recompute the unsaved state; see deferredstate.go.
+// ReplayGuard is safe for concurrent use.
 type ReplayGuard struct {
 	clock     engine.Clock
 	topics    engine.Topics
@@ -36,11 +37,12 @@ func NewReplayGuard(
 // maxCommitGap is an upper bound on the time between two epoch commits of a query that is working through a backlog.
 const maxCommitGap = 3 * time.Second
 
-// Replayed returns the offset ranges in the given topics that queries would have to reread if they crashed now.
+// Replayed returns the offset ranges in the given topics that queries would have to reread after a crash, in order to
+// recompute their unsaved state.
 //
-// If a query is not currently committing epochs, its ranges also include all records after its checkpoint. If those
-// records were deleted, the query could not save its state. If a query's checkpoint cannot be read, its ranges include
-// all records.
+// If a query with unsaved state is not currently committing epochs, its ranges also include all records after its
+// checkpoint, because it could not save its state if they were deleted. If a query's checkpoint cannot be read, its
+// ranges include all records.
 func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
 	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
@@ -74,8 +76,8 @@ func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.Top
 	return ranges
 }
 
-// replaysOf returns the offset ranges that version v needs to recompute its deferred state. A partition occurs once for
-// each input of v that reads it.
+// replaysOf returns the offset ranges that version v has to reread to recompute its unsaved state. A partition occurs
+// once for each input of v that reads it.
 func replaysOf(
 	topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {
@@ -96,7 +98,8 @@ func replaysOf(
 	}
 }
 
-// addPossibleReplays adds all records of v's inputs to ranges, unless its plan never defers state.
+// addPossibleReplays adds the full offset range of each input partition of v to ranges. It adds nothing if v's plan
+// always saves its state with the checkpoint, and so never has to replay records.
 func (g *ReplayGuard) addPossibleReplays(
 	ctx context.Context, ranges map[bus.TopicPartition][]bus.OffsetRange, v *catalogue.Query,
 ) {

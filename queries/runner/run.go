@@ -25,16 +25,17 @@ const (
 // Run is the execution of one version of a query on this node: its job and its sinks.
 type Run struct {
 	*supervisor.Group
-	query        *catalogue.Query
-	current      atomic.Bool   // set when the version becomes the current one and its sinks are started
-	found        atomic.Uint64 // the checkpoint's generation before this run's job incremented it
-	admitted     chan struct{} // closed when the crashGuard lets the job and the sinks start
-	crashCounted chan struct{} // signaled when the catalogue has a crash count for this version
-	ended        chan struct{} // closed when the query has completed or failed
-	read         chan struct{} // closed by markRead once a downstream query reads this query
-	markRead     func()
-	monitor      *monitor.Monitor
-	ticket       *turns.Ticket
+	query   *catalogue.Query
+	current atomic.Bool // set once the version is the query's current version, which starts its sinks
+	// generationBeforeClaim is the checkpoint's generation (its fencing token) before this run's job claimed the query.
+	generationBeforeClaim atomic.Uint64
+	admitted              chan struct{} // closed when the job and the sinks may start; crashGuard may delay that
+	crashCounted          chan struct{} // signaled when the catalogue blames a node crash on this version
+	ended                 chan struct{} // closed when the query has completed or failed
+	read                  chan struct{} // closed by markRead once a downstream query reads this query
+	markRead              func()
+	monitor               *monitor.Monitor
+	ticket                *turns.Ticket
 	// earlier holds the versions, replaced by rebuilds, whose remaining rows the sinks still have to write. Only the
 	// supervisor's goroutine accesses this field.
 	earlier []*catalogue.Query
@@ -55,8 +56,8 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	}
 }
 
-// hasMoved reports whether a version in r.earlier has moved to another shard since the sinks started. The argument is
-// the current list of replaced versions from the catalogue.
+// hasMoved reports whether a replaced version whose rows r's sinks write has moved to another shard since those sinks
+// started. The argument is the catalogue's current list of replaced versions.
 func (r *Run) hasMoved(now []*catalogue.Query) bool {
 	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
 		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
@@ -99,8 +100,8 @@ func (r *Run) State() (state string, err error) {
 	return r.state, r.err
 }
 
-// Notify returns a channel that is closed when the channel grown is closed or the run ends. Calls with the same value
-// of next, the offset being waited for, share one channel and one goroutine.
+// Notify returns a channel that is closed when the result at offset next is available, or when the run ends. The caller
+// signals availability by closing grown. Calls for the same offset share one channel and one goroutine.
 func (r *Run) Notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()

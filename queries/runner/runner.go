@@ -61,9 +61,9 @@ type Config struct {
 	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
 	// ctx ends.
 	Values func(ctx context.Context) engine.Values
-	// Driver returns the driver that writes to a target.
+	// Driver returns the sink driver that writes to the given target.
 	Driver func(to *sink.Target) sink.Driver
-	// Sample previews a spec, and returns its rows.
+	// Sample runs a spec as a preview, without creating a query, and returns the resulting rows.
 	Sample func(ctx context.Context, spec []byte) ([]json.RawMessage, error)
 	// ViewGrows reports whether the view of a query version is large and has many long-inactive keys.
 	ViewGrows func(id string) bool
@@ -131,14 +131,16 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 			}
 		}
 	}
-	// A version has a run or a save, never both. So saves end before runs start, and start after runs have ended.
+	// A version must never run while a task saves its state. So first stop the save tasks that are no longer wanted,
+	// then start and stop the runs, and only then start the remaining save tasks.
 	hasRun := func(t supervisor.Task[struct{}]) bool { return u.runs.Find(t.ID) != nil }
 	u.saves.Apply(ctx, slices.DeleteFunc(slices.Clone(saves), hasRun))
 	u.runs.Apply(ctx, tasks)
 	u.saves.Apply(ctx, saves)
 }
 
-// task returns the supervisor task that runs version q. A resume or an edit increments Resumes, which restarts the run.
+// task returns the supervisor task that runs version q. Resuming or editing the query increments q.Resumes, the task's
+// revision, which makes the supervisor restart the run.
 func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
 	return supervisor.Task[*Run]{
 		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
@@ -177,7 +179,8 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 const publishInterval = 2 * time.Second
 
 // publish periodically stores the monitor.Report of run r for other nodes to read, until r is stopped. If the query has
-// an urgent sink, publish also calls Watch, so that the commit rate limit does not delay the sink's rows.
+// a latency-sensitive sink (sink.Sink.Urgent), publish also keeps renewing the job's priority under the node's limit on
+// epoch commits per second.
 func (u *Runner) publish(r *Run) {
 	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
 	node := u.node
@@ -188,7 +191,7 @@ func (u *Runner) publish(r *Run) {
 		}
 		r.monitor.CheckRecords(r.Context())
 		r.monitor.WarnOfView(u.viewWarning(r.query))
-		return p.Publish(r.Context(), r.monitor.Report(), r.found.Load())
+		return p.Publish(r.Context(), r.monitor.Report(), r.generationBeforeClaim.Load())
 	})
 }
 
@@ -208,7 +211,8 @@ func (u *Runner) supervise(r *Run) {
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.shouldReclaim(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
-			if errors.Is(err, engine.ErrTablesChanged) { // the job has already waited for the table change to be undone
+			// Retry at once. The job has already waited a while for the change of its source tables to be undone.
+			if errors.Is(err, engine.ErrTablesChanged) {
 				return 0
 			}
 			if shouldReport(err, backoff) {
@@ -239,8 +243,9 @@ func shouldReport(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }
 
-// shouldReclaim reports whether the job was fenced by another node and should retry to take the query back. If the
-// other node has become the shard's leader, the supervisor stops this run instead.
+// shouldReclaim reports whether err means that another node has fenced this node's job, in which case the job is
+// retried in order to claim the query back. If the other node is now the shard's leader, the supervisor stops the run
+// instead.
 func (u *Runner) shouldReclaim(err error) bool {
 	return u.node.Leaders != nil && bus.IsFenced(err)
 }
@@ -250,7 +255,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	if err != nil || saved.Completed {
 		return err // a completed query needs no job, and its input may have been deleted
 	}
-	r.found.Store(saved.Generation)
+	r.generationBeforeClaim.Store(saved.Generation)
 	failed, err := failuredoc.Load(u.docs, r.query, saved.Generation)
 	if err != nil {
 		return err
@@ -275,7 +280,8 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 	config.Turns = r.ticket
 	config.SkipDeleted = failed.Deleted && failed.Resumes < r.query.Resumes
 	config.Report, config.Read, config.Yields = u.reporter(r), r.read, func() bool { return !r.current.Load() }
-	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) { // the query has been edited
+	// If the query was edited while it had unsaved state, first recompute that state with the old spec.
+	if saved.Deferred != nil && !bytes.Equal(saved.Deferred.Origin, config.Origin) {
 		if err := u.saveDeferred(r.Context(), r.query, config, saved.Deferred.Origin); err != nil {
 			return err
 		}

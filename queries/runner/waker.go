@@ -9,13 +9,13 @@ import (
 )
 
 const (
-	// watchDuration is how long a call of Watch gives a query priority under the commit rate limit. Subscribers call
-	// Watch at least once per heartbeat.
+	// watchDuration is how long a call of Watch gives a query priority under the node's limit on epoch commits per
+	// second. A subscription renews the priority by calling Watch at least once per heartbeat.
 	watchDuration = 30 * time.Second
-	// watchRenewInterval is the interval at which Watch notifies the same job again.
+	// watchRenewInterval throttles Watch, which notifies each job at most once in each such interval.
 	watchRenewInterval = 2 * time.Second
-	// wakeTimeout limits how long a node waits for another node to wake a job. After a timeout, the request still
-	// reaches the other node.
+	// wakeTimeout limits how long a node waits for the reply when it asks another node to wake a job. The request is
+	// still delivered after a timeout.
 	wakeTimeout = 5 * time.Millisecond
 )
 
@@ -25,8 +25,8 @@ type Nodes interface {
 	WakeJobAt(ctx context.Context, shard uint64, id string, watch time.Duration)
 }
 
-// waker notifies the job of a query, on whichever node it runs, that a client is waiting for its results. Otherwise the
-// commit rate limit may delay the job, see package turns. It is safe for concurrent use.
+// waker tells the job of a query, on whichever node it runs, that a client is waiting for its results. That gives the
+// job priority under its node's limit on epoch commits per second; see package turns. It is safe for concurrent use.
 type waker struct {
 	findRun   func(id string) *Run // returns nil if the version does not run on this node
 	nodes     Nodes                // nil if there are no other nodes
@@ -39,8 +39,9 @@ type waker struct {
 	notifiedSince time.Time
 }
 
-// WakeJob wakes the job of the version with the given ID, if the job runs on this node. If watch is positive, WakeJob
-// instead records that a client is waiting for the job's results for that duration. Other nodes call this method.
+// WakeJob notifies the job of the version with the given ID, and reports whether that job runs on this node. If watch
+// is positive, the job's epoch commits get priority for that long. Otherwise the job is woken once, to process its
+// pending records. Other nodes call this method.
 func (w *waker) WakeJob(id string, watch time.Duration) (found bool) {
 	r := w.findRun(id)
 	switch {

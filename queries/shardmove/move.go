@@ -14,8 +14,8 @@ import (
 )
 
 // Mover moves queries to another shard, whose leader then runs them. A query keeps running in the old shard until its
-// logs there are fenced against writes. Documents that the query writes after that point are lost, and the job in the
-// new shard recomputes them.
+// logs there are fenced against writes. Documents that it writes after that point, such as checkpoints, are lost, and
+// the job in the new shard recomputes them.
 type Mover struct {
 	topics    output.Creator
 	catalogue *catalogue.Catalogue
@@ -78,7 +78,8 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 // in one transaction. If a query is deleted during the move, the orphan scan of package cleanup finds the leftover
 // data.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
-	// Topics are never removed from this list, because a log must move once it has been fenced.
+	// moving.Topics only grows across retries of the transaction: an earlier attempt may have fenced a log against
+	// writes, and such a log has to complete its move.
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to}
 	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
@@ -113,9 +114,9 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 	return nil
 }
 
-// entryAfterMove returns a copy of q's catalogue entry, with the discarded versions listed in ids assigned to the
-// target shard. moved is false if there are no such versions. A discarded version moves only if the query was restarted
-// after the move began.
+// entryAfterMove returns a copy of q's catalogue entry for a move to another shard. If the query was restarted during
+// the move, some of the moving versions (ids) are now in e.Discarded, and entryAfterMove assigns them to the target
+// shard. moved reports whether there were any.
 func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
 	e = q.Entry
 	e.Discarded = slices.Clone(e.Discarded)
@@ -127,9 +128,9 @@ func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.En
 	return e, moved
 }
 
-// reassign adds the logs of q's versions in the old shard (from) to the move transaction t, and sets their new shard in
-// the catalogue entry e. It first creates missing logs, because a job could otherwise create them in the old shard
-// after the move.
+// reassign adds the logs of q's versions in the old shard to the move transaction t, and assigns those versions to
+// the target shard in q's catalogue entry e. It first creates any missing logs, because a job could otherwise create
+// them in the old shard after the move.
 func (m Mover) reassign(ctx context.Context, t *bus.Txn, q *catalogue.Query, from uint64, e *catalogue.Entry) error {
 	for _, topic := range movedLogs(q, from) {
 		if err := output.Open(ctx, m.topics, topic, from); err != nil {

@@ -7,20 +7,22 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// Record describes the failure of a query version. It is stored as the document "failed/{id}" in the query's shard. It
-// applies to one generation (one start) of the job only, so it need not be deleted when the query starts again.
+// Record describes the failure of a query version. It is stored as the document "failed/{id}" in the query's shard.
+// Each start of a job increments the checkpoint's generation, and a Record of an older generation is ignored. So the
+// document need not be deleted when the query starts again.
 type Record struct {
 	Generation uint64 `json:"generation"`
 	Error      string `json:"error"` // may be truncated
 	// Deleted is true if the query failed because input records were deleted before it read them. When the query is
 	// resumed, it skips the missing records.
 	Deleted bool   `json:"deleted,omitempty"`
-	Resumes uint64 `json:"resumes,omitempty"` // catalogue.Entry.Resumes at the time of the failure
+	Resumes uint64 `json:"resumes,omitempty"` // the query's count of resumes and edits when it failed
 }
 
 func Key(id string) string { return "failed/" + id }
 
-// Load returns the failure of version q at the given generation, or the zero Record if it has not failed.
+// Load returns the stored failure of version q, or the zero Record if there is none. generation is the job start
+// counter in q's checkpoint; a failure from an earlier start is ignored.
 func Load(docs catalogue.Documents, q *catalogue.Query, generation uint64) (Record, error) {
 	doc, err := docs.Doc(q.Shard, Key(q.ID))
 	if err != nil || doc.Version == 0 {
