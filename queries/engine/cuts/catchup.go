@@ -12,44 +12,45 @@ import (
 )
 
 // A job reads its partitions one after the other. During a backlog, one table may therefore be far ahead of another,
-// and their join has rows that were never true, such as an order without its lines. A job whose result is a table
+// and their join has rows that never existed, such as an order without its lines. A job whose result is a table
 // therefore emits nothing until it has caught up. Its changes wait in the operators, which can spill them to disk.
 //
-// Every job begins by catching up, because a pause, a failure or a reread also leaves a backlog. It reads in passes.
-// The first pass reads to the end offsets that the partitions have at the start, which are never below those of an
-// earlier job. New records arrive meanwhile, and a short partition gets ahead again. The job therefore starts another
-// pass to the new ends, until nothing is left or the backlog stops shrinking.
+// Every job begins by catching up, because a pause, a failure or a rewound partition also leaves a backlog. The job
+// reads in passes, each of which ends at fixed offsets. The first pass reads to the end offsets that the partitions
+// have when the job starts. New records arrive meanwhile, so a partition with a short backlog gets ahead again. The job
+// therefore starts another pass to the new end offsets, until nothing is left or the backlog stops shrinking.
 //
-// If the job follows cuts, each pass ends at the cut that the job chose when the pass began. Passes repeat until that
-// cut is complete, and every later cut is read in a pass too, see Follower and Rounds. If the cut covers all
-// partitions, the first pass is enough. A job whose result is a stream also reads in passes, but never counts as
-// catching up.
+// If the job follows cuts, each pass ends at a cut, which is chosen when the pass begins. Passes repeat until all
+// tables are complete at that cut. If the cut covers all partitions, the job needs no extra passes to shrink the
+// backlog. After the catch-up, each new cut gets a pass too. A job whose result is a stream also reads in passes, but
+// never counts as catching up.
 //
 // Invariants:
 //
-//  1. A job is consistent only between passes. It has then read all records that its partitions had at its start, and
-//     all readers that follow cuts are at complete cuts.
+//  1. A job is consistent only between passes. It has then read all records that existed when it started, which include
+//     all that an earlier job has read. All partitions that follow cuts are then at complete cuts.
 //  2. The end offsets of a pass do not move until the job has reached them, so a steady load cannot prolong a pass.
-//  3. Records - Left never decreases while the job catches up, not even across restarts.
-//  4. The checkpoint has a CatchUp until the changes of the backlog have been emitted, not merely read.
+//  3. The reported progress, CatchUp.Records - CatchUp.Left, never decreases, not even across restarts.
+//  4. Checkpoint.CatchUp is set until the changes of the backlog have been emitted, not merely read.
 
-// CatchUp tracks the passes of a job, and says when the job may emit changes.
+// CatchUp decides when a job may emit changes: only when it has read its inputs to mutually consistent offsets. The job
+// gets there in passes, each of which reads up to end offsets that are fixed in advance.
 type CatchUp struct {
 	topics  input.Topics
 	readers []*input.Reader // one reader for each source partition
 	cuts    *Follower       // nil if the job follows no cuts
 
 	checkpoint.CatchUp
-	active    bool         // the checkpoint has to say that the job is catching up
-	reading   bool         // a pass is in progress, or the last pass ended at inconsistent offsets
-	starting  bool         // the job is still in the passes over its initial backlog
+	active    bool         // the job has yet to emit the changes of its initial backlog
+	reading   bool         // the job has yet to reach offsets at which its inputs are consistent
+	starting  bool         // the job is still reading its initial backlog
 	unaligned bool         // records have been read since the job was last consistent
-	ends      []log.Offset // by source partition: where the current pass ends
-	backlog   int64        // the number of unread records when the pass began; used only while starting
+	ends      []log.Offset // the offset that the job is currently reading up to, for each partition
+	backlog   int64        // unread records when ends was last updated; used only while starting is true
 }
 
-// IsConsistent reports whether the job has read its sources to offsets that are consistent with each other. That is the
-// only condition for emitting changes, apart from the interval of "emit".
+// IsConsistent reports whether the job has read its inputs to offsets that are consistent with each other. The job may
+// then emit changes, as soon as the query's "emit" interval allows.
 func (c *CatchUp) IsConsistent() bool { return !c.reading }
 
 // IsBetweenCuts reports whether the job has read records since it was last consistent. It is also true if the previous
@@ -89,8 +90,8 @@ func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint
 // SetReaders gives c the readers of all source partitions. The job calls it after it has created them.
 func (c *CatchUp) SetReaders(readers []*input.Reader) { c.readers = readers }
 
-// Follow makes every pass end at a cut, and restarts the first pass accordingly. hasRound says whether the query has
-// ever finished a round.
+// Follow makes the job stop reading at the cuts that the given Follower chooses, and chooses the first cut. hasRound
+// says whether the query has ever finished a round.
 func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
@@ -104,9 +105,12 @@ func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) err
 	return c.beginPass(ctx)
 }
 
-// TakeNewerCuts begins a pass to the next cut, unless a pass is in progress or there is no newer cut. It reports
-// whether it began a pass. A pinned moment gets a pass even if it has no new records. If the job's result is a stream
-// and more than largeBacklog records are unread, the job reads on without stopping at cuts.
+// TakeNewerCuts lets the job start reading toward the next cut, and reports whether it has started. It does nothing if
+// the job has yet to reach the current cut, or there is no newer one. The cut of a pinned moment counts as newer even
+// if it adds no records.
+//
+// If the job's result is a stream and more than largeBacklog records are unread, the job skips the cuts and reads to
+// the ends of its partitions.
 func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bool, err error) {
 	if c.cuts.takeBacklog(c.ends, largeBacklog) {
 		began, c.reading = !c.reading, true
@@ -123,8 +127,8 @@ func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bo
 	return c.reading, nil
 }
 
-// Update is called after records have been read. It begins the next pass if one is needed, and reports whether the job
-// has just become consistent.
+// Update is called after records have been read. If the job has reached its target offsets but is not consistent yet,
+// Update chooses new ones. It reports whether the job has just become consistent.
 func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	for c.reading {
 		if c.Left = c.leftIn(); c.Left > 0 {
@@ -151,8 +155,8 @@ func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	return false, nil
 }
 
-// takeEnds sets c.ends to the current end offsets of the partitions. It reports whether the backlog has shrunk since
-// the previous pass but is not yet empty.
+// takeEnds sets c.ends to the current end offsets of the partitions. It reports whether the backlog is smaller than
+// when it was last measured, but not yet empty.
 func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	before := c.backlog
 	c.backlog = 0
@@ -169,7 +173,8 @@ func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	return c.backlog > 0 && c.backlog < before, nil
 }
 
-// beginPass begins a pass. Readers that follow cuts read to the next cut, and the others to their offset in c.ends.
+// beginPass chooses the offsets that the job reads up to next, and updates the progress counters. Partitions that
+// follow cuts are read to the next cut, and the others to their offset in c.ends.
 func (c *CatchUp) beginPass(ctx context.Context) error {
 	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return err
@@ -179,7 +184,7 @@ func (c *CatchUp) beginPass(ctx context.Context) error {
 	return nil
 }
 
-// leftIn returns the number of records that the current pass has yet to read.
+// leftIn returns the number of records that the job has yet to read to reach the offsets in c.ends.
 func (c *CatchUp) leftIn() (records int64) {
 	for i, r := range c.readers {
 		if c.starting || r.Limit >= 0 {
@@ -189,10 +194,11 @@ func (c *CatchUp) leftIn() (records int64) {
 	return records
 }
 
-// inPass reports whether the current pass has records left. No newer cut is chosen until they have been read.
+// inPass reports whether the job is still reading toward the offsets in c.ends. No newer cut is chosen meanwhile.
 func (c *CatchUp) inPass() bool { return c.reading && c.Left > 0 }
 
-// HoldsBack reports whether a reader is stopped at a cut, so that a new record in its partition need not wake the job.
+// HoldsBack reports whether the partition reader with the given index is stopped at a cut. If so, a new record in its
+// partition need not wake the job.
 func (c *CatchUp) HoldsBack(reader int) bool {
 	if c.cuts == nil {
 		return false
@@ -201,9 +207,11 @@ func (c *CatchUp) HoldsBack(reader int) bool {
 	return m != nil && m.Next >= m.Limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
-// CutChanges tells a job with nothing to read how to wait for the next cut. The job should wait until a channel in list
-// is closed. If the duration most is not 0, it limits the wait. If outdated is true, there may be a newer cut already.
-func (c *CatchUp) CutChanges(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, _ error) {
+// CutChanges tells a job with nothing to read how to wait for the next cut: until a channel in list is closed, or the
+// timeout expires. A timeout of 0 means none. If outdated is true, there may be a newer cut already.
+func (c *CatchUp) CutChanges(
+	ctx context.Context,
+) (list []<-chan struct{}, timeout time.Duration, outdated bool, _ error) {
 	if c.cuts == nil || c.inPass() {
 		return nil, 0, false, nil
 	}

@@ -9,14 +9,14 @@ import (
 	"leat/queries/moments"
 )
 
-// A job usually takes the newest cut of its inputs. But a reader of its results can pin a moment, which is a point in
-// log time. The job then first takes the cut of that moment, so that its checkpoint can say where the moment ends in
-// the results.
+// A job usually advances to the newest cut of its inputs. But whoever reads its results can pin a moment. The job then
+// first stops at the cut of that moment, so that its checkpoint can record the result offset at which the moment ends.
 //
 // Invariants:
 //
-//  1. The pins are read after the newest cut. A moment is pinned before it arrives, so no cut passes it unnoticed.
-//  2. Each pinned moment is taken or abandoned exactly once, in ascending order.
+//  1. The job looks up the newest cut first, and the pins afterwards. Only future moments are pinned, so the job knows
+//     of every pin that lies before that cut.
+//  2. The job handles each pinned moment once, in ascending order: it either stops at the moment's cut or abandons it.
 
 const (
 	// pinTimeout is how long a job waits for the cut of a pinned moment before it abandons that moment.
@@ -31,18 +31,18 @@ const (
 // chooser decides which cut a job takes next.
 type chooser struct {
 	seeker moments.Seeker
-	// aligns is false if the inputs need no common moment, and the newest round of each is enough. That is the case for a
-	// job that reads only the results of one query.
+	// aligns is true if the inputs must be read up to a common moment. Otherwise the newest cut of each input is
+	// enough, as for a job that reads only the results of one upstream query.
 	aligns bool
 	stream bool           // the job's result is a stream, not a table
 	pinned func() []int64 // returns the pinned moments in ascending order; nil if the job ignores pins
 
-	doneMs   int64        // the last pinned moment that has been taken or abandoned
-	last     *moments.Cut // the cut that the latest call of next found
-	unusable *moments.Cut // equal to last if the job could not take that cut, and otherwise nil
+	doneMs   int64        // the last pinned moment that the job has chosen as a cut, or abandoned
+	last     *moments.Cut // the cut that chooser.next found most recently
+	unusable *moments.Cut // the most recently found cut if it is incomplete or was refused; otherwise nil
 }
 
-// pending returns the pinned moments that the job has yet to take.
+// pending returns the pinned moments that the job has neither chosen as a cut nor abandoned.
 func (c *chooser) pending() []int64 {
 	if c.pinned == nil {
 		return nil
@@ -84,15 +84,15 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	switch {
 	case !c.aligns:
 		return finder.Newest(c.seeker.Topics)
-	case c.hasTimedOut(): // the job reads on without a cut, so it would overrun the moment that it has pinned
+	case c.hasTimedOut(): // the job now ignores cuts, so it cannot stop at the moment that it has pinned
 		c.seeker.Unpin()
 		return finder.At(ctx, c.seeker.Topics, 0)
 	}
 	return c.seeker.Try(ctx)
 }
 
-// pinnedBefore returns the cut of the first pinned moment that may lie before newest, even if that cut is still
-// incomplete. If there is no such moment, it returns newest.
+// pinnedBefore returns the cut of the earliest pinned moment that may precede the cut newest. The returned cut may
+// still be incomplete. If there is no such moment, pinnedBefore returns newest.
 func (c *chooser) pinnedBefore(
 	ctx context.Context, newest *moments.Cut, canTake func(*moments.Cut) bool,
 ) (*moments.Cut, error) {
@@ -127,13 +127,13 @@ func (c *chooser) hasTimedOut() bool {
 	return c.unusable.Ms == 0 || !slices.Contains(c.pending(), c.unusable.Ms)
 }
 
-// await returns the channels and the timeout with which to wait for a newer cut. The results are those of
-// CatchUp.CutChanges.
-func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
+// await returns the channels and the timeout with which to wait for a newer cut. A timeout of 0 means none. If outdated
+// is true, there may be a newer cut already.
+func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, timeout time.Duration, outdated bool, err error) {
 	switch {
 	case c.unusable != nil && (c.aligns || c.stream):
-		list, most, err = c.seeker.Await(ctx, c.unusable)
-		return list, most, most == 0, err
+		list, timeout, err = c.seeker.Await(ctx, c.unusable)
+		return list, timeout, timeout == 0, err
 	case c.last == nil || c.last.Ms != 0:
 		return nil, 0, true, nil
 	}

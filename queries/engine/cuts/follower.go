@@ -15,41 +15,42 @@ import (
 	"leat/queries/plan"
 )
 
-// The inputs of a job are consistent only at the offsets of a cut. Its readers therefore stop at the cut that the job
-// has taken, and the job emits changes only while all readers are there. Its results then have cuts too, see Rounds.
+// The inputs of a job are consistent only at the offsets of a cut. The job's partition readers therefore stop at the
+// current cut, and the job emits changes only while all of them are there. Its results then have cuts too, see Rounds.
 //
-// A job whose result is a stream writes its rows as they come. It stops at cuts only to tell other queries where those
-// cuts are in its results. It skips cuts while it has a large backlog, or if it has waited too long for one.
+// A job whose result is a stream writes its rows as they come. It stops at cuts only to tell downstream queries where
+// those cuts are in its results. It skips cuts while it has a large backlog, or if it has waited too long for one.
 //
-// Compaction may remove a record before the cut in favor of a record after the cut with the same key. A cut is
-// therefore invalid if a reader has skipped offsets since the cut was taken, and compaction may be the cause. The cut
-// of a pinned moment may be older than offsets that were skipped earlier, so it is invalid as soon as compaction has
-// passed it.
+// Log compaction may remove a record before the cut because a record after the cut has the same key. A cut is therefore
+// invalid if a partition reader finds a gap in the offsets on its way there, and compaction may be the cause. The cut
+// of a pinned moment may also be affected by gaps that were passed before the cut was chosen. Such a cut is therefore
+// invalid whenever the partition has been compacted beyond it.
 //
 // Invariants:
 //
-//  1. A reader does not pass its Limit. Only take and takeBacklog move that limit.
-//  2. The cut counts as reached only if it is complete, and each reader is exactly at its offset in the cut.
-//  3. The database time of a cut is used only while that cut is reached.
+//  1. A partition reader never passes Reader.Limit. Only Follower.take and Follower.takeBacklog move that limit.
+//  2. A cut counts as reached only if it is complete, and each partition has been read exactly to its offset in the
+//     cut.
+//  3. The source database's time at a cut is used only while the job is at that cut.
 
-// CheckInterval is the longest time that a job waits for a change of the document that stores a cut. The job then
-// reloads the document, which may have moved to another shard.
+// CheckInterval is the longest time that a job waits to be notified of a new cut. The job then reloads the cut anyway,
+// because the document that stores it may have moved to another shard.
 const CheckInterval = time.Second
 
-// Follower holds the cut that a job has taken, and stops the job's readers there. A nil *Follower follows no cuts.
+// Follower stops a job's partition readers at one cut after another. A nil *Follower follows no cuts.
 type Follower struct {
 	topics   input.Topics
 	docs     moments.Documents
 	chooser  chooser
 	stream   bool // the job's result is a stream, not a table
 	members  []*cutMember
-	byReader []*cutMember // nil for the readers that follow no cuts
+	byReader []*cutMember // indexed like input.Sources.Readers; nil for partitions that follow no cuts
 	sources  []*sourceCut
 
-	taken *moments.Cut // the current cut; nil before the first, and while a stream job reads without cuts
+	taken *moments.Cut // the current cut; nil before the first one, and while the job skips cuts
 }
 
-// cutMember is a reader that follows cuts. Several of them may read the same topic.
+// cutMember is a partition reader that stops at cuts. Several cutMembers may read the same topic.
 type cutMember struct {
 	*input.Reader
 	number  int // its index in input.Sources.Readers
@@ -58,7 +59,7 @@ type cutMember struct {
 	table   describedTable
 }
 
-// add makes a reader follow cuts. The reader reads nothing until the first cut has been taken.
+// add makes partition reader r stop at cuts. r reads nothing until the first cut has been chosen.
 func (c *Follower) add(r *input.Reader, number int, topicID uint64) *cutMember {
 	m := &cutMember{Reader: r, number: number, topicID: topicID}
 	r.Limit, c.members = r.Next, append(c.members, m)
@@ -82,8 +83,8 @@ type FollowerConfig struct {
 	Pinned func() []int64
 }
 
-// NewFollower makes the readers that scope selects follow cuts. The readers must have been created from the given
-// checkpoint.
+// NewFollower returns a Follower that stops partition readers at cuts. scope selects the inputs to which this applies.
+// The readers must have been created from the given checkpoint.
 func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *checkpoint.Checkpoint) *Follower {
 	all := &Follower{topics: c.Topics, docs: c.Docs, stream: scope.Stream, byReader: make([]*cutMember, len(readers))}
 	all.chooser = chooser{seeker: moments.Seeker{Finder: c.Finder, Clock: c.Clock}, stream: scope.Stream, pinned: c.Pinned}
@@ -97,9 +98,9 @@ func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *c
 	return all
 }
 
-// skipPinsBeforeTrims abandons the moments that are already pinned, if the job reads a view whose results have been
-// trimmed. It is called for a query that has not finished its first round. Trimmed results lack the rows that were
-// replaced before the trim, so the job could not compute the state at those moments.
+// skipPinsBeforeTrims abandons all currently pinned moments if the job reads a view whose oldest results have been
+// deleted. Rows that the view has since replaced may then be missing, so the job could not compute the state at those
+// moments. It is called only for a query that has not finished its first round.
 func (c *Follower) skipPinsBeforeTrims() {
 	isTrimmed := func(m *cutMember) bool { return m.Source.Writer != nil && m.Source.Table && m.First != 0 }
 	if pending := c.chooser.pending(); pending != nil && slices.ContainsFunc(c.members, isTrimmed) {
@@ -107,7 +108,8 @@ func (c *Follower) skipPinsBeforeTrims() {
 	}
 }
 
-// take moves the readers' limits to the next cut, if there is one, and stores the limits in ends.
+// take advances to the next cut, if there is one, by moving the Limit of each partition reader. It also stores the
+// limits in ends.
 func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {
 		return nil
@@ -126,9 +128,9 @@ func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 }
 
 // takeBacklog lets a job whose result is a stream skip cuts, so that a partition with a backlog does not delay the
-// others. If the number of unread records exceeds most and no moment is pinned, it moves the readers' limits to the
-// ends of their partitions and returns true.
-func (c *Follower) takeBacklog(ends []log.Offset, most int) bool {
+// others. If more than maxUnread records are unread and no moment is pinned, it moves each partition reader's Limit to
+// the end of its partition and returns true.
+func (c *Follower) takeBacklog(ends []log.Offset, maxUnread int) bool {
 	if c == nil || !c.stream {
 		return false
 	}
@@ -136,7 +138,7 @@ func (c *Follower) takeBacklog(ends []log.Offset, most int) bool {
 	for _, m := range c.members {
 		left += int(m.End - m.Next)
 	}
-	if left <= most || c.chooser.pending() != nil || c.MomentMs() != 0 && !c.IsReached() {
+	if left <= maxUnread || c.chooser.pending() != nil || c.MomentMs() != 0 && !c.IsReached() {
 		return false
 	}
 	c.moveToEnds()
@@ -164,9 +166,11 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 	return 0, false
 }
 
-// canTake reports whether the job can use a cut. A job whose result is a stream refuses the newest cut if it has
-// already reached that cut and an upstream query has written further results. Otherwise the job could wait indefinitely
-// for the upstream query to finish a round.
+// canTake reports whether the job can use a cut. No job can use a cut that it has already passed.
+//
+// A job whose result is a stream also refuses a cut at which it already stands, if an upstream query has written
+// further results and the cut belongs to no moment. Otherwise the job could wait indefinitely for the upstream query to
+// finish a round.
 func (c *Follower) canTake(cut *moments.Cut) bool {
 	if !c.canReach(cut) {
 		return false
@@ -181,9 +185,9 @@ func (c *Follower) canTake(cut *moments.Cut) bool {
 	return !waits
 }
 
-// canReach reports whether no reader has passed the cut. There are two exceptions. A reader may be beyond the newest
-// cut of a source, because a table that is being copied is read that far. It may also be beyond the current end of a
-// topic, if the query was told to start there.
+// canReach reports whether the job has not yet read past the cut in any partition. Two cases do not count as past. A
+// table that is being copied is read beyond the newest cut of its source. And a query may have been told to start
+// beyond the current end of a topic.
 func (c *Follower) canReach(cut *moments.Cut) bool {
 	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		end, ok := m.endIn(cut)
@@ -222,8 +226,8 @@ func (c *Follower) moveToEnds() {
 	}
 }
 
-// checkGaps clears Reader.Gap for each reader whose partition has not been compacted beyond the cut. The offsets that
-// such a reader has skipped do not invalidate the cut.
+// checkGaps checks whether the offsets that partition readers have skipped invalidate the cut. They do not if the
+// partition has not been compacted beyond the cut, and checkGaps then clears Reader.Gap.
 func (c *Follower) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
 		if m := c.members[i]; m.Gap && m.of == nil {
@@ -235,8 +239,9 @@ func (c *Follower) checkGaps() error {
 	return nil
 }
 
-// checkCompaction sets m.Gap if compaction has passed the reader's limit, because later records may then have replaced
-// records in the cut. Otherwise it clears m.Gap: any skipped records were aborted, or replaced before the cut.
+// checkCompaction sets m.Gap if the partition has been compacted beyond the cut, because records after the cut may then
+// have replaced records before it. Otherwise it clears m.Gap: any skipped records belong to aborted transactions, or
+// were replaced by records that also precede the cut.
 func (c *Follower) checkCompaction(m *cutMember) error {
 	p, err := c.topics.Partition(m.Topic, m.Partition)
 	if err != nil {
@@ -285,8 +290,8 @@ func (c *Follower) endBounded() {
 	}
 }
 
-// holdsBack reports whether reader m must wait for a newer cut, rather than for a new record. Its partition then
-// already has records beyond the limit, and no further record will signal the next cut.
+// holdsBack reports whether partition reader m must wait for a newer cut, rather than for a new record. That happens
+// when the partition already has records beyond the current cut, so the next cut may come without another append.
 func (c *Follower) holdsBack(m *cutMember) bool {
 	switch {
 	case m.Next < m.Limit || m.End <= m.Next:
@@ -306,10 +311,14 @@ func (c *Follower) wantsCut() bool {
 	})
 }
 
-// changes returns the channels and the timeout with which to wait for a newer cut that arrives without new records. The
-// results are those of CatchUp.CutChanges. The list is empty while all partitions end at a complete cut, so that writes
-// to the documents of other queries do not wake an idle job.
-func (c *Follower) changes(ctx context.Context) (list []<-chan struct{}, most time.Duration, outdated bool, err error) {
+// changes returns the channels and the timeout with which to wait for a newer cut. A timeout of 0 means none. If
+// outdated is true, there may be a newer cut already.
+//
+// A job that is at a complete cut and has no unread records gets no channels, so that the checkpoints of other queries
+// do not wake it.
+func (c *Follower) changes(
+	ctx context.Context,
+) (list []<-chan struct{}, timeout time.Duration, outdated bool, err error) {
 	if !c.wantsCut() {
 		c.chooser.seeker.Done()
 		return nil, 0, false, nil

@@ -8,38 +8,41 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. The changes may take several
-// epochs, so Checkpoint.Whole tells readers the offset in the results at which the last complete round ends. If a job
-// fails within a round, the remaining changes stay in the state, and the next job emits them in its first round.
+// A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. Emitting may take several
+// epochs, so Checkpoint.Whole tells downstream queries the result offset at which the last complete round ends. If a
+// job fails within a round, the remaining changes stay in the state, and the next job emits them in its first round.
 //
 // Invariants:
 //
-//  1. Checkpoint.Whole never decreases, and never exceeds the end of the results at that checkpoint.
-//  2. Whole moves only while the operators have no unemitted changes, and are not in the middle of emitting. That is
-//     always so at the end of a bounded run.
-//  3. WholeMs never decreases. It and WholeTables change only at the end of a round.
+//  1. Checkpoint.Whole never decreases, and never exceeds the end offset of the results at that checkpoint.
+//  2. Checkpoint.Whole moves only while the operators have nothing left to emit, as at the end of a bounded run.
+//  3. Checkpoint.WholeMs, the source database's time at the last complete round, never decreases. That time and
+//     Checkpoint.WholeTables, which identifies the round's table schemas, change only at the end of a round.
 //  4. While a moment is pinned, every checkpoint past that moment records the offset at which the moment's results end.
 
 // RoundsEnv is what Rounds needs to know about its job.
 type RoundsEnv struct {
-	Results  func() int           // number of results in the current epoch
-	Draining func() bool          // the operators have emitted only a part of what is due
-	Held     func() bool          // the operators hold back changes, or a stream job is between two cuts
-	Pinned   func() []int64       // returns the pinned moments; nil if the job ignores pins
-	Clock    func() dataflow.Time // the database time up to which the job has read; 0 or less if unknown
-	Tables   string               // identifies the schemas of the plan's tables, see Checkpoint.WholeTables
+	Results  func() int  // number of results in the current epoch
+	Draining func() bool // the operators have begun to emit their pending output, and have more
+	// Held reports whether the operators have changes that they have not emitted. For a job whose result is a stream,
+	// it reports whether the job is between two cuts.
+	Held   func() bool
+	Pinned func() []int64       // returns the pinned moments; nil if the job ignores pins
+	Clock  func() dataflow.Time // the database time up to which the job has read; 0 or less if unknown
+	Tables string               // identifies the schemas of the plan's tables, see Checkpoint.WholeTables
 }
 
 // Rounds tracks where the rounds of a job end in its results. It is nil for a job that follows no cuts.
 type Rounds struct {
 	env     RoundsEnv
 	first   log.Offset // the offset of the first result of the current epoch
-	whole   log.Offset // where the last complete round ends; may be within the current epoch
-	clockMs int64      // the database time at the end of that round
-	tables  string     // identifies the table schemas that the round used
+	whole   log.Offset // the result offset at which the last complete round ends; may be uncommitted
+	clockMs int64      // the source database's time at the end of the last complete round
+	tables  string     // identifies the table schemas that the last complete round used
 
-	wholeFrom log.Offset // from this offset up to whole, every epoch has ended with a complete round
-	partial   bool       // an epoch has been committed in the middle of the current round
+	// Every epoch that ends at a result offset in [wholeFrom, whole] also ends a round.
+	wholeFrom log.Offset
+	partial   bool // an epoch has been committed in the middle of the current round
 	moments   []checkpoint.MomentEnd
 }
 
@@ -60,8 +63,8 @@ func (r *Rounds) End() {
 	r.clockMs, r.tables = max(r.clockMs, int64(r.env.Clock())), r.env.Tables
 }
 
-// noteWhole moves r.whole to the current end of the results, unless the operators have more to emit. Rows released by a
-// watermark can therefore advance r.whole between rounds, as long as no other changes are held back.
+// noteWhole records the current end of the results as the end of a complete round, unless the operators have more to
+// emit. This can also happen between cuts, when a watermark has released rows and no other changes are pending.
 func (r *Rounds) noteWhole(completed bool) {
 	if completed || !r.env.Draining() && !r.env.Held() {
 		r.whole = r.first + log.Offset(r.env.Results())
@@ -83,8 +86,8 @@ func (r *Rounds) NoteMoment(momentMs int64) {
 	}
 }
 
-// Describe stores in next the offsets at which the results of the pinned moments end, and forgets moments that are no
-// longer pinned. Unlike Commit, it may be called for an epoch that is not committed.
+// Describe records in the checkpoint next the result offset at which each pinned moment ends, and forgets moments that
+// are no longer pinned. Unlike Commit, it may be called for an epoch that will not be committed.
 func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	if r == nil || len(r.moments) == 0 {
 		return

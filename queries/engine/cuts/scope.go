@@ -9,15 +9,15 @@ import (
 
 // Scope says which inputs of a job follow cuts. In the zero value, none does.
 type Scope struct {
-	// aligned means that all inputs share one cut. It is false while a node of the cluster does not support moments. Then
-	// only the tables of sources and the queries over them follow cuts, and each source or query has cuts of its own.
+	// aligned means that all inputs share one cut. That requires every node of the cluster to support moments. Without
+	// it, only source tables and the queries over them follow cuts, and each source or query has its own cuts.
 	aligned bool
-	// AwaitsMoments means that aligned will be true once all nodes support moments.
+	// AwaitsMoments means that the inputs cannot share one cut yet, only because some node does not support moments.
 	AwaitsMoments bool
 
 	Some   bool // at least one input follows cuts
 	others bool // inputs that do not come from a database follow cuts too, unless they are bounded
-	Total  bool // the cut is aligned, and covers all inputs
+	Total  bool // all inputs follow cuts, and share the same cut
 	Stream bool // the result is a stream, so the job writes its rows without waiting for a cut
 }
 

@@ -12,20 +12,22 @@ import (
 	tablestore "leat/queries/source/store"
 )
 
-// The topics of a database source show a real state of that database only at the offsets of its bus.Cut. A job can use
-// such a cut only if every table that it reads is complete there, and fits the plan (see tablechange.go).
+// The topics of a database source show a real state of that database only at the offsets of the source's cut. A job can
+// use such a cut only if every table that it reads is fully copied there, and has the schema that the plan expects.
 //
-// A table that is being copied is read to its end, because any future cut with that table will include those records.
+// A table that is still being copied is read to the end of its topic, because any future cut that includes the table
+// will include those records.
 
 // sourceCut is the part of a job's cut that belongs to one database source.
 type sourceCut struct {
 	name    string
 	members []*cutMember
 
-	shard, version uint64 // locate the document that stores the cut; version is 0 if there is none
+	// shard and version identify the document that stores the cut. version is 0 if there is no such document.
+	shard, version uint64
 	cut            bus.Cut
 	wait           activity.CutWait // why the cut is incomplete; zero if it is complete
-	mustReload     bool             // a table's description did not match the cut, so both must be reloaded
+	mustReload     bool             // a table's schema version differed from the cut's; reload the cut and schemas
 }
 
 // sourceOf returns the sourceCut for the database source that writes topic, creating it if necessary.
@@ -40,7 +42,8 @@ func (c *Follower) sourceOf(topic string) *sourceCut {
 	return c.sources[len(c.sources)-1]
 }
 
-// load makes next the current cut of source s, and checks that the source's tables are complete and fit the plan.
+// load makes the given cut the current one of source s. It checks that the source's tables are fully copied, and have
+// the schemas that the plan expects.
 func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	if next.Version == s.version && next.Shard == s.shard && next.Version > 0 && !s.mustReload {
 		return nil
@@ -99,13 +102,14 @@ func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	case m.table.held:
 		return m.Next
 	case !at.Whole && s.version > 0:
-		return m.End // safe, because End was fetched before the cut was loaded
+		// A future cut will include all records before m.End, because m.End was fetched before this cut was loaded.
+		return m.End
 	default:
 		return at.End
 	}
 }
 
-// isWhole reports whether the table of reader m is complete at the cut, and fits the plan.
+// isWhole reports whether the table that m reads is complete at the cut, and has the schema that the plan expects.
 func (s *sourceCut) isWhole(m *cutMember) bool { return s.cut.Topics[m.topicID].Whole && !m.table.held }
 
 // partWait returns the wait reason to report when the topic of reader m ends in the middle of a database transaction.

@@ -15,14 +15,14 @@ import (
 // fit the plan there. Otherwise the job stops reading them and emits nothing, until a later cut fits again or the query
 // gets a new plan.
 
-// describedTable is what a job knows about the table of a cutMember.
+// describedTable is a job's cached copy of the schema and the replication state of a source table.
 type describedTable struct {
 	version       uint64 // version of the document that describes the table
 	schemaVersion uint64 // counts the changes of the table's columns and key
 	stopped       bool
 	changed       bool // the table's current definition does not fit the plan
 	present       *spec.SourceTable
-	// held stops the reader. It is set if the table does not fit the plan at the job's cut, or might not.
+	// held is true if the job must stop reading the table, because its schema at the current cut may not fit the plan.
 	held bool
 }
 
@@ -50,8 +50,9 @@ func (c *Follower) checkTables(s *sourceCut) error {
 	return nil
 }
 
-// describe reloads m.table if its document has changed. A table that does not fit the plan is compared again at every
-// call: the mismatch may be caused by the sink of a downstream query, which may have been deleted since.
+// describe reloads the schema in m.table if the table's document has changed, and compares it with the plan. A schema
+// that does not fit is compared again at every call, because the plan's requirements can shrink: some come from the
+// sinks of downstream queries, which can be deleted.
 func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {
@@ -71,8 +72,8 @@ func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	return nil
 }
 
-// forgetTables drops the cached descriptions. It is called when the source has moved to another shard, whose document
-// versions are unrelated.
+// forgetTables drops the cached table schemas. It is called when the source has moved to another shard, because
+// document versions cannot be compared across shards.
 func (s *sourceCut) forgetTables() {
 	for _, m := range s.members {
 		m.table = describedTable{}

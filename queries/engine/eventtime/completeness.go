@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	// The bounds of the interval at which the inputs are polled while rows wait for time to advance. The upper bound
-	// guards against clocks that jump.
+	// The bounds of the interval at which the inputs are polled while rows wait for now() or the watermark to advance.
+	// The upper bound limits the delay if a clock jumps.
 	minTimeCheck = 50 * time.Millisecond
 	MaxTimeCheck = 5 * time.Second
 	// sourceTimeout is the timeout for polling the inputs for their time, and also the pause after a failed poll.
 	sourceTimeout = time.Second
 )
 
-// askSources calls ask with a timeout. If a source is temporarily unavailable, it returns false and no error, and the
-// time simply does not advance.
+// askSources calls ask, which polls the job's inputs, with a timeout. If an input is temporarily unavailable,
+// askSources returns false and no error, and the job's time does not advance.
 func askSources(ctx context.Context, ask func(context.Context) error) (answered bool, err error) {
 	asking, stop := context.WithTimeout(ctx, sourceTimeout)
 	defer stop()
@@ -34,8 +34,8 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 	case ctx.Err() != nil:
 		return false, context.Cause(ctx)
 	case err != nil && (fault.Retryable(err) || asking.Err() != nil || fault.KindOf(err) == fault.NotFound):
-		// NotFound is not an error here. The job detects elsewhere if one of its input topics is gone, and a missing
-		// input of an upstream query only keeps the time from advancing.
+		// NotFound is not an error here. If one of the job's own input topics is gone, other code reports that. If an
+		// upstream query's input is gone, the job's time merely stops advancing.
 		return false, nil
 	}
 	return err == nil, err
@@ -45,7 +45,7 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 // clock is the inputs' current time.
 func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	switch {
-	case clock > due.Plus(sourceTimeout.Milliseconds()): // the time has come, but a source lags behind
+	case clock > due.Plus(sourceTimeout.Milliseconds()): // the row is overdue, so an input must be lagging
 		return sourceTimeout / 4
 	case due > clock.Plus(MaxTimeCheck.Milliseconds()):
 		return MaxTimeCheck
@@ -53,12 +53,12 @@ func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	return max(minTimeCheck, time.Duration(due-clock)*time.Millisecond)
 }
 
-// timeSource tells how far in time one source of a query has been read.
+// timeSource tells up to which time a query has seen all changes of one of its inputs.
 type timeSource interface {
-	// completeUpTo returns the time up to which a query has seen all changes of the source. at holds the query's read
-	// position in each partition. If answering requires a write to the log, the source may skip that write until its
-	// clock has reached the time wanted. Errors have a fault.Kind.
-	completeUpTo(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (completeness, error)
+	// completeUpTo returns the time up to which a query has seen all changes of the input. positions holds the query's
+	// read position in each partition. wanted is the time that the caller is waiting for: until then, the input need
+	// not write to the log just to advance its log time. Errors have a fault.Kind.
+	completeUpTo(ctx context.Context, positions []checkpoint.Position, wanted dataflow.Time) (completeness, error)
 }
 
 // completeness says up to which time a source has been read.
@@ -117,7 +117,8 @@ func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 	return list
 }
 
-// completeUpTo returns the minimum over all sources. at holds the read positions of each source.
+// completeUpTo returns the time up to which a query has seen all changes of all its inputs. The parameter at holds the
+// read positions, by input and partition.
 func (list timeSources) completeUpTo(
 	ctx context.Context, at [][]checkpoint.Position, wanted dataflow.Time,
 ) (completeness, error) {
@@ -175,7 +176,7 @@ func (t *topicTime) logTimes(ctx context.Context, wanted dataflow.Time) ([]bus.P
 // appendTime returns the append time of the first record with an offset >= from, or MinTime if that is unknown.
 func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time, error) {
 	frames, err := t.topics.Read(t.topic, partition, from, 1, t.buf)
-	if fault.KindOf(err) == fault.OutOfRange { // the partition's reader reports this error
+	if fault.KindOf(err) == fault.OutOfRange { // safe to ignore: input.Reader reports the deleted records
 		return dataflow.MinTime, nil
 	}
 	if err != nil {
@@ -189,15 +190,16 @@ func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time,
 	return dataflow.MinTime, nil
 }
 
-// queryTime is the timeSource for the results of an upstream query, called the writer. The append times of the results
-// are useless, because the writer may be behind. Instead, the writer's Frontier says how far it had read its inputs,
-// and queryTime asks those inputs for their time. Their answer is valid once the job has read the results up to that
-// frontier. The writer itself does no work for this, and may be idle.
+// queryTime is the timeSource for the results of an upstream query. The append times of the results cannot be used,
+// because that query may lag behind its inputs. Instead, queryTime takes the read positions from the upstream query's
+// checkpoint, and asks that query's inputs up to which time they are complete at those positions. The upstream query
+// does no work for this, and may be idle.
 //
 // Invariants:
 //
-//  1. An answer is used only once the job has read all results that existed just after the answer was given.
-//  2. The oldest answer that cannot be used yet is kept, so the time advances even if the results keep growing.
+//  1. A time obtained in this way is used only once the job has read all results that existed just after it was
+//     obtained.
+//  2. Newer times do not replace one that is waiting to be used, so the time advances even if the results keep growing.
 type queryTime struct {
 	results topicTime
 	writers Writers
@@ -205,11 +207,12 @@ type queryTime struct {
 	open    func([]plan.Source) timeSources
 	sources timeSources // the upstream query's inputs; nil before the first call
 
-	ofWatermark bool // the times are watermarks of the results, rather than values of now()
+	ofWatermark bool // compute the watermark of the results, rather than a value for now()
 
 	cutClock func() (ms int64) // returns the database's time at the current cut
 	reached  dataflow.Time
-	promised *promise // the oldest answer that is not valid yet; nil if there is none
+	// pending is a time that becomes valid once the job has read the results up to pending.from. It may be nil.
+	pending *watermarkBound
 }
 
 func (q *queryTime) completeUpTo(
@@ -226,18 +229,18 @@ func (q *queryTime) completeUpTo(
 	if ms := q.cutClock(); ms > 0 {
 		q.reached = max(q.reached, dataflow.Time(ms))
 	}
-	if p := q.promised; p != nil && at[0].Next >= p.from {
-		q.reached, q.promised = max(q.reached, p.watermark), nil
+	if p := q.pending; p != nil && at[0].Next >= p.from {
+		q.reached, q.pending = max(q.reached, p.watermark), nil
 	}
 	if at[0].Next >= results.Next {
 		q.reached = max(q.reached, c.time)
-	} else if q.promised == nil {
-		q.promised = &promise{from: results.Next, watermark: c.time}
+	} else if q.pending == nil {
+		q.pending = &watermarkBound{from: results.Next, watermark: c.time}
 	}
 	return completeness{q.reached, c.clock}, nil
 }
 
-// ofWriter returns the time up to which the results of the upstream query are complete, as of its current frontier.
+// ofWriter returns the time up to which the upstream query's results are complete, as of its latest checkpoint.
 func (q *queryTime) ofWriter(ctx context.Context, wanted dataflow.Time) (completeness, error) {
 	sources, f, err := q.writers.Progress(ctx, q.writer)
 	switch {

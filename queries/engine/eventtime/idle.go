@@ -15,17 +15,18 @@ import (
 
 // With "idle_timeout", a partition is idle if it has been read to its end, and its log time has advanced by the timeout
 // without an append. An idle partition does not hold back the watermark. It gets an idle marker, which raises its
-// watermark to the minimum over the active partitions. Later rows of the partition are late if they are below the
-// marker.
+// watermark to the minimum over the active partitions. If the partition later gets a row with an event time below the
+// marker, that row is late.
 //
-// A marker is committed with an epoch, and takes effect only after that, so a restarted job sees the same marker. Each
-// epoch raises it as the other partitions advance. If all partitions are idle, the markers get the highest watermark of
-// any partition, so the order in which they became idle does not matter. Only idleAdvance goes beyond that.
+// A marker takes effect only after it has been committed with an epoch, so a restarted job sees the same marker. Each
+// epoch raises the marker as the other partitions advance. If all partitions are idle, the markers get the highest
+// watermark of any partition, so the order in which they became idle does not matter. Only the option "idle_advance"
+// raises them further.
 //
-// Results therefore depend only on the logs and the markers. Without "idle_timeout", no marker makes a row late; see
-// logtime.go and upstream.go. idlemirrors.go has further rules for the topics of Kafka sources.
+// Results therefore depend only on the input records and the markers. The other kinds of idle marker (logtime.go,
+// upstream.go) never make a row late. idlemirrors.go has further rules for topics that are copied from Kafka.
 
-// notIdle is the value of idleAt for an active partition. No reader can reach this offset.
+// notIdle is the value of timedPartition.idleAt for a partition that is not idle. It differs from every real offset.
 const notIdle log.Offset = -1
 
 // The bounds of the interval between checks for idle partitions. Idleness may be detected up to one interval late.
@@ -99,8 +100,8 @@ func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
 	return p.End() == r.Next, nil
 }
 
-// newMarkers returns the new idle markers, indexed by reader. An element is nil if that partition has no new marker,
-// and the slice is nil if none has.
+// newMarkers returns the new idle markers, indexed like Sources.Readers. An element is nil if that partition has no new
+// marker, and the slice is nil if none has.
 func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	if !slices.ContainsFunc(d.timed, d.mayIdle) {
 		return nil, nil

@@ -7,9 +7,9 @@ import (
 	"leat/queries/mirrors"
 )
 
-// A partition that is copied from Kafka may receive no records because the copying is interrupted. It therefore stays
-// idle only while the broker keeps confirming that there are no new records, and a mirrors.Gate delays its markers
-// until they are confirmed.
+// A partition that is copied from Kafka may receive no records merely because the copying is interrupted. It therefore
+// counts as idle only while the Kafka broker keeps confirming that there are no new records. Each of its idle markers
+// also waits for such a confirmation, see mirrors.Gate.
 
 // minGateCheck is the shortest interval at which the job polls for the Kafka broker's confirmation of an idle marker.
 // The interval grows during an outage.
@@ -37,8 +37,8 @@ func (d *idleDetector) reconfirm(r *timedPartition) {
 	r.confirmed = confirmedIdle{}
 }
 
-// limit caps the watermark w of an idle marker at the value that the Kafka broker's confirmations allow. asOfMs comes
-// from idleDetector.asOfMs.
+// limit caps the watermark w of an idle marker until the Kafka broker has confirmed that the partition was still idle
+// after asOfMs. asOfMs is the time by which the records that produced w had been appended.
 func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	if c.atMs == 0 {
 		return w
@@ -52,7 +52,7 @@ func (d *idleDetector) asOfMs() int64 {
 	for _, r := range d.timed {
 		switch {
 		case r.Source.Apart:
-		case r.Marker != nil && r.Marker.Offset == r.Next && (r.Source.FollowsLogTime() || r.promise != nil):
+		case r.Marker != nil && r.Marker.Offset == r.Next && (r.Source.FollowsLogTime() || r.bound != nil):
 			return d.clock.Now().UnixMilli()
 		default:
 			ms = max(ms, r.AppendedMs)

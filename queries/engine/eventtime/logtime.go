@@ -10,19 +10,19 @@ import (
 	"leat/queries/plan"
 )
 
-// Once the log time of a shard has passed T, none of its partitions gets a record with an append time before T. If the
-// watermark of a source follows append times (plan.Source.FollowsLogTime), it can therefore advance without records.
-// The job asks up to which time its sources are complete, as it does for now(), and turns the answers into idle
-// markers. The results of a query over such sources follow the log time too, see checkpoint.LogTimeProgress.
+// Once the log time of a shard has passed T, none of its partitions gets a record with an append time before T. If an
+// input uses append times as event times, its watermark can therefore advance without records. The job polls the log
+// time of such inputs, and turns the answers into idle markers. This also works for the results of an upstream query
+// over such inputs, see checkpoint.LogTimeProgress.
 //
 // Invariants:
 //
-//  1. A marker never makes a later record of its partition late. It only makes results come earlier, so it can take
-//     effect before it is durable.
-//  2. The job polls only while a row waits for the watermark, and no other source holds that row back.
+//  1. Such a marker never makes a record late. It only makes results come earlier, so it can take effect before it is
+//     durable.
+//  2. The job polls only while a row waits for the watermark, and no other input holds that row back.
 //  3. A marker is set only if it lets the watermark reach a waiting row, so a job without such a row writes nothing.
-//  4. A partition's promise is not replaced until the partition has been read up to promise.from. The partition
-//     therefore gets markers even if it keeps growing.
+//  4. A polled watermark applies from a certain offset on. If it is high enough for the waiting row, it is kept until
+//     the partition has been read up to that offset. The partition therefore gets markers even if it keeps growing.
 
 // logTimeFollower advances the watermarks of partitions with the log time. The zero value does nothing.
 type logTimeFollower struct {
@@ -31,22 +31,23 @@ type logTimeFollower struct {
 	sources   *timedSources
 	operators waitingOperators
 	stateful  bool
-	inputs    []watermarkSource // by source of the plan; nil for those that cannot follow the log time
-	promises  []promise         // future watermark of each partition, by reader
+	inputs    []watermarkSource // indexed like Plan.Sources; nil for inputs that cannot follow the log time
+	bounds    []watermarkBound  // the result of polling each partition; indexed like Sources.Readers
 
-	due     dataflow.Time // the watermark that the last poll was waiting for
+	due     dataflow.Time // the watermark that the job needed when it last polled the inputs
 	asked   time.Time     // when the inputs were last polled
 	next    time.Time     // when to poll again; zero if no row waits for the log time
 	backoff time.Duration // the pause after a failed poll; 0 if the last poll succeeded
-	blocked bool          // another source holds back the first waiting row
+	blocked bool          // an input that does not follow the log time holds the watermark back
 }
 
 // watermarkSource is a source whose watermark follows the log time.
 type watermarkSource interface {
-	// promises returns, for each partition, a watermark and the offset from which it holds. The list is nil if they are
-	// unknown. clock is the source's estimated current time. The arguments are those of timeSource.completeUpTo.
-	promises(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
-		list []promise, clock dataflow.Time, err error)
+	// watermarkBounds returns, for each partition, a watermark and the offset from which it applies, or nil if they are
+	// unknown. The parameter at holds the read positions, and wanted is the watermark that the caller is waiting for.
+	// clock is the input's estimated current time.
+	watermarkBounds(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
+		list []watermarkBound, clock dataflow.Time, err error)
 }
 
 func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators, stateful bool) logTimeFollower {
@@ -60,7 +61,7 @@ func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators,
 		}
 		if f.inputs == nil {
 			f.inputs = make([]watermarkSource, len(c.Plan.Sources))
-			f.promises = slices.Repeat([]promise{{watermark: dataflow.MinTime}}, len(of.timed))
+			f.bounds = slices.Repeat([]watermarkBound{{watermark: dataflow.MinTime}}, len(of.timed))
 		}
 		f.inputs[i] = env.watermarkOf(s)
 	}
@@ -88,7 +89,7 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	}
 	s := f.sources
 	for i, r := range s.timed {
-		if p := f.promises[i]; f.lags(i, due) && p.watermark >= due && r.Next >= p.from {
+		if p := f.bounds[i]; f.lags(i, due) && p.watermark >= due && r.Next >= p.from {
 			r.Marker = &checkpoint.IdleMarker{Offset: r.Next, Watermark: min(p.watermark, ceiling)}
 			s.Times[i].SetMark(i, r.Marker.Watermark)
 			moved = true
@@ -97,8 +98,8 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	return moved, nil
 }
 
-// neededWatermark returns the next watermark that releases a row, or lets the scheduler read a partition again. It is
-// MaxTime if there is none.
+// neededWatermark returns the next watermark at which the job can make progress: an operator emits a row, or the
+// scheduler resumes a partition that was too far ahead. It returns MaxTime if there is no such watermark.
 func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	s := f.sources
 	due, err := f.operators.NextWatermark()
@@ -110,11 +111,12 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	return max(due, s.Watermark().Plus(1)), err
 }
 
-// ceiling returns the highest watermark that an idle marker may have, given the inputs that do not follow the log time.
-// It returns MinTime if those inputs keep the watermark below due anyway.
+// ceiling returns the highest watermark that the job may derive from the log time. It returns MinTime if an input that
+// does not follow the log time keeps the job's watermark below the value due anyway.
 //
-// An idle partition of such an input inherits the watermarks of all other partitions. A marker beyond the input's event
-// times would therefore make its next rows late. That is accepted only for idle inputs with "idle_advance".
+// The limit protects such inputs if they have an "idle_timeout". Their idle partitions adopt the watermark of the other
+// partitions, so a watermark far ahead of their event times would make their next rows late. An idle input with
+// "idle_advance" accepts that risk, and imposes no limit.
 func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
@@ -135,19 +137,19 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	return dataflow.MaxTime
 }
 
-// lags reports whether a reader follows the log time, and has a watermark below due.
+// lags reports whether the partition with the given reader index follows the log time, and has a watermark < due.
 func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
 	s := f.sources
 	r := s.timed[reader]
 	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < due
 }
 
-// askIfDue polls the inputs whose promised watermarks are below due, if it is time for a poll, and schedules the next
-// one.
+// askIfDue polls the log time of the inputs that are not yet known to reach the watermark due, and schedules the next
+// poll. It does not poll before the scheduled time.
 func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
 	var lacking []int // indexes in Plan.Sources
 	for i, r := range f.sources.timed {
-		if f.lags(i, due) && f.promises[i].watermark < due && !slices.Contains(lacking, r.Input) {
+		if f.lags(i, due) && f.bounds[i].watermark < due && !slices.Contains(lacking, r.Input) {
 			lacking = append(lacking, r.Input)
 		}
 	}
@@ -165,7 +167,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	answered, err := askSources(ctx, func(ctx context.Context) error {
 		at := f.sources.Positions()
 		for _, input := range lacking {
-			list, own, err := f.inputs[input].promises(ctx, at[input], due)
+			list, own, err := f.inputs[input].watermarkBounds(ctx, at[input], due)
 			if err != nil {
 				return err
 			}
@@ -185,12 +187,12 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	return err
 }
 
-// keep stores list as the promises of the partitions of the given input. A stored promise whose watermark is already >=
-// due is not replaced.
-func (f *logTimeFollower) keep(input int, list []promise, due dataflow.Time) {
+// keep stores the polled watermarks in list for the partitions of the given input. It does not replace a stored
+// watermark that is already >= due, because the new one may apply only from a later offset.
+func (f *logTimeFollower) keep(input int, list []watermarkBound, due dataflow.Time) {
 	for i, r := range f.sources.timed {
-		if r.Input == input && list != nil && f.promises[i].watermark < due {
-			f.promises[i] = list[r.Partition]
+		if r.Input == input && list != nil && f.bounds[i].watermark < due {
+			f.bounds[i] = list[r.Partition]
 		}
 	}
 }
@@ -203,7 +205,8 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 	return f.clock.After(max(0, f.next.Sub(f.clock.Now())))
 }
 
-// progress implements Tracker.LogTimeProgress.
+// progress returns the value for Checkpoint.LogTime, which tells downstream queries how the watermark of the results
+// follows the log time. It is zero if an unfinished input does not follow the log time.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
 	needsRecords := func(r *timedPartition) bool { return f.inputs[r.Input] == nil && !r.Finished() }
 	if f.inputs == nil || f.sources.Finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {

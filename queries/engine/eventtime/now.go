@@ -11,16 +11,16 @@ import (
 	"leat/queries/plan"
 )
 
-// now() is the time up to which all sources are known to be complete. The job asks each source for that time before it
-// emits changes. It also polls while it has nothing to read and rows wait for their time. A source that is behind or
-// unavailable therefore holds the time back. The node's clock only decides when to ask.
+// The SQL function now() returns the time up to which the job has read all changes of all its inputs. The job asks each
+// input for that time before it emits changes. It also polls while it has nothing to read and rows wait for now() to
+// advance. An input that lags or is unavailable therefore holds now() back. The node's clock only decides when to ask.
 //
-// In a bounded run, now() stays at the log time of the start. A query without now() never asks.
+// In a bounded run, now() stays at the log time at which the run started. A query without now() never asks.
 //
 // Invariants:
 //
-//  1. Time never decreases, and moves only to a time that all sources have confirmed.
-//  2. Settled never exceeds Time. It moves only when the operators have emitted all changes.
+//  1. now() never decreases, and moves only to a time that all inputs have confirmed.
+//  2. NowKeeper.Settled, the time up to which the operators have emitted all changes, never exceeds now().
 
 // timeEnv is what a NowKeeper needs from its job.
 type timeEnv struct {
@@ -41,12 +41,13 @@ type timedOperators interface {
 type NowKeeper struct {
 	dataflow.Now
 	env    timeEnv
-	paused time.Time     // after a failed poll, Follow does not ask the sources before this time
-	wait   time.Duration // how long Timer waits; 0 if no row waits for now() to advance
+	paused time.Time     // after a failed poll, NowKeeper.Follow does not poll again before this time
+	wait   time.Duration // the delay for NowKeeper.Timer; 0 if no row waits for now() to advance
 }
 
-// NewNowKeeper returns a NowKeeper for operators that use now(), and sets their time from saved, which may be nil. The
-// keeper calls noteDue when now() reaches the time that a row waits for, so that the operators have changes to emit.
+// NewNowKeeper returns a NowKeeper for operators that use now(). It restores now() from the checkpointed value saved,
+// if that is not nil. The keeper calls noteDue when now() reaches the time that a row waits for, to tell the job that
+// the operators have changes to emit.
 func (t *Tracker) NewNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) NowKeeper {
 	c := &t.config
 	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.Clock, noteDue: noteDue}
@@ -197,8 +198,8 @@ func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error)
 	return &checkpoint.NowProgress{Time: now, Settled: now}, err
 }
 
-// limitToCuts caps the time now at the newest cut of each database source that the run reads. Cuts with an unknown time
-// are ignored.
+// limitToCuts returns the given time, capped at the time of the newest cut of each database source that the run reads.
+// Cuts with an unknown time are ignored.
 func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
 	for _, name := range c.Plan.Topics() {
 		topic, _ := c.Topics.Topic(name)

@@ -57,7 +57,7 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 // or comes from the initial copy of a table.
 func (s *sourceTime) commitTime(offset log.Offset) (ms int64, err error) {
 	frames, err := s.topics.Read(s.topic.Name, 0, offset, 1, s.buf)
-	if fault.KindOf(err) == fault.OutOfRange { // the partition's reader reports this error
+	if fault.KindOf(err) == fault.OutOfRange { // safe to ignore: input.Reader reports the deleted records
 		return 0, nil
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ type Config struct {
 	Finder    *moments.Finder
 	Writers   Writers // finds upstream queries; nil if there are none
 	Mirrors   *mirrors.Reader
-	Transient bool // no job continues from the checkpoints of this one
+	Transient bool // no later job will resume from this job's checkpoints
 
 	HasReader       func() bool  // another query reads the results
 	ReaderWaits     func() bool  // a downstream query waits for the job's watermark
@@ -42,14 +42,15 @@ type Tracker struct {
 // timedSources are the source partitions with the tracker's state for each.
 type timedSources struct {
 	*input.Sources
-	timed []*timedPartition // by reader
+	timed []*timedPartition // indexed like Sources.Readers
 }
 
 // timedPartition is a source partition with the state from which its idle markers are computed.
 type timedPartition struct {
 	*input.Reader
-	idleAt    log.Offset // the end offset at which the partition was found idle, or notIdle
-	promise   *promise   // the upstream query's bound on future event times; nil if there is none
+	idleAt log.Offset // the end offset at which the partition was found idle, or notIdle
+	// bound is the upstream query's lower bound on the event times of future rows. It is nil if there is none.
+	bound     *watermarkBound
 	confirmed confirmedIdle
 }
 
@@ -59,7 +60,7 @@ type waitingOperators interface {
 	NextWatermark() (dataflow.Time, error)
 }
 
-// NewTracker returns a Tracker without partitions. Only Guide and FixedNow may be called before Open.
+// NewTracker returns a Tracker that has no partitions yet. Call Open before any method other than Guide and FixedNow.
 func NewTracker(c Config) *Tracker { return &Tracker{config: c} }
 
 // Open starts to track new readers and operators, and forgets the previous ones.
@@ -84,8 +85,8 @@ func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
 // watermark.
 func (t *Tracker) NoteReader() { t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources) }
 
-// NewMarkers returns the idle markers to commit with the next epoch, indexed by reader. An element is nil if that
-// partition has no new marker, and the list is nil if none has.
+// NewMarkers returns the idle markers to commit with the next epoch, indexed like Sources.Readers. An element is nil if
+// that partition has no new marker, and the list is nil if none has.
 func (t *Tracker) NewMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	markers, err := t.idle.newMarkers(ctx)
 	if err != nil {
@@ -124,7 +125,7 @@ func (t *Tracker) Timers() (idle, logTime, writers <-chan time.Time) {
 	return t.idle.timer(), t.logTime.timer(), t.upstream.timer()
 }
 
-// IsIdle reports whether the partition of a reader has reached its "idle_timeout".
+// IsIdle reports whether the partition with the given index in Sources.Readers has reached its "idle_timeout".
 func (t *Tracker) IsIdle(reader int) bool {
 	r := t.sources.timed[reader]
 	return r.Source.IdleTimeout > 0 && r.idleAt == r.Next

@@ -12,35 +12,35 @@ import (
 	"leat/queries/spec"
 )
 
-// When the sink of another query writes a topic, some partitions may get few rows or none, and hold back the watermark.
-// But that query, the writer, knows which rows are still to come. The job can therefore give such a partition an idle
-// marker without a timeout, in three steps:
+// When the sink of an upstream query writes a topic, some partitions may get few rows or none, and hold back the
+// watermark. But the upstream query knows which rows are still to come. The job can therefore give such a partition an
+// idle marker without a timeout, in three steps:
 //
-//  1. It asks the writer for the earliest event time of any future row, and for the number of rows computed so far. The
-//     time is capped at the highest event time that the job has seen in the topic.
+//  1. The job asks the upstream query for the earliest event time of any future row, and for the number of rows
+//     computed so far. It caps that time at the highest event time that it has seen in the topic.
 //  2. Once the sink has written those rows, the job notes the end offset of the partition.
-//  3. Once the job has read up to that offset, the marker is valid. It is committed like any other marker.
+//  3. Once the job has read up to that offset, it commits an idle marker with the time from step 1.
 //
-// If the rows of a partition are not ordered by event time, the source is guided: only these markers move its
-// watermark. That is decided when the query starts. Guidance ends when the writer is gone or the state has become
-// large. It never resumes, so the watermark never goes back.
+// If the upstream query writes its rows out of event-time order, only these markers move the input's watermark. Such an
+// input is called guided. An input can become guided only when its query first starts, so the watermark never goes
+// back. It stops being guided when the upstream query is gone or the job's state has become large.
 //
-// A source that reads the results of another query gets its markers in the same way, at that query's watermark.
+// An input that reads an upstream query's results directly gets its markers in the same way, at that query's watermark.
 //
 // Invariants:
 //
-//  1. The three steps happen in this order, and with the same writer. Every row that is older than a marker therefore
-//     lies before the marker's offset.
-//  2. A reader's promise is not replaced until the reader has reached promise.from. The reader therefore gets markers
-//     even if the partition keeps growing.
+//  1. The three steps happen in this order, and with the same upstream query. Every row that is older than a marker
+//     therefore lies before the marker's offset.
+//  2. The offset noted in step 2 is not replaced until the job has read up to it. A partition therefore gets markers
+//     even if it keeps growing.
 
 // Writers finds the queries that write the topics of a job.
 type Writers interface {
 	// Writer returns the upstream query that writes the topic of the given input, or nil unless there is exactly one.
 	// It returns the same value as long as that query is unchanged.
 	Writer(ctx context.Context, source int) (Writer, error)
-	// Progress returns the sources and the frontier of a query whose results the job reads, directly or indirectly. The
-	// results up to that frontier are visible to local reads.
+	// Progress returns the inputs of a query whose results the job reads, directly or indirectly, and how far that
+	// query had got at its latest checkpoint. The results up to that checkpoint can be read on this node.
 	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
 }
 
@@ -49,10 +49,10 @@ type Writer interface {
 	// Unordered reports whether the rows may be out of order in event time, see plan.Upstream.
 	Unordered() bool
 	// Earliest returns, for each partition, a lower bound for the event times of the rows that the query has yet to
-	// compute, or nil if no bound is known. The bounds are capped at seen, the highest watermark of the rows in the
-	// topic.
+	// compute, or nil if no bound is known. No bound exceeds the parameter seen, which is the highest watermark that
+	// the caller has derived from the topic's rows.
 	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
-	// Computed returns a row count that includes all rows computed before the call.
+	// Computed returns the number of rows that the query has computed. The count is at least as recent as the call.
 	Computed(ctx context.Context) (log.Offset, error)
 	// Written reports whether the sink has written the given number of rows to the topic, and local reads can see them.
 	Written(ctx context.Context, rows log.Offset) (bool, error)
@@ -72,8 +72,8 @@ type upstream struct {
 	clock   Clock
 	links   []link
 
-	read     log.Offset // sum of the offsets of all readers at the last check
-	waiting  bool       // an upstream query may make progress even if no record arrives
+	read     log.Offset // the sum of the read offsets of all partitions at the last poll
+	waiting  bool       // keep polling even if no record arrives, because an upstream query may advance
 	interval time.Duration
 	next     time.Time
 }
@@ -81,20 +81,22 @@ type upstream struct {
 // link connects the partitions of one input to the upstream query that writes them.
 type link struct {
 	source   int // its index in Plan.Sources
-	from, to int // its readers are timed[from:to]
+	from, to int // the input's partitions are upstream.timed[from:to]
 	writer   Writer
-	bounds   []dataflow.Time // the result of Writer.Earliest, by partition; nil before that call
+	bounds   []dataflow.Time // lower bounds on future event times, by partition; nil until they are fetched
 	rows     log.Offset      // how many rows the sink must write before bounds is valid
 }
 
-// A promise guarantees that no row of a partition with an offset >= from has an event time below watermark.
-type promise struct {
+// A watermarkBound guarantees that the rows of a partition at offsets >= from have event times >= watermark.
+type watermarkBound struct {
 	from      log.Offset
 	watermark dataflow.Time
 }
 
 // follows reports whether the given input gets its idle markers from an upstream query. A topic with "idle_timeout"
-// does not. A grouping without windows needs no watermark itself, but a query that reads its output topic does.
+// does not. Otherwise it depends on whether anything needs the watermark: an operator, or a downstream query.
+//
+// A grouping without windows counts too. It needs no watermark itself, but a query that reads its output topic does.
 func (c *Config) follows(source int) bool {
 	waits, _ := c.Plan.Waits()
 	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
@@ -103,9 +105,9 @@ func (c *Config) follows(source int) bool {
 	return c.Writers != nil && (from.Writer != nil || needsWriter)
 }
 
-// Guide marks, in the first checkpoint of a query, the inputs that are guided: only their upstream query moves their
-// watermark, because their rows are not in event-time order. An input with "max_out_of_orderness" or "allowed_lateness"
-// is never guided, because the user has stated how far its rows are out of order.
+// Guide sets Guided in the first checkpoint of a query, for each input whose upstream query writes rows out of
+// event-time order. Only idle markers from that upstream query then move the input's watermark. Guide skips inputs with
+// "max_out_of_orderness" or "allowed_lateness", because the user has stated how far their rows are out of order.
 func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	c := &t.config
 	for i := range first.Sources {
@@ -134,7 +136,7 @@ func (c *Config) newUpstream(of *timedSources) upstream {
 	return u
 }
 
-// release makes the watermark of input l follow the event times of its rows, instead of only the upstream query.
+// release lets the event times of rows move the watermark of input l, even if only idle markers could move it so far.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
 		u.timed[i].Guided = false
@@ -149,10 +151,11 @@ func (u *upstream) position() (sum log.Offset) {
 	return sum
 }
 
-// check polls the upstream queries, if it is time to. If large returns true, the state should not grow any more, so
-// guided inputs switch to watermarks computed from their rows. After an error, an input behaves as if it had no
-// upstream query until the next check.
-func (u *upstream) check(ctx context.Context, large func() bool) {
+// check polls the upstream queries, if it is time to. After an error, an input gets no new bound until the next poll.
+//
+// isLarge reports whether the job's state should stop growing. If so, inputs whose watermark only the upstream query
+// could move switch to watermarks computed from their rows.
+func (u *upstream) check(ctx context.Context, isLarge func() bool) {
 	if u.links == nil {
 		return
 	}
@@ -168,7 +171,7 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 	}
 	for i := range u.links {
 		l := &u.links[i]
-		if u.timed[l.from].Guided && large() {
+		if u.timed[l.from].Guided && isLarge() {
 			u.release(l)
 		}
 		if err := u.follow(ctx, l); err != nil {
@@ -178,14 +181,14 @@ func (u *upstream) check(ctx context.Context, large func() bool) {
 	u.next = u.clock.Now().Add(u.interval)
 }
 
-// follow asks the upstream query of l for lower bounds on future event times. Once the query's sink has written the
-// rows computed so far, it stores the bounds as promises. These are steps 1 and 2 at the top of this file.
+// follow asks the upstream query of l for a lower bound on the future event times in each partition. Once that query's
+// sink has written the rows computed so far, follow stores the bounds, from which addMarkers makes idle markers.
 func (u *upstream) follow(ctx context.Context, l *link) error {
 	seen := dataflow.MinTime
 	for i := l.from; i < l.to; i++ {
 		seen = max(seen, u.Times[i].Reached(i))
 	}
-	if u.timed[l.from].Source.Writer != nil { // an upstream query's watermark is not capped by the rows seen
+	if u.timed[l.from].Source.Writer != nil { // the input is a query's results, so its watermark needs no cap
 		seen = dataflow.MaxTime
 	}
 	if !u.raisesWatermark(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
@@ -234,30 +237,31 @@ func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	return false
 }
 
-// noteEnds records that each partition's bound holds from its current end offset on (step 2). It does not replace a
-// promise whose offset the reader has yet to reach; otherwise the reader of a growing partition would never reach one.
+// noteEnds stores each event-time bound in l.bounds with its partition's current end offset, from which it applies. An
+// earlier bound is kept until the job has read up to its offset. Otherwise the job might never reach any bound of a
+// growing partition.
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
 		r := u.timed[l.from+p]
-		if r.promise != nil && r.Next < r.promise.from {
+		if r.bound != nil && r.Next < r.bound.from {
 			continue
 		}
 		at, err := u.topics.Partition(r.Topic, r.Partition)
 		if err != nil {
 			return err
 		}
-		r.promise = &promise{from: at.End(), watermark: bound} // End includes rows withheld by an open transaction
+		r.bound = &watermarkBound{from: at.End(), watermark: bound} // End includes rows withheld by an open transaction
 	}
 	l.bounds = nil
 	return nil
 }
 
-// addMarkers adds an idle marker to markers for each reader that has reached the offset of its promise (step 3). A
-// partition that is not guided gets no marker while it has unread records, because a worker may already have checked
-// those records against the previous marker.
+// addMarkers adds an idle marker for each partition that has been read up to the offset from which its watermarkBound
+// applies. If event times of rows also move the partition's watermark, the marker waits until no records are unread,
+// because a worker may already have checked those records for lateness against the previous marker.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.timed {
-		if r.promise == nil || r.Next < r.promise.from || r.promise.watermark <= u.Times[i].Watermark(i) {
+		if r.bound == nil || r.Next < r.bound.from || r.bound.watermark <= u.Times[i].Watermark(i) {
 			continue
 		}
 		at, err := u.topics.Partition(r.Topic, r.Partition)
@@ -270,7 +274,7 @@ func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.I
 		if markers == nil {
 			markers = make([]*checkpoint.IdleMarker, len(u.timed))
 		}
-		markers[i] = &checkpoint.IdleMarker{Offset: r.Next, Watermark: r.promise.watermark}
+		markers[i] = &checkpoint.IdleMarker{Offset: r.Next, Watermark: r.bound.watermark}
 	}
 	return markers, nil
 }

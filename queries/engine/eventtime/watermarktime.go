@@ -9,8 +9,8 @@ import (
 	"leat/queries/plan"
 )
 
-// watermarkTime is the timeSource and watermarkSource of an input whose watermark follows the log time. It returns
-// watermarks: the time of the topic or of the upstream query, minus the input's watermark delay.
+// watermarkTime computes the watermark of an input that follows the log time: the time up to which the input is
+// complete, minus its watermark delay. It implements timeSource and watermarkSource.
 type watermarkTime struct {
 	of      timeSource
 	delayMs int64
@@ -44,15 +44,15 @@ func (w watermarkTime) completeUpTo(
 	return c.minus(w.delayMs), err
 }
 
-// promises implements watermarkSource. It computes a separate watermark for each partition of a topic, so that an empty
-// partition does not wait for the backlog of another.
-func (w watermarkTime) promises(
+// watermarkBounds implements watermarkSource. It computes a separate watermark for each partition of a topic, so that
+// an empty partition does not wait for the backlog of another.
+func (w watermarkTime) watermarkBounds(
 	ctx context.Context, at []checkpoint.Position, wanted dataflow.Time,
-) (list []promise, clock dataflow.Time, err error) {
+) (list []watermarkBound, clock dataflow.Time, err error) {
 	topic, isTopic := w.of.(*topicTime)
 	if !isTopic {
 		c, err := w.completeUpTo(ctx, at, wanted)
-		return []promise{{from: at[0].Next, watermark: c.time}}, c.clock, err
+		return []watermarkBound{{from: at[0].Next, watermark: c.time}}, c.clock, err
 	}
 	times, err := topic.logTimes(ctx, wanted.Plus(w.delayMs))
 	if err != nil || len(times) != len(at) { // the topic has grown or been replaced, and the job has yet to notice
@@ -60,14 +60,15 @@ func (w watermarkTime) promises(
 	}
 	clock = dataflow.MaxTime
 	for _, p := range times {
-		list = append(list, promise{from: p.End, watermark: dataflow.Time(p.LogMs).Minus(w.delayMs)})
+		list = append(list, watermarkBound{from: p.End, watermark: dataflow.Time(p.LogMs).Minus(w.delayMs)})
 		clock = min(clock, dataflow.Time(p.ClockMs).Minus(w.delayMs))
 	}
 	return list, clock, nil
 }
 
-// watermarkAt returns the watermark that the upstream query's results would have if that query, at frontier f, caught
-// up with the log time now. The upstream query itself catches up only when one of its rows is due.
+// watermarkAt returns the watermark that the upstream query's results would have if that query advanced to the current
+// log time without reading beyond the positions in f. The job has to compute this, because the upstream query advances
+// its own watermark only when that lets it emit a row.
 func (q *queryTime) watermarkAt(
 	ctx context.Context, f *checkpoint.Frontier, wanted dataflow.Time,
 ) (completeness, error) {

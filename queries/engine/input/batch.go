@@ -14,7 +14,7 @@ type Batch struct {
 	headers []log.Headers   // nil if the plan reads none
 	keys    [][]byte        // nil if the plan reads none
 	Bytes   int
-	shared  bool // the slices belong to a shared chunk, and must not be reused
+	shared  bool // the slices point into a feed's memory, so they must not be overwritten
 	Rows    dataflow.Batch
 }
 
@@ -40,7 +40,8 @@ func (b *Batch) extend(c *log.Cursor, count, maxBytes int) {
 	b.Bytes += bytes
 }
 
-// ForOperators returns the records as input for the graph. maxRows limits the rows that unnest may make of them.
+// ForOperators returns the records as a batch for the dataflow graph. maxRows limits the number of rows into which
+// UNNEST may expand them.
 func (b *Batch) ForOperators(source, maxRows int) *dataflow.Batch {
 	rows := &b.Rows
 	rows.Source, rows.Rows, rows.Indivisible = source, len(b.Values), len(b.Values) == 1

@@ -10,11 +10,12 @@ import (
 	"leat/queries/engine/feeds"
 )
 
-// maxMinReaders caps feeds.Partition.MinReaders: this many readers share chunks even if the node has more processors.
+// Queries share decoded records only if enough of them read the same part of a partition. That threshold grows with the
+// number of workers, and maxMinReaders caps it.
 const maxMinReaders = 4
 
-// ReadShared is like Read, but takes decoded records from a chunk that is shared with other queries. It returns false
-// if there is no such chunk, and the caller has to use Read.
+// ReadShared is like Read, but takes records that the partition's feed has already decoded for several queries. It
+// returns false if the feed does not supply them, and the caller then has to use Read.
 func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool {
 	if r.feed == nil {
 		return false
@@ -35,7 +36,7 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 	from, _ := slices.BinarySearch(c.Offsets, r.Next)
 	to, bound := from, r.Bound()
 	if n := len(c.Values); from == 0 && n <= rows && c.ValueBytes <= bytes && c.Offsets[n-1] < bound {
-		to, b.Bytes = n, c.ValueBytes // most batches are whole chunks
+		to, b.Bytes = n, c.ValueBytes // fast path: the batch is the whole chunk
 	}
 	for ; to < len(c.Values) && to-from < rows && c.Offsets[to] < bound; to++ {
 		if to > from && b.Bytes+len(c.Values[to]) > bytes {
@@ -61,7 +62,7 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 // isShared reports whether other queries need the same records, so that it is cheaper to decode them once in the feed.
 func (r *Reader) isShared() bool { return r.feed != nil && r.feed.Shared() }
 
-// UsesFeed reports whether the reader holds a shared chunk, or other queries need the same records.
+// UsesFeed reports whether r holds decoded records of the partition's feed, or other queries need the same records.
 func (r *Reader) UsesFeed() bool { return r.chunk != nil || r.isShared() }
 
 // ReportPosition tells the feed, if there is one, the offset that the reader has reached without using the feed.
@@ -71,17 +72,17 @@ func (r *Reader) ReportPosition() {
 	}
 }
 
-// InSlot calls process. If the current batch is from a shared chunk, it first waits for one of the feed's processing
-// slots, which limit concurrency.
+// InSlot calls process. If the current batch comes from a feed, InSlot holds the feed's semaphore during the call,
+// which limits how many queries process the feed's records at once.
 func (r *Reader) InSlot(ctx context.Context, process func() error) error {
 	if r.chunk != nil {
 		r.feed.AcquireSlot(ctx, r.chunk)
-		defer r.feed.ReleaseSlot() // also after a panic: other queries need the slot
+		defer r.feed.ReleaseSlot() // deferred so that a panic does not block other queries
 	}
 	return process()
 }
 
-// releaseReadChunk releases the shared chunk if the reader has passed its last record, or has finished.
+// releaseReadChunk returns the current chunk of decoded records to the feed, if r has read all of it or has finished.
 func (r *Reader) releaseReadChunk() {
 	if c := r.chunk; c != nil && (r.Finished() || r.Next > c.Offsets[len(c.Offsets)-1]) {
 		r.releaseChunk()
@@ -114,7 +115,7 @@ func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Shari
 	for i := range saved.Sources {
 		of := &saved.Sources[i]
 		for _, r := range readers[:len(of.Partitions)] {
-			if r.Source.Writer != nil { // not shareable: the job changes the decoded columns, see operators.ResultKeys
+			if r.Source.Writer != nil { // an upstream query's results are not shared: the job modifies them in place
 				continue
 			}
 			if r.Source.DecodesRecords() {

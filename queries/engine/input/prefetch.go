@@ -6,8 +6,9 @@ import "leat/log"
 // Only one goroutine may use it at a time.
 type Prefetcher struct{ reader Reader }
 
-// Prefetch returns a Prefetcher that continues at the position of r, and takes over the buffer of r. Until Resume or
-// FreeBuffers is called, r must not read. It still advances past the prefetched batches as they are processed.
+// Prefetch returns a Prefetcher that continues at the position of r, and takes over r's buffer. r.Read must not be
+// called until Resume or FreeBuffers has been. The caller still calls r.Advance for each prefetched batch that it has
+// processed.
 func (r *Reader) Prefetch() *Prefetcher {
 	p := &Prefetcher{Reader{
 		Source: r.Source, Topic: r.Topic, Partition: r.Partition, Next: r.Next, Stop: min(r.End, r.Bound()), Limit: -1,

@@ -14,9 +14,10 @@ import (
 	"leat/queries/plan"
 )
 
-// Reader reads one source partition. Only one goroutine may use it at a time. Package cuts sets Limit and Gap, package
-// eventtime sets Marker and Guided, and the job sets Until and NeedsOwnStep. All other fields are read-only outside
-// this package.
+// Reader reads one partition of a job's input. Only one goroutine may use it at a time.
+//
+// Other packages may write only these fields: package cuts sets Limit and Gap, package eventtime sets Marker and
+// Guided, and the job sets Until and NeedsOwnStep.
 type Reader struct {
 	Source     *plan.Source
 	Input      int // index of Source in Plan.Sources
@@ -25,33 +26,36 @@ type Reader struct {
 	Next       log.Offset  // offset of the next record to process
 	Stop       log.Offset  // the offset at which a bounded run ends; -1 for a continuous run
 	Limit      log.Offset  // the offset of the current cut; -1 if the reader follows no cuts
-	Until      *log.Offset // the offset at which a recomputation ends; nil if there is none
+	Until      *log.Offset // where the replay that restores unsaved state ends; nil outside such a replay
 	Compacted  bool        // the partition was compacted, as of the last Refresh
-	Withheld   bool        // an open transaction withheld records at the last Refresh
-	Gap        bool        // offsets may have been skipped since Limit was set
+	Withheld   bool        // at the last Refresh, an open transaction kept some records from being read
+	Gap        bool        // the reader may have skipped missing offsets on its way to the current cut
 	First      log.Offset  // first offset of the partition at the last Refresh
 	End        log.Offset  // end offset of the partition at the last Refresh
 	cursor     log.Cursor  // the records from Next on that have been read but not processed
 	headers    bool        // the plan reads record headers
 	keys       bool        // the plan reads record keys
 	buf        []byte
-	chunk      *feeds.Chunk  // the shared chunk that is being processed; nil for none
+	chunk      *feeds.Chunk  // the decoded records from the feed that are being processed; may be nil
 	feed       *feeds.Reader // nil if nothing is shared
 	sharesFrom int           // minimum backlog at which the feed is used
-	Misfits    []string      // schema mismatches found by the decoders of feeds and of read-ahead
+	Misfits    []string      // schema mismatch warnings from decoding in a feed or during prefetching
 
 	// UnreadBytes bases its estimate on these fields: the size of the partition at the last Refresh, its growth since
 	// the Refresh before, and the average record size in the last batch.
 	size, grown, recordBytes int64
 
-	// What the next checkpoint will store: the offset after the last record in the epoch, and the state of
-	// operators.EventTime at that offset.
+	// What the next checkpoint will store: the offset after the epoch's last record, the highest event time up to
+	// there, and the append time since which all event times have been too far in the future (MinTime if the last was
+	// not).
 	processed  log.Offset
 	highest    dataflow.Time
 	aheadSince dataflow.Time
 
-	RereadUntil log.Offset // the offset up to which a table is being reread, see PlanRereads; 0 if it is not
-	deletions   log.Offset // how far compaction had removed tombstone records at the last check
+	// RereadUntil is the offset from which the reader was rewound to reread a table, see PlanRereads. It is 0 if no
+	// reread is in progress.
+	RereadUntil log.Offset
+	deletions   log.Offset // the offset below which tombstone records may be gone, as of the last check
 
 	Marker *checkpoint.IdleMarker // the latest idle marker; nil if there is none
 	Guided bool                   // only idle markers move the watermark, not the event times of records
@@ -63,7 +67,7 @@ type Reader struct {
 	HeldBack     bool // has unread records, but is too far ahead in event time
 	chosen       bool // picked for the job's next step
 	NeedsOwnStep bool // the next record is too large for a step shared with other partitions
-	skipped      int  // consecutive calls of Pick that passed it over although it was ready
+	skipped      int  // how many times in a row the scheduler has chosen other partitions over this one
 }
 
 // NewReader returns an unbounded reader that starts at the given offset.
@@ -124,7 +128,7 @@ func (r *Reader) Bound() log.Offset {
 	return bound
 }
 
-// skipTo moves past offsets whose records are hidden, or have been removed by compaction.
+// skipTo advances r to the given offset, past records that are aborted or that compaction has removed.
 func (r *Reader) skipTo(next log.Offset) {
 	if next > r.Next {
 		r.Next, r.Gap = next, true

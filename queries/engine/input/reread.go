@@ -10,19 +10,19 @@ import (
 	"leat/queries/plan"
 )
 
-// A query keeps the rows of a table that it has read. If compaction removes a deletion before the query has read it,
-// the deleted row would stay forever. The query therefore rereads the partition from its first record, and drops the
-// rows that do not appear again.
+// A query keeps the rows of an input table in its state. If compaction removes a tombstone record before the query has
+// read it, the deleted row would stay there forever. The query therefore rereads the partition from its first record,
+// and drops the rows that do not appear again.
 
-// table is the part of tables.Table that a reread needs.
+// table is the part of tables.Table that is needed to reread a partition and drop the rows that are no longer in it.
 type table interface {
 	ReadAgain(source int)
 	EndReadAgain(source int, until int64)
 }
 
-// PlanRereads rewinds the table partitions in c that have to be reread. A partition is reread if compaction may have
-// removed deletions that the query has not read, or if the previous job did not finish a reread. The result holds
-// bus.Partition.Deletions for every source partition.
+// PlanRereads rewinds, in checkpoint c, the partitions of input tables that must be read again from the start. That is
+// necessary if compaction may have removed tombstone records that the query has not read, or if the previous job did
+// not finish a reread. For each partition, it returns the offset below which tombstone records may be gone.
 func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
@@ -65,8 +65,8 @@ func (s *Sources) ResumeTables(built *plan.Pipeline, deletions []log.Offset) {
 	}
 }
 
-// checkDeletions returns an error if compaction may have removed deletions that the query has not read. committed is
-// the offset of the partition in the previous checkpoint.
+// checkDeletions returns an error if compaction may have removed tombstone records that the query has not read. The
+// parameter committed is the partition's offset in the previous checkpoint.
 func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
 	p, err := topics.Partition(r.Topic, r.Partition)
 	if err != nil {

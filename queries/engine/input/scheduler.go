@@ -17,7 +17,7 @@ type Scheduler struct {
 	random                *rand.Rand // if not nil, partitions are picked at random
 	batchRows, sharedRows int
 	picked                []int
-	// Waiting is true if the last Pick left out a source that has records to read.
+	// Waiting is true if the last Pick left out a partition that is ready to be read.
 	Waiting bool
 	// behind is true if the last Pick found more than a batch of unread rows. The next Pick then always refreshes the
 	// partitions' end offsets.
@@ -30,12 +30,12 @@ func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, shar
 	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
 }
 
-// Pick returns the partitions to read in the job's next step, in ascending order; the parameter most limits their
-// number. The list is empty if there is nothing to read. If onlyLowest is true, partitions ahead of the query's
-// watermark are held back, because their rows would add to the state without closing a window.
-func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
-	// Live traffic leaves a few records in each of many partitions. Refreshing all partitions before each step would take
-	// quadratic time, so a small backlog is read first.
+// Pick returns up to limit partitions to read in the job's next step, in ascending order. The list is empty if there is
+// nothing to read. If onlyLowest is true, Pick skips partitions that are ahead of the query's watermark, because their
+// rows would add to the state without closing a window.
+func (s *Scheduler) Pick(limit int, onlyLowest bool) ([]int, error) {
+	// Live traffic leaves a few records in each of many partitions. Fetching all end offsets before reading each of
+	// them would take quadratic time, so a small known backlog is read without fetching them again.
 	rows := 0
 	if !s.behind {
 		rows = s.findReady(onlyLowest)
@@ -48,12 +48,12 @@ func (s *Scheduler) Pick(most int, onlyLowest bool) ([]int, error) {
 	}
 	s.behind = rows > s.batchRows
 	if s.random != nil {
-		most = 1 + s.random.IntN(most)
+		limit = 1 + s.random.IntN(limit)
 	} else if rows < s.sharedRows {
-		most = 1
+		limit = 1
 	}
 	picked := s.picked[:0]
-	for len(picked) < most {
+	for len(picked) < limit {
 		best := s.best()
 		if best < 0 || s.sources.Readers[best].NeedsOwnStep && len(picked) > 0 {
 			break
@@ -103,7 +103,7 @@ func (s *Scheduler) findReady(onlyLowest bool) (rows int) {
 	return rows
 }
 
-// best returns the source to read first among those not yet chosen; -1 if there is none.
+// best returns the index of the best partition to read among those not yet chosen, or -1 if there is none.
 func (s *Scheduler) best() int {
 	best, seen := -1, 0
 	for i, r := range s.sources.Readers {

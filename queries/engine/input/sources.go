@@ -13,9 +13,9 @@ import (
 // Sources holds the readers of all partitions that a job reads, and their event times.
 type Sources struct {
 	Readers    []*Reader
-	Times      []*operators.EventTime // by reader
+	Times      []*operators.EventTime // the watermark state of each partition; indexed like Readers
 	Partitions []plan.Partitions      // partition counts, indexed like Plan.Sources
-	tables     []table                // table operators, by reader; nil for streams
+	tables     []table                // the operator that stores a table's rows; indexed like Readers, nil for streams
 }
 
 // NewSources makes the readers of a plan from a checkpoint.
@@ -60,8 +60,8 @@ func (s *Sources) SetTimes(source int, at *checkpoint.PartitionProgress) {
 	}
 }
 
-// Watermark returns the lowest watermark of the unfinished partitions. It ignores inputs marked plan.Source.Apart,
-// whose watermark is tracked separately because no operator waits for it.
+// Watermark returns the lowest watermark of the unfinished partitions. It ignores inputs whose watermark no operator
+// waits for (plan.Source.Apart).
 func (s *Sources) Watermark() dataflow.Time { return s.lowest(false) }
 
 func (s *Sources) lowest(apart bool) dataflow.Time {
@@ -85,9 +85,9 @@ func (s *Sources) LowestByEvents() dataflow.Time {
 	return w
 }
 
-// WatermarkApart returns the separate watermark of the inputs marked plan.Source.Apart. MaxTime makes tables emit their
-// final rows, so it is returned only when all inputs have ended. If the marked inputs have ended and others have not,
-// the result is MinTime.
+// WatermarkApart returns the lowest watermark of the inputs that do not hold back the query's watermark
+// (plan.Source.Apart). If these have ended while other inputs have not, it returns MinTime rather than MaxTime, because
+// MaxTime would make tables emit their final rows too early.
 func (s *Sources) WatermarkApart() dataflow.Time {
 	if w := s.lowest(true); w < dataflow.MaxTime || s.Finished() {
 		return w
@@ -95,7 +95,8 @@ func (s *Sources) WatermarkApart() dataflow.Time {
 	return dataflow.MinTime
 }
 
-// HighestWatermark returns the highest watermark of any partition. It ignores sources with plan.Source.Apart.
+// HighestWatermark returns the highest watermark of any partition. It ignores inputs whose watermark no operator waits
+// for (plan.Source.Apart).
 func (s *Sources) HighestWatermark() dataflow.Time {
 	w := dataflow.MinTime
 	for i, times := range s.Times {
@@ -106,8 +107,8 @@ func (s *Sources) HighestWatermark() dataflow.Time {
 	return w
 }
 
-// MarkProcessed records that the epoch contains all records of a source before Reader.Next. It reports whether that
-// offset has moved since the last call.
+// MarkProcessed notes that the current epoch includes everything read so far from the given partition. It reports
+// whether the partition's offset has moved since the last call.
 func (s *Sources) MarkProcessed(source int) (moved bool) {
 	r, times := s.Readers[source], s.Times[source]
 	moved = r.Next > r.processed
@@ -115,8 +116,8 @@ func (s *Sources) MarkProcessed(source int) (moved bool) {
 	return moved
 }
 
-// Record stores the progress of the sources in next, which is a copy of the previous checkpoint. held says whether the
-// operators have changes that they have not emitted yet.
+// Record stores the read position and event times of each partition in the checkpoint next, which must be a copy of the
+// previous one. The parameter held says whether the operators have changes that they have not emitted yet.
 func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) error {
 	next.Sources = slices.Clone(next.Sources)
 	readers := s.Readers
@@ -152,7 +153,7 @@ func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) 
 	return nil
 }
 
-// Positions returns how far the epoch has read the partitions, by source of the plan.
+// Positions returns how far the current epoch has read each partition, indexed by input and then by partition.
 func (s *Sources) Positions() [][]checkpoint.Position {
 	at := make([][]checkpoint.Position, len(s.Partitions))
 	for _, r := range s.Readers {
@@ -190,9 +191,9 @@ func (s *Sources) HasUnread() bool {
 	return slices.ContainsFunc(s.Readers, func(r *Reader) bool { return r.Backlog() > 0 })
 }
 
-// Steps returns the plan steps of a graph, with the watermarks to show in the query's status. A step that reads an
-// input gets the minimum over the input's partitions. All watermarks are capped at the highest of those, because the
-// operators jump to MaxTime when a bounded run ends.
+// Steps returns the plan steps of a graph, with the watermarks to show in the query's status. A plan step that reads an
+// input shows the minimum over the input's partitions. No step shows more than the highest input watermark, which hides
+// the jump to MaxTime at the end of a bounded run.
 func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
 	steps := of.Steps()
 	isSource := make([]bool, len(steps))

@@ -46,7 +46,8 @@ func (g *TopicWatch) HasNewPartitions() bool {
 // WithNewPartitions returns a copy of Saved.Sources that includes the new partitions.
 func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	all := slices.Clone(g.Saved.Sources)
-	if g.Saved.Deferred != nil { // new partitions are added only after the deferred state has been saved
+	// The saved operator state is older than the checkpoint. Add no partitions until the state has caught up.
+	if g.Saved.Deferred != nil {
 		return all, nil
 	}
 	for i := range all {
@@ -68,8 +69,8 @@ func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	return all, nil
 }
 
-// watermarkAt returns the lowest watermark in checkpoint c. It considers only the inputs whose Apart field equals
-// apart.
+// watermarkAt returns the lowest watermark in checkpoint c. If apart is false, it considers the inputs that hold back
+// the query's watermark. If apart is true, it considers the other inputs.
 func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {

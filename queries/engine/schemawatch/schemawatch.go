@@ -14,18 +14,18 @@ import (
 	"leat/queries/spec"
 )
 
-// Cuts do not protect a job from every schema change. A job may read a table as a stream, which has no cuts. Or its
-// query may mention an enum label in a column that it reads through an upstream query.
+// Checking schemas at cuts does not protect a job from every schema change. A job may read a table as a stream, and so
+// follow no cuts. Or its query may mention an enum label of a column that it reads through an upstream query.
 //
-// A source stores the new description of a table no later than the first record that needs it. The job can therefore
-// read without checks, and compare the descriptions before each commit. If they do not fit the plan, it aborts the
-// epoch, and waits until the query gets another plan or the change is undone.
+// A source stores a table's new schema no later than the first record that uses it. The job can therefore read without
+// checks, and compare the schemas with its plan before each epoch commit. If they do not fit, the job aborts the epoch,
+// and waits until the query gets another plan or the change is undone.
 //
-// An enum label may be renamed and renamed back while the job reads the records in between. Every change of a label
+// That comparison would miss an enum label that is renamed and renamed back within one epoch. Every change of a label
 // therefore ends the job. The next job begins at a newer cut, and waits until its upstream queries have processed the
 // change.
 
-// Watch compares a plan with the descriptions of its tables. The zero value has no tables.
+// Watch compares a plan with the current schemas of the source tables that it reads. The zero value has no tables.
 type Watch struct {
 	plan   *plan.Plan
 	topics moments.Topics
@@ -39,7 +39,7 @@ type Watch struct {
 
 type watchedTable struct {
 	topic          bus.Topic
-	shard, version uint64 // locate the document that describes the table
+	shard, version uint64 // the shard and the version of the document with the table's schema
 	stored         tablestore.Table
 	present        *spec.SourceTable // nil if the table has no columns yet
 }
@@ -54,9 +54,9 @@ func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
 	return w
 }
 
-// Check reports whether the job has to abort its epoch because a table has changed. A table that does not fit the plan
-// is compared again at every call, even if its description is the same: the mismatch may be caused by a sink that has
-// been deleted since.
+// Check reports whether the job has to abort its epoch because a table's schema has changed. A schema that does not fit
+// the plan is compared again at every call, because the plan's requirements can shrink: some come from sinks, which can
+// be deleted.
 func (w *Watch) Check() (changed bool, _ error) {
 	compare, relabeled := !w.fitted || w.Change != "", false
 	for i := range w.tables {
@@ -96,7 +96,8 @@ func (w *Watch) laggingWriter() (string, error) {
 			continue
 		}
 		for _, writer := range w.plan.Reads() {
-			// Skip queries over several sources: their Checkpoint.WholeMs may come from another database's clock.
+			// Skip upstream queries that read several databases. The time in their checkpoint may come from another
+			// database's clock, so it cannot be compared with this table's times.
 			if len(writer.Sources) != 1 || !slices.Contains(writer.Topics, t.topic.Name) {
 				continue
 			}
@@ -116,8 +117,9 @@ func (w *Watch) laggingWriter() (string, error) {
 	return "", nil
 }
 
-// leftForLabels reports whether table t may have been taken out of its source's cut because its enum labels changed,
-// and has rows to copy again. Only then are the queries over t certain to finish a round after t.LeftMs.
+// leftForLabels reports whether table t may have been excluded from its source's cuts to be copied again after a change
+// of enum labels, and has rows to copy. Only then will the queries that read t certainly finish another round after the
+// exclusion, so that it is safe to wait for them.
 func leftForLabels(t *tablestore.Table) bool {
 	changed := t.LastStateFits != nil && !*t.LastStateFits
 	return t.LabelChanges != nil && changed && (t.State != tablestore.Following || t.Copied > 0)
