@@ -15,58 +15,61 @@ import (
 	"leat/queries/results/output"
 )
 
-// Buffer is the dataflow.Sink of a graph. It collects the output of some batches of one source, or of a watermark,
-// until Output.Take moves it to the epoch.
+// Buffer collects the output of a dataflow graph (it is the graph's dataflow.Sink) until Output.Take moves that output
+// to the current epoch. The output comes from a few batches of one input partition, or from a watermark.
 //
-// Everything between Begin and End is one operation: a batch, or one call of the operators with a watermark. An
-// operation can be undone. End writes its rejected rows in input order, so that the logs depend neither on the order of
-// the operators nor on the size of batches.
+// The calls between Begin and End form one operation, in which the graph processes one batch or one watermark. Undo
+// reverts the current operation. End writes the rejected rows (late rows and dead letters) in input order, so that
+// their logs depend neither on the order of the operators nor on the size of batches.
 type Buffer struct {
 	results, late, dead log.Block
-	rows                checkpoint.RowCounts // row counts of the finished operations
+	rows                checkpoint.RowCounts // row counts of the batches and watermarks processed so far
 	before              int                  // bytes already in the epoch, excluding this buffer
-	full                int                  // bytes at which the epoch should be committed
+	full                int                  // Full reports true once epoch and buffer reach this size
 	encoder             rejectEncoder
-	routed              map[output.Log]bool // the logs that a sink reads; their record keys carry a route
-	origins             []plan.Origin       // the stage that each plan step belongs to
-	branches            bool                // several stages of the plan read the same rows
-	key                 []byte
-	stamper             stamper
-	steps               stepWork // per-step statistics of the finished operations
-	timer               stepClock
-	atOnce              int // the number of buffers that are being filled concurrently
+	// routed holds the query's logs that a sink reads. Their record keys tell the sink each row's input partition.
+	routed   map[output.Log]bool
+	origins  []plan.Origin // the stage that each plan step belongs to
+	branches bool          // several stages of the plan read the same rows
+	key      []byte
+	stamper  stamper
+	steps    stepWork // statistics of each plan step, excluding the batch or watermark in progress
+	timer    stepClock
+	atOnce   int // the number of buffers that are being filled concurrently
 
-	// These fields describe the current operation.
+	// These fields describe the batch or watermark that is being processed, between Begin and End.
 	records     int
 	pending     checkpoint.RowCounts
 	passed      []passedRows // row counts, by plan step
 	rejects     []rejectedRow
-	encoded     []byte // the encoded records of all rows in rejects
+	encoded     []byte // the records for the rows in rejects, concatenated
 	rejectBytes int    // approximate encoded size of the rejected rows
-	undoBytes   int    // the size of results when the operation began
+	undoBytes   int    // the size of results at Begin; Undo truncates to it
 	undoCount   int
 }
 
-// rejectOverhead is roughly the size of a rejected row without its value and the reason.
+// rejectOverhead is the approximate size of the record for a late row or a dead letter, excluding the row's value and
+// the error message.
 const rejectOverhead = 192
 
-// MaxRejectBytes estimates the size of the output if every row of a batch is rejected. bytes is the size of the batch's
-// records.
+// MaxRejectBytes estimates the size of the output if every row of a batch becomes a late row or a dead letter. The
+// parameter bytes is the total size of the batch's records.
 func MaxRejectBytes(rows, bytes int) int {
 	return rows*(rejectOverhead+output.MaxReasonBytes) + bytes*4/3
 }
 
-// rejectedRow is a row for the late or the dead-letter log. It is encoded at once, because the batch may be reused
-// within the operation.
+// rejectedRow is a late row or a dead letter that has yet to be written to its log. The row is encoded as soon as it is
+// rejected, because the operators may reuse its batch before Buffer.End.
 type rejectedRow struct {
 	source, row      int
-	offset           log.Offset // the offset of its source record; 0 for a grouped or joined row
+	offset           log.Offset // offset of the input record; 0 for a grouped or joined row
 	late             bool
 	operator, reason string // set only for a dead letter
-	from, to         int    // the range of its record in Buffer.encoded
+	from, to         int    // the encoded row is Buffer.encoded[from:to]
 }
 
-// compare orders source rows by the position of their records.
+// compare orders rejected rows by input offset, then by index in the batch. Grouped and joined rows have no offset, and
+// are ordered by index only.
 func (r rejectedRow) compare(other rejectedRow) int {
 	if r.source >= 0 && other.source >= 0 {
 		return cmp.Or(cmp.Compare(r.offset, other.offset), r.row-other.row)
@@ -103,33 +106,36 @@ func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	}
 }
 
-// SetRoom sets the size of the epoch so far, and the combined size of epoch and buffer at which Full returns true.
+// SetRoom sets the sizes that Full uses, in bytes. The epoch already holds used bytes. Full returns true once the epoch
+// and the buffer together reach the size given as full.
 func (o *Buffer) SetRoom(used, full int) { o.before, o.full = used, full }
 
-// SetConcurrency says how many buffers are filled at the same time. The epoch divides their busy time by n.
+// SetConcurrency records that n buffers are being filled in parallel. Output.Take divides this buffer's processing
+// times by n, to approximate elapsed time.
 func (o *Buffer) SetConcurrency(n int) { o.atOnce = n }
 
-// DivideTime divides the busy time that has been measured so far by n.
+// DivideTime divides the processing time measured so far for each plan step by n.
 func (o *Buffer) DivideTime(n int) {
 	for step := range o.steps.busy {
 		o.steps.busy[step] /= time.Duration(n)
 	}
 }
 
-// RowsIn returns the number of input rows of all finished operations in the buffer.
+// RowsIn returns the number of input rows in the batches that have been completed with End.
 func (o *Buffer) RowsIn() int { return int(o.rows.In) }
 
-// FanOut returns the number of records in the current operation, and the number of rows that unnest has expanded them
-// to.
+// FanOut returns the number of records in the current batch, and the number of rows after unnest has expanded their
+// arrays.
 func (o *Buffer) FanOut() (records, rows int) { return o.records, int(o.pending.In) }
 
-// HasResults reports whether the current operation has written a result.
+// HasResults reports whether a result has been written since Begin.
 func (o *Buffer) HasResults() bool { return o.pending.Out > 0 }
 
-// HasRejects reports whether the current operation has a late row or a dead letter.
+// HasRejects reports whether there has been a late row or a dead letter since Begin.
 func (o *Buffer) HasRejects() bool { return len(o.rejects) > 0 }
 
-// FirstDeadLetter describes the place and the cause of the current operation's first dead letter, if it has one.
+// FirstDeadLetter describes the first dead letter since Begin: its input position, the operator that failed, and the
+// reason.
 func (o *Buffer) FirstDeadLetter() (text string, found bool) {
 	for i := range o.rejects {
 		if r := &o.rejects[i]; !r.late {
@@ -146,13 +152,13 @@ func (o *Buffer) FirstDeadLetter() (text string, found bool) {
 // ResultBlock returns the results in the buffer. The caller must not change them.
 func (o *Buffer) ResultBlock() log.Block { return o.results }
 
-// DropResults removes the first n results. No operation may be in progress.
+// DropResults removes the first n results. It must not be called between Begin and End.
 func (o *Buffer) DropResults(n int) {
 	rest, _ := o.results.After(n) // cannot fail, because the block was just encoded
 	o.results = log.Block{Bytes: append(o.results.Bytes[:0], rest.Bytes...), Count: rest.Count, Headers: rest.Headers}
 }
 
-// DropRejects discards the late rows and dead letters of the finished operations. The row counts still include them.
+// DropRejects discards the late rows and dead letters that End has written. The row counts still include them.
 func (o *Buffer) DropRejects() {
 	o.late.Reset()
 	o.dead.Reset()
@@ -173,7 +179,7 @@ func (o *Buffer) Begin(rows int) {
 	o.undoBytes, o.undoCount = len(o.results.Bytes), o.results.Count
 }
 
-// Overflows reports whether the epoch has no room for the current operation.
+// Overflows reports whether the output since Begin would take the epoch over its size limit, maxOutputBytes.
 func (o *Buffer) Overflows() bool { return o.before+o.Bytes()+o.rejectBytes > maxOutputBytes }
 
 func (o *Buffer) Undo() {
@@ -200,13 +206,13 @@ func (o *Buffer) End() {
 	}
 }
 
-// countRecordsOnce corrects the counts of an operation in which several stages may have counted the same record. A
-// record counts as used unless a stage has rejected it. Each further rejection of the record counts as one more input
-// row.
+// countRecordsOnce corrects the current batch's row counts when several stages read the same records, and may each have
+// counted them. It counts a record as Used unless some stage has rejected it (as late, or as a dead letter). So that
+// the counts add up, a record that was rejected n times counts as n input rows.
 func (o *Buffer) countRecordsOnce() {
 	var rejected int64
 	last := log.Offset(-1)
-	for _, r := range o.rejects { // sorted by offset, if the operation has records
+	for _, r := range o.rejects { // sorted by offset, unless the rows come from a watermark
 		if r.source >= 0 && r.offset != last && o.records > 0 {
 			rejected, last = rejected+1, r.offset
 		}
@@ -216,9 +222,9 @@ func (o *Buffer) countRecordsOnce() {
 	c.In = c.Used + c.Late + c.DeadLettered
 }
 
-// MayHaveUsedRows reports whether the finished operations may have changed the state of a group. In a plan with
-// branches, any input row may have: a record that one stage has rejected is not counted as used, even if another stage
-// used it.
+// MayHaveUsedRows reports whether the rows processed so far may have changed the state of an aggregation group. If
+// several stages read the same rows, RowCounts.Used is not conclusive: it excludes a record that one stage rejected and
+// another aggregated. Any input row then makes the result true.
 func (o *Buffer) MayHaveUsedRows() bool { return o.rows.Used > 0 || o.branches && o.rows.In > 0 }
 
 // Savepoint implements dataflow.Undoer.
@@ -230,7 +236,7 @@ func (o *Buffer) Savepoint() (undo func()) {
 	}
 }
 
-// reject adds row r to the rejected rows. record is its encoding for the log.
+// reject queues r, a late row or dead letter from batch b, for End to write. The parameter record is the encoded row.
 func (o *Buffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
 	if r.source = b.Source; r.source >= 0 {
 		r.offset = b.Offsets[r.row]
@@ -240,8 +246,8 @@ func (o *Buffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
 	o.rejects = append(o.rejects, r)
 }
 
-// route returns the record key that tells a sink which source partition an ungrouped row came from. It returns nil if
-// no sink reads the given log.
+// route returns the record key that tells a sink which input partition a row came from. The parameter source is the
+// index of that partition's reader, or -1 for a grouped or joined row. The key is nil if no sink reads the given log.
 func (o *Buffer) route(of output.Log, source int) []byte {
 	if !o.routed[of] {
 		return nil
@@ -250,7 +256,8 @@ func (o *Buffer) route(of output.Log, source int) []byte {
 	return o.key
 }
 
-// partition returns the partition number of a source within its topic, or -1 for grouped or joined rows.
+// partition converts source, the index of a partition reader, to the partition's number in its topic. It returns -1 if
+// source is negative, as it is for grouped or joined rows.
 func (o *Buffer) partition(source int) int {
 	if source < 0 {
 		return -1
@@ -266,7 +273,7 @@ func (o *Buffer) reset() {
 	o.Begin(0)
 }
 
-// Discard drops the output and the measurements of all operations, even of one that has panicked.
+// Discard drops all output and statistics in the buffer. It may be called after an operator has panicked mid-batch.
 func (o *Buffer) Discard() {
 	o.reset()
 	o.steps.reset()

@@ -11,30 +11,36 @@ import (
 )
 
 const (
-	// MaxResultBytes limits the results of an epoch, including the rows rejected so far. It is large enough that a row of
-	// the maximum size still fits in an epoch that is due to be committed.
+	// An epoch accepts no results that would take its total output above MaxResultBytes. The limit leaves room for one
+	// more row of the maximum size in an epoch that is already due to be committed.
 	MaxResultBytes = 2 << 20
-	// maxOutputBytes limits all output of an epoch of a stateless query. A stateful query cannot undo a batch, so its
-	// epoch has room for one more batch of rejected rows.
+	// maxOutputBytes limits the total size of an epoch's results, late rows and dead letters. A stateful query cannot
+	// undo a batch, so it may exceed the limit by one batch of late rows and dead letters.
 	maxOutputBytes = 3 << 20
 )
 
 // Output holds the records that the current epoch will append to the logs of the query.
 type Output struct {
 	Results, Late, Dead log.Block
-	committed           [][3]log.Block       // buffers of earlier epochs, oldest first; pending commits use the newest
-	Rows                checkpoint.RowCounts // totals of the query, including this epoch
-	Read                int                  // input rows of this epoch
-	Counted             bool                 // a count or an offset has changed since the epoch began or was extended
-	Extended            bool                 // the job has caught up, but has left the epoch open for more records
-	steps               stepWork             // per-step statistics of this epoch, or of all if summed is set
-	// summed lists the plan steps if the plan runs only once, and is nil otherwise. Their statistics are then summed
-	// over all epochs instead of being stored in checkpoints.
+	// committed holds the record buffers of earlier epochs, oldest first. The newest may still be in use by epoch
+	// commits in flight; the others can be reused.
+	committed [][3]log.Block
+	Rows      checkpoint.RowCounts // totals of the query, including this epoch
+	Read      int                  // input rows of this epoch
+	// Counted is true if a row count or an input offset has changed since the epoch began, or since the job last set
+	// Extended.
+	Counted bool
+	// Extended is true if the job has read all input, but has postponed the epoch commit to wait for more records.
+	Extended bool
+	// steps holds the statistics of each plan step. They cover this epoch, or all epochs so far if summed is not nil.
+	steps stepWork
+	// summed lists the plan steps of a one-shot query (see plan.Plan.IsOnce), and is nil for a continuous query. The
+	// statistics of these steps are summed over all epochs instead of being stored in checkpoints.
 	summed []dataflow.Step
 }
 
-// NewOutput returns the empty first epoch of a graph with the given plan steps. rows are the query's totals so far. If
-// once is true, the statistics of the steps are summed over all epochs, see StepTotals.
+// NewOutput returns an empty Output for a job's first epoch. The parameter rows holds the query's row counts so far.
+// Set once for a one-shot query: the statistics of its plan steps are then summed over all epochs, for StepTotals.
 func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) Output {
 	e := Output{Rows: rows, steps: newStepWork(len(steps))}
 	if once {
@@ -65,20 +71,21 @@ func (e *Output) Bytes() int {
 
 func (e *Output) Empty() bool { return !e.HasGrown() && !e.Extended }
 
-// HasGrown reports whether anything has been added since the epoch began or was extended.
+// HasGrown reports whether the epoch holds any records, or its row counts or input offsets have changed (see Counted).
 func (e *Output) HasGrown() bool { return e.Bytes() > 0 || e.Counted }
 
 // add moves results, late rows and dead letters to the epoch.
 func (e *Output) add(from [3]*log.Block) {
 	for i, to := range [...]*log.Block{&e.Results, &e.Late, &e.Dead} {
-		// Swap the buffers only if the epoch's is too small. Swapping a large one out would force it to regrow each
-		// time.
+		// If the destination is empty and too small, swap buffers instead of copying. Keep a destination that is large
+		// enough: its smaller replacement would have to grow again in every epoch.
 		if to.Count == 0 && cap(to.Bytes) < len(from[i].Bytes) {
 			*to, *from[i] = *from[i], *to
 			continue
 		}
 		if full := len(to.Bytes) + len(from[i].Bytes); full > cap(to.Bytes) {
-			to.Bytes = slices.Grow(to.Bytes, full) // about doubles it; the previous epoch was probably as large
+			// Roughly double the buffer: this epoch will probably get as large as the previous one.
+			to.Bytes = slices.Grow(to.Bytes, full)
 		}
 		to.Append(from[i])
 	}
@@ -107,8 +114,8 @@ func (e *Output) Appends(id string) (list []bus.Append) {
 	return list
 }
 
-// Next starts the next epoch. pending is the number of unfinished commits, which still use the buffers of the most
-// recent epochs. Next reuses the buffers of an older epoch if there is one.
+// Next resets e for the next epoch. The parameter pending is the number of epoch commits in flight, whose record
+// buffers must not be overwritten yet. Next reuses the buffers of an older epoch if there is one.
 func (e *Output) Next(pending int) {
 	e.committed = append(e.committed, [3]log.Block{e.Results, e.Late, e.Dead})
 	var free [3]log.Block
@@ -126,7 +133,8 @@ func (e *Output) Next(pending int) {
 	}
 }
 
-// Shrink frees the buffers that only overlapping commits need. No commit may be pending.
+// Shrink frees all spare record buffers except one epoch's worth. More are needed only while several epoch commits are
+// in flight. No epoch commit may be pending.
 func (e *Output) Shrink() {
 	e.committed = slices.Delete(e.committed, min(1, len(e.committed)), len(e.committed))
 }

@@ -21,8 +21,8 @@ import (
 // In the dead letter of a grouped or joined row, partition and offset are null, and the value is the row as JSON. For a
 // joined row, that JSON has the fields that the query uses, keyed by their paths.
 type rejectEncoder struct {
-	readers []*input.Reader // by source; used only for their topic, partition and plan.Source
-	once    bool            // the plan runs only once; dead letters then include the table name
+	readers []*input.Reader // indexed by Batch.Source; only describe the input, and are never read from
+	once    bool            // true for a one-shot query, whose dead letters include the table name
 	buf     []byte
 	row     []byte
 }
@@ -88,8 +88,8 @@ func (e *rejectEncoder) value(v []byte) []byte {
 	return e.buf
 }
 
-// maxDeadRowBytes bounds the values of a grouped or joined row in its dead letter. Values that do not fit are written
-// as null. Without a bound, the result of the aggregate collect could exceed the size limits of records and of clients.
+// maxDeadRowBytes limits the size of a grouped or joined row in a dead letter. Values that do not fit are written as
+// null. Without a limit, an array built by the "collect" aggregate could be too large for a record, or for clients.
 const maxDeadRowBytes = 4 << 20
 
 func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) []byte {

@@ -9,7 +9,8 @@ import (
 // usualStampBytes is roughly how many bytes a stamp (a row's encoded event time and watermark) adds to a record.
 const usualStampBytes = 12
 
-// stamper writes result rows with their stamps, which carry event times and watermarks to the queries that read them.
+// stamper writes result rows together with their stamps. A stamp is a row's encoded event time and watermark, which
+// downstream queries need.
 type stamper struct {
 	key, stamp []byte
 	headers    log.Headers
@@ -29,7 +30,9 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	}
 	s.key = output.AppendStampRoute(s.key[:0], partition)
 	route := len(s.key)
-	stamped := int32(-1) // the row whose stamp is in s.key; -1 if that stamp cannot be reused
+	// stamped is the index of the row whose event time and watermark are encoded in s.key, or -1 if the next row cannot
+	// reuse that encoding.
+	stamped := int32(-1)
 	for _, row := range b.Selected {
 		if stamped < 0 || !output.HaveSameStamp(b, row, stamped) {
 			s.key = output.AppendStamp(s.key[:route], b, int(row), results.Count == 0)

@@ -49,8 +49,8 @@ func (w *stepWork) reset() {
 	clear(w.busy)
 }
 
-// take adds the statistics in o to w, and resets o. It divides the busy time of o by atOnce, the number of partitions
-// that were processed concurrently.
+// take adds the statistics in o to w, and resets o. To approximate elapsed time, it divides o's processing times by
+// atOnce, the number of partitions that were processed in parallel.
 func (w *stepWork) take(o *stepWork, atOnce int) {
 	for i := range o.passed {
 		w.passed[i].add(o.passed[i])
@@ -64,8 +64,8 @@ func (w *stepWork) changesUnmatched() bool {
 	return slices.ContainsFunc(w.passed, func(p passedRows) bool { return p.unmatched != [2]int64{} })
 }
 
-// StepTotals calls add with the total row counts and busy time of each plan step. It does nothing unless the plan runs
-// only once.
+// StepTotals calls add with the total row counts and processing time of each plan step of a one-shot query. For a
+// continuous query it does nothing.
 func (e *Output) StepTotals(add func(name string, in, out int64, busy time.Duration)) {
 	for i := 1; i < len(e.summed); i++ {
 		add(e.summed[i].Name, e.steps.passed[i].In, e.steps.passed[i].Out, e.steps.busy[i])
@@ -78,8 +78,8 @@ func (e *Output) AddCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)
 // ResetSteps clears this epoch's row counts and busy times of the plan steps.
 func (e *Output) ResetSteps() { e.steps.reset() }
 
-// RewindSteps subtracts the rows that the plan steps counted between the last save of the state and checkpoint c. A
-// recomputation will count those rows again.
+// RewindSteps keeps rows from being counted twice when a job replays input to recover its state. The state was last
+// saved some epochs before checkpoint c. RewindSteps subtracts the rows that each plan step counted in between.
 func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 	for i, step := range steps {
 		e.steps.passed[i] = passedBetween(c.Steps[step.Name], c.Deferred.Steps[step.Name])

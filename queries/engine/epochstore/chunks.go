@@ -11,32 +11,33 @@ import (
 	"leat/queries/results/output"
 )
 
-// State changes that are too large for the checkpoint's transaction are written ahead of it, in chunks. The
-// transactions with the chunks have the same fence as the checkpoint. The job continues while they are written, but the
-// commit of the epoch waits for them. A restore ignores chunks that are not followed by the record that ends their
-// epoch.
+// State changes that are too large for the transaction of an epoch commit are split into chunks, which earlier
+// transactions append to the log. Like the epoch commit, these transactions fail if the stored checkpoint has changed.
+// The job keeps working while the chunks are written, but the epoch commit waits for them. A restore ignores chunks
+// that are not followed by their epoch's end marker.
 
 const (
-	// One transaction, and so one disk sync, has at most chunksPerWrite chunks and maxWriteBytes bytes. A single chunk may
-	// exceed maxWriteBytes.
+	// A transaction, which costs one disk sync, carries at most chunksPerWrite chunks of state and maxWriteBytes bytes.
+	// A larger chunk is sent alone.
 	chunksPerWrite = 4
 	maxWriteBytes  = 1200 << 10
-	// maxChunkWrites is the number of queued transactions at which AppendState blocks. It is enough for the usual changes
-	// of an epoch, see changedFactor in package engine.
+	// maxChunkWrites is the number of queued state-writing transactions at which AppendState blocks. That many hold the
+	// state changes of a typical epoch, whose size depends on changedFactor in package engine.
 	maxChunkWrites = 8
 	// crowdedChunkWrites replaces maxChunkWrites while so many jobs are busy that each has little memory.
 	crowdedChunkWrites = 2
 )
 
-// chunkQueue holds the chunks that are being written. Its transactions run one at a time, in order.
+// chunkQueue holds the chunks of state that are being appended ahead of an epoch commit. Its transactions run one at a
+// time, in order.
 type chunkQueue struct {
 	unsent  []bus.Append // the chunks of the next transaction
 	writes  []*chunkWrite
 	spare   [][]byte // buffers of chunks that have been written
-	crowded bool     // memory is short, so crowdedChunkWrites applies
+	crowded bool     // memory is short, so the queue is limited to crowdedChunkWrites transactions
 }
 
-// chunkWrite is one transaction that appends chunks.
+// chunkWrite is one transaction that appends chunks of state ahead of an epoch commit.
 type chunkWrite struct {
 	chunks []bus.Append
 	done   chan struct{} // closed when the following fields are set
@@ -44,8 +45,8 @@ type chunkWrite struct {
 	panic  any
 }
 
-// AppendState queues a copy of chunk for the given log. The chunk is appended before the next checkpoint. If
-// AppendState returns an error, the write of an earlier chunk has failed.
+// AppendState queues a copy of chunk, a block of state entries, to be appended to the given log before the next
+// checkpoint is written. An error means that the write of an earlier chunk has failed.
 func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block) error {
 	q, bytes := &s.chunks, len(chunk.Bytes)
 	for _, other := range q.unsent {
@@ -72,13 +73,14 @@ func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block)
 	return nil
 }
 
-// SetCrowded says whether the node has little memory for each job. If so, fewer chunks are queued.
+// SetCrowded tells s whether the node has little memory for each job. If so, AppendState buffers less state before it
+// blocks.
 func (s *Store) SetCrowded(crowded bool) { s.chunks.crowded = crowded }
 
-// FreeBuffers frees the buffers that are kept for later chunks.
+// FreeBuffers frees the buffers that AppendState keeps for reuse.
 func (s *Store) FreeBuffers() { s.chunks.spare = nil }
 
-// sendChunks starts a transaction with the unsent chunks, if there are any.
+// sendChunks starts a transaction with the chunks of state that AppendState has queued, if there are any.
 func (s *Store) sendChunks(ctx context.Context) {
 	q := &s.chunks
 	if len(q.unsent) == 0 {
@@ -87,7 +89,7 @@ func (s *Store) sendChunks(ctx context.Context) {
 	w, before := &chunkWrite{chunks: q.unsent, done: make(chan struct{})}, q.last()
 	q.unsent, q.writes = nil, append(q.writes, w)
 	txn := bus.Txn{Shard: s.Shard, Fence: &bus.Fence{Key: checkpoint.Key(s.ID), Version: s.version}, Appends: w.chunks}
-	go func() { // chunkQueue.waitUntilAtMost waits for done
+	go func() { // chunkQueue.waitUntilAtMost joins this goroutine through w.done
 		defer close(w.done)
 		defer func() {
 			if w.panic = recover(); fault.LogPanic(s.Logger, "writing state", w.panic) {
@@ -100,8 +102,9 @@ func (s *Store) sendChunks(ctx context.Context) {
 	}()
 }
 
-// writeChunks runs a transaction with retries, so its chunks may be applied twice or late. That is harmless: a key has
-// only one value per epoch, and the fence refuses the transaction once the epoch has been committed.
+// writeChunks runs txn, which appends chunks of state, and retries it on failure. An attempt may be applied twice, or
+// after a later transaction. That is harmless: a state key has only one value per epoch, and the transaction is fenced
+// off once its epoch has been committed.
 func (s *Store) writeChunks(ctx context.Context, txn bus.Txn) error {
 	err := s.retry(ctx, func() error {
 		_, err := s.Docs.Transact(ctx, txn)
@@ -130,8 +133,8 @@ func (q *chunkQueue) last() *chunkWrite {
 	return q.writes[len(q.writes)-1]
 }
 
-// waitUntilAtMost blocks until the number of queued writes is <= most. If a write fails, it waits for all the others
-// too.
+// waitUntilAtMost blocks until the queue holds no more than the given number of writes. If a write fails, it drains the
+// whole queue and returns the error.
 func (q *chunkQueue) waitUntilAtMost(most int) (err error) {
 	for len(q.writes) > most || err != nil && len(q.writes) > 0 {
 		w := q.writes[0]

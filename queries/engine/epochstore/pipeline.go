@@ -11,29 +11,31 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// The commits of several epochs may be in progress at once, so that the log can sync one while it replicates the next.
-// A commit is usually fenced by the version of the previous checkpoint. If the previous commit is still in flight, that
-// version is unknown, so the fence compares the checkpoint's value instead. Values are unique, because each contains
-// its generation and its epoch number.
+// Epoch commits are pipelined, so that the log can sync one while it replicates the next. Each is a compare-and-swap on
+// the query's checkpoint document. It normally compares the document's version. While the previous commit is in flight,
+// that version is not known yet, so the commit compares the document's value instead. Values are unique, because each
+// contains the epoch number and the generation (the job's fencing token).
 //
-// Commits in flight delay the other writes to the shard. While there are such writes, the store therefore sends one
-// commit at a time, and keeps the others in memory.
+// Pipelined commits delay other writes to the same shard. When the Store notices such writes, it sends one commit at a
+// time, and queues the others in memory.
 //
-// An overlapping attempt may fail for harmless reasons, for example because it has overtaken the previous commit. Its
-// error is never reported. The commit waits for the previous one instead, and is retried with the version as its fence.
+// A pipelined attempt may fail harmlessly, for example because it arrived before the previous commit. The Store does
+// not report that error. It waits for the previous commit, and then retries with a comparison of versions.
 //
 // Invariants:
 //
 //  1. An epoch is applied at most once, and only directly after the epoch before it.
 //  2. Therefore, if the stored checkpoint belongs to an epoch of this job, all earlier epochs have been applied.
 //  3. Commits finish in the order of their epochs. Once one has failed, all later ones fail.
-//  4. State is written only while no commit is pending, because writing it needs the current ends of its logs.
+//  4. Operator state is written only while no commit is pending, because the writer must know the end offsets of
+//     the logs that store the state.
 
 const (
-	// MaxInFlight is the maximum number of commits that are sent concurrently. More would gain little, because the disk is
-	// already busy.
+	// MaxInFlight is the maximum number of epoch commits that are sent concurrently. A higher number would gain little,
+	// because this many already keep the disk busy.
 	MaxInFlight = 2
-	// serialCommits is how many epoch commits are sent one at a time after another writer has been seen on the shard.
+	// serialCommits is how many epoch commits are sent without pipelining after the Store has noticed other writes to
+	// its shard.
 	serialCommits = 32
 )
 
@@ -43,13 +45,15 @@ type pendingCommit struct {
 	value []byte // the encoding of next
 	txn   bus.Txn
 
-	sent          chan struct{} // closed before the first attempt, or at the end if none is made
-	attemptFailed atomic.Bool   // if set, the next commit does not try to overlap this one
+	sent          chan struct{} // closed just before txn is first sent, or when the commit ends without sending it
+	attemptFailed atomic.Bool   // if set, the next epoch commit waits for this one instead of being pipelined
 	done          chan struct{} // closed when the following fields are set
 
-	version uint64       // of the checkpoint document; may be a later one after an unknown outcome
-	bases   []log.Offset // base offset of each append; nil if the commit was found applied after an error
-	entry   uint64       // index of the commit's raft entry; 0 if bases is nil
+	// version is the version of the checkpoint document after this commit. If the commit's reply was lost, the version
+	// is read back, and may then be that of a later commit.
+	version uint64
+	bases   []log.Offset // first offset of each append in txn; nil if the commit was applied but its reply was lost
+	entry   uint64       // index of the commit's raft entry; 0 if the reply was lost
 	err     error
 	panic   any
 }
@@ -79,18 +83,19 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 	return s.pending[len(s.pending)-n]
 }
 
-// Begin starts a commit in the background. It writes next as the checkpoint, atomically with the appends and trims in
-// txn, after the chunks that AppendState has queued.
+// Begin starts an epoch commit in the background. The commit first waits for the state that AppendState has queued. It
+// then stores the checkpoint next, atomically with the appends and trims in txn.
 func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
-	before, turn := s.pendingAt(1), s.pendingAt(MaxInFlight) // p is not sent before the commit turn is done
+	// p is sent only after mustFinish is done, which limits the number of epoch commits in flight.
+	before, mustFinish := s.pendingAt(1), s.pendingAt(MaxInFlight)
 	if s.serial > 0 {
-		turn = before
+		mustFinish = before
 	}
 	s.pending = append(s.pending, p)
 	s.sendChunks(ctx)
 	lastChunk, version := s.chunks.last(), s.version
-	go func() { // FinishOldest waits for done
+	go func() { // FinishOldest joins this goroutine through p.done
 		defer close(p.done)
 		defer p.markSent()
 		defer func() {
@@ -100,8 +105,8 @@ func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.T
 		}()
 		p.value = bus.EncodeDoc(next)
 		p.txn.Shard, p.txn.Puts = s.Shard, []bus.Doc{{Key: checkpoint.Key(s.ID), Value: p.value}}
-		if turn != nil {
-			<-turn.done
+		if mustFinish != nil {
+			<-mustFinish.done
 		}
 		if before != nil {
 			p.err = s.writeAfter(ctx, p, before)
@@ -111,7 +116,7 @@ func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.T
 	}()
 }
 
-// markSent closes sent if it is still open. Only the goroutine of the commit calls it.
+// markSent closes p.sent if it is still open. Only the goroutine that runs the epoch commit p calls it.
 func (p *pendingCommit) markSent() {
 	if !isClosed(p.sent) {
 		close(p.sent)
@@ -127,7 +132,8 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// writeAfter writes commit p, which was begun while the preceding commit, before, was still pending.
+// writeAfter sends epoch commit p, which began while its predecessor was still pending. If possible, it sends p without
+// waiting for the predecessor to finish. Otherwise, or if that attempt fails, it waits and then sends p.
 func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
 	overlaps := !isClosed(before.done) && !before.attemptFailed.Load()
@@ -158,8 +164,8 @@ func (s *Store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 	return nil
 }
 
-// write retries commit p until its outcome is known. version is the document version of the previous checkpoint. If
-// unknown is true, an earlier attempt may have been applied, or may still be.
+// write retries epoch commit p until its outcome is known. The commit succeeds only if the checkpoint document still
+// has the given version. Set unknown if an earlier attempt may have been applied, or may still be in flight.
 func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
 	txn := p.txn
 	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.ID), Version: version}
@@ -171,7 +177,7 @@ func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unk
 		}
 		err := s.attempt(ctx, p, txn)
 		if fault.KindOf(err) == fault.Conflict && unknown {
-			// The conflict may come from an earlier attempt of this commit, which has changed the version.
+			// An earlier attempt of this commit may have succeeded, and so caused the version conflict.
 			if applied, err := s.applied(ctx, p, version); err != nil || applied {
 				return err
 			}
@@ -181,8 +187,8 @@ func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unk
 	})
 }
 
-// applied reports whether commit p has been applied, and if so sets p.version. The parameter before is the document
-// version of the previous checkpoint.
+// applied reads the stored checkpoint to find out whether epoch commit p has been applied, and if so sets p.version.
+// The parameter before is the version that the checkpoint document had before p.
 func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
 	if err := s.barrier(ctx); err != nil {
 		return false, err
@@ -200,7 +206,8 @@ func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (b
 	return false, fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.Query)
 }
 
-// FinishOldest waits until the oldest pending commit is durable. If it has failed, no commit is pending afterwards.
+// FinishOldest waits until the oldest pending epoch commit is durable. If that commit fails, FinishOldest also waits
+// for all later ones, and discards them.
 func (s *Store) FinishOldest() error {
 	p := s.pending[0]
 	<-p.done
@@ -209,7 +216,7 @@ func (s *Store) FinishOldest() error {
 		s.pending = s.pending[:1]
 	}
 	s.pending[0], s.pending = nil, s.pending[1:]
-	_ = s.chunks.waitUntilAtMost(0) // safe to ignore: p.err includes the errors of the chunks
+	_ = s.chunks.waitUntilAtMost(0) // safe to ignore: a failed write of state also sets p.err
 	if p.panic != nil {
 		panic(p.panic) // re-panic on the job's goroutine, whose caller can recover
 	}
@@ -231,7 +238,7 @@ func (s *Store) Finish() error {
 			return err
 		}
 	}
-	s.chunks.unsent = nil // a failed snapshot may have left chunks behind
+	s.chunks.unsent = nil // a failed attempt to save the state may have left chunks queued
 	return s.chunks.waitUntilAtMost(0)
 }
 

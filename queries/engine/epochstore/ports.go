@@ -1,8 +1,9 @@
 // Package epochstore writes the epochs of a query to the replicated log.
 //
-// One transaction appends the records of an epoch and replaces the checkpoint. It is fenced by the previous checkpoint,
-// so it fails once another job has claimed the query. The package overlaps such commits, retries them, and finds out
-// whether a commit with an unknown outcome was applied. It does not decide what an epoch contains, or when it ends.
+// An epoch commit is one transaction that appends the epoch's records and replaces the query's checkpoint by
+// compare-and-swap. It therefore fails once another job has claimed the query. The package pipelines these commits,
+// retries them, and finds out whether a commit with an unknown outcome was applied. It does not decide what an epoch
+// contains, or when it ends.
 package epochstore
 
 import (
@@ -19,13 +20,13 @@ type Topics interface {
 	Barrier(ctx context.Context, shard uint64, topics ...string) error
 }
 
-// Documents stores the checkpoint, see engine.Documents.
+// Documents is the document store that holds the query's checkpoint. It is a subset of engine.Documents.
 type Documents interface {
 	Doc(shard uint64, key string) (bus.Doc, error)
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
-// Clock times retries.
+// Clock provides the timer for the backoff between retries.
 type Clock interface {
 	After(d time.Duration) <-chan time.Time
 }

@@ -16,25 +16,26 @@ import (
 	"leat/queries/results/output"
 )
 
-// Store writes the checkpoint of a query and the records that belong to it. Every write is fenced by the previous
-// checkpoint, so it fails after another owner has claimed the query. Only the job's goroutine may use a Store, except
-// for CheckOwner.
+// Store writes the checkpoints of a query, together with each epoch's records. Every write requires the stored
+// checkpoint to be unchanged, so it fails after another job has claimed the query. Only the job's goroutine may call
+// the methods of a Store, except for CheckOwner.
 type Store struct {
 	Config
 
 	Saved     checkpoint.Checkpoint // the last durable checkpoint
 	version   uint64                // version of the document that stores Saved
-	StateNext log.Offset            // end of the state log
-	// KeyedEnd is the end offset of the last complete epoch in the keyed log. KeyedNext is the end offset of that log.
+	StateNext log.Offset            // end offset of the log that stores non-keyed operator state
+	// KeyedEnd and KeyedNext are offsets in the log that stores keyed state. KeyedEnd is the end of the last complete
+	// epoch, and KeyedNext is the end of the log.
 	KeyedEnd, KeyedNext log.Offset
 	pending             []*pendingCommit // the oldest first
 	entry               uint64           // raft index of the transaction that wrote Saved; 0 if unknown
-	serial              int              // how many more commits are sent one at a time, see serialCommits
+	serial              int              // number of upcoming epoch commits to send without pipelining
 	chunks              chunkQueue
-	confirmed           atomic.Uint64 // the last checkpoint version that CheckOwner has verified
+	confirmed           atomic.Uint64 // the latest checkpoint version that CheckOwner found to be this job's
 }
 
-// Config identifies a query and its owner, and says where it is stored.
+// Config identifies a query and the job that runs it, and says where the query is stored.
 type Config struct {
 	Logger *slog.Logger
 	ID     string // the ID of the query, which names its logs and its checkpoint
@@ -75,7 +76,8 @@ func (s *Store) CreateLogs(ctx context.Context) error {
 	return logs.Wait()
 }
 
-// followState updates the end offsets of the state log and the keyed log after txn has been applied.
+// followState updates the cached end offsets of the two logs that store operator state, after txn has been applied.
+// bases holds the first offset of each append in txn, if known.
 func (s *Store) followState(txn bus.Txn, bases []log.Offset) error {
 	for i, a := range txn.Appends {
 		isKeyed := a.Topic == output.Keyed.Topic(s.ID)
@@ -101,8 +103,8 @@ func (s *Store) followState(txn bus.Txn, bases []log.Offset) error {
 	return nil
 }
 
-// FindStateEnd waits until all transactions of earlier owners have been applied or refused, and finds the end of the
-// state log.
+// FindStateEnd waits until all transactions of the query's earlier jobs have been applied or refused. It then sets
+// s.StateNext to the end offset of the state log.
 func (s *Store) FindStateEnd(ctx context.Context) error {
 	if err := s.barrier(ctx); err != nil {
 		return err
@@ -115,8 +117,8 @@ func (s *Store) FindStateEnd(ctx context.Context) error {
 	return nil
 }
 
-// UnlessFenced returns err, unless another job has claimed the query; then it returns an error with the code "fenced".
-// A takeover can surface as an unrelated error, because the new job trims the state log.
+// UnlessFenced replaces a non-nil err with a "fenced" error if another job has claimed the query, and otherwise returns
+// err. Such a takeover can surface as an unrelated error, because the new job trims the state log.
 func (s *Store) UnlessFenced(err error) error {
 	if err == nil {
 		return nil
@@ -151,7 +153,8 @@ func (s *Store) retry(ctx context.Context, try func() error) error {
 	}
 }
 
-// BeginKeyedLog creates the keyed log if it does not exist, and finds its end.
+// BeginKeyedLog creates the log that stores the query's keyed state, if necessary, and sets s.KeyedEnd and s.KeyedNext
+// to its end offset.
 func (s *Store) BeginKeyedLog(ctx context.Context) error {
 	topic := output.Keyed.Topic(s.ID)
 	if err := output.Open(ctx, s.Topics, topic, s.Shard); err != nil {

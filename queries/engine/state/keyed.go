@@ -13,44 +13,51 @@ import (
 	"leat/queries/results/output"
 )
 
-// The keyed state of a query has a log of its own, see package keyedlog. Each epoch appends the entries that have
-// changed. When the log has become much longer than the state, each epoch also rewrites some unchanged entries. Once
-// all have been rewritten, the log is trimmed to where the rewrite began. This compacts the log without a pause.
+// A query's keyed state is stored in a changelog, the keyed log (see package keyedlog). Each epoch appends the entries
+// that have changed. When the log has become much larger than the state, it is compacted incrementally: each epoch also
+// appends some unchanged entries. Once every entry has been appended again, the log is trimmed to where the compaction
+// began. The query does not pause for this.
 //
-// A query that uses the keyed store only for a dataflow.Spiller gets this log when it first spills.
+// Some operators, such as windows, use keyed state only to spill to disk (see dataflow.Spiller). A query with only such
+// operators gets its keyed log when it first spills.
 //
-// Releases up to 0.3 kept all state in the state log, and so did 0.4 and 0.5 in a cluster with such nodes. A job that
-// restores such state migrates it to the keyed log with its first commit.
+// Releases up to 0.3 kept keyed state in the state log, along with all other state. So did 0.4 and 0.5 while the
+// cluster had such old nodes. A job that restores state in that format moves it to the keyed log in its first epoch
+// commit.
 
-// Keyed writes the keyed state of a job to its log, restores it from there, and keeps it within its memory allowance.
+// Keyed manages a job's keyed state. It writes the state to a changelog (the keyed log), and restores it from there.
+// When memory is short, it evicts entries, which are then read from an on-disk store that applies the same log.
 //
 // Invariants:
 //
-//  1. An entry is evicted only when its last change is in the log, and the local copy includes that epoch.
-//  2. While some entries are only on disk, the log is not trimmed beyond the end of the local copy.
+//  1. An entry is evicted only when its last change is in the log, and the on-disk store has applied that epoch.
+//  2. While any entry is evicted, the log is not trimmed beyond what the on-disk store has applied.
 type Keyed struct {
 	*env
-	store  *keyed.Store // nil if the query has no keyed state
-	copy   Copy         // the local copy on disk; nil if the state has to stay in memory
-	logged bool         // the keyed state is in the keyed log, rather than in the state log
-	misses int64        // disk lookups counted by earlier jobs and stores
+	store *keyed.Store // nil if the query has no keyed state
+	disk  Copy         // the on-disk store for evicted entries; nil if the state has to stay in memory
+	// logged is true if the keyed state is saved in its own log. It is false before the first save, and for state that
+	// an old release saved together with the non-keyed state.
+	logged bool
+	misses int64 // disk lookups up to the restored checkpoint; store counts the later ones
 
-	allowance int64               // bytes of state that may stay in memory, see setAllowance
-	ceiling   statebudget.Ceiling // lowers the allowance while the process is short of memory
+	allowance int64               // bytes of spillable state that may stay in memory, see setAllowance
+	ceiling   statebudget.Ceiling // lowers allowance while the process is short of memory
 
-	rewriting    bool
-	rewriteFrom  log.Offset // the offset at which the current rewrite began
-	rewriteBytes int64      // the size of the log from rewriteFrom on
-	block        log.Block  // buffer of the last snapshot, for reuse
+	compacting      bool
+	compactionFrom  log.Offset // the log offset at which the current compaction began
+	compactionBytes int64      // the size of the log from compactionFrom on
+	block           log.Block  // buffer of the last snapshot, for reuse
 }
 
 const (
-	// The log is rewritten when it is keyedLogFactor times as large as the entries, plus a slack of up to maxKeyedSlack.
-	// The slack keeps a small state from being rewritten often.
+	// The keyed log is compacted when it exceeds keyedLogFactor times the size of the live entries, plus a slack of up
+	// to maxKeyedSlack bytes. The slack keeps the log of a small state from being compacted often.
 	keyedLogFactor = 3
 	maxKeyedSlack  = 32 << 20
-	// rewriteFactor is how many bytes an epoch rewrites for each byte that has changed.
-	rewriteFactor = 2
+	// compactionFactor paces log compaction: an epoch appends this many bytes of unchanged entries for each byte of
+	// changed entries.
+	compactionFactor = 2
 )
 
 // open attaches k to the keyed store of newly built operators, which is still empty.
@@ -58,23 +65,23 @@ func (k *Keyed) open() {
 	k.Close()
 	if k.store = k.graph.Store(); k.store != nil && !k.Transient {
 		if held := k.HoldCopy(); held != nil {
-			k.copy = &ownedCopy{held, k.Logs}
+			k.disk = &ownedCopy{held, k.Logs}
 		}
 	}
 }
 
-// Close closes the keyed store and releases the local copy.
+// Close closes the in-memory store of the keyed state, and releases the on-disk store.
 func (k *Keyed) Close() {
 	if k.store != nil {
 		k.store.Close()
 	}
-	if k.copy != nil {
-		k.copy.Release()
+	if k.disk != nil {
+		k.disk.Release()
 	}
 	*k = Keyed{env: k.env}
 }
 
-// ChangedBytes returns roughly how much the next commit writes to the keyed log.
+// ChangedBytes returns the approximate size of the changes to keyed state that the next epoch commit will write.
 func (k *Keyed) ChangedBytes() int64 {
 	if k.store == nil {
 		return 0
@@ -83,13 +90,15 @@ func (k *Keyed) ChangedBytes() int64 {
 	return k.store.Usage().Changed + unflushed
 }
 
-// migrates reports whether the next epoch commit has to move the keyed state from the state log to the keyed log.
+// migrates reports whether the next epoch commit has to write the entire keyed state to the keyed log, because the
+// state has not been saved in that log yet.
 func (k *Keyed) migrates() bool {
 	return k.store != nil && !k.logged && !k.Transient && k.graph.UsesStore()
 }
 
-// snapshot writes the changes of the keyed state, or the entire state if migrates is true. Full chunks are written in
-// separate transactions before the epoch commit, and the remainder is added to txn.
+// snapshot writes the changed entries of the keyed state to its log, or all entries if migrates is true. Whenever
+// ChunkBytes have accumulated, they are sent in a separate transaction ahead of the epoch commit. The remainder is
+// added to txn.
 func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
 	topic := output.Keyed.Topic(k.Logs.ID)
 	var p checkpoint.KeyedProgress
@@ -109,11 +118,11 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 	}
 	writers := keyed.Writers{ByTask: w.Fork(k.crew.Len()), Each: k.crew.Each}
 	k.store.SnapshotTo(writers, migrates)
-	rewritten, err := k.rewrite(ctx, writers, w.Bytes(), p.LogBytes)
+	compacted, err := k.compact(ctx, writers, w.Bytes(), p.LogBytes)
 	if err != nil {
 		return err
 	}
-	if w.Bytes() > 0 || migrates || rewritten {
+	if w.Bytes() > 0 || migrates || compacted {
 		p.Begin = k.Logs.KeyedNext
 		end := keyedlog.End{Epoch: next.Epoch, Generation: next.Generation, Begin: p.Begin, Sizes: k.store.Sizes()}
 		if err := w.End(end); err != nil {
@@ -121,9 +130,9 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 		}
 		txn.Appends = append(txn.Appends, bus.Append{Topic: topic, Block: w.Block})
 	}
-	p.LogBytes, k.rewriteBytes = p.LogBytes+w.Bytes(), k.rewriteBytes+w.Bytes()
-	if rewritten {
-		p.From, p.LogBytes = k.rewriteFrom, k.rewriteBytes
+	p.LogBytes, k.compactionBytes = p.LogBytes+w.Bytes(), k.compactionBytes+w.Bytes()
+	if compacted {
+		p.From, p.LogBytes = k.compactionFrom, k.compactionBytes
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	}
 	k.measure(&p)
@@ -131,24 +140,25 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 	return nil
 }
 
-// rewrite starts or continues the incremental compaction of the keyed log, if one is due. It reports whether all
-// entries have been rewritten, so that the log can be trimmed to rewriteFrom.
-func (k *Keyed) rewrite(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
+// compact starts or continues the incremental compaction of the keyed log, if one is due. It reports whether every live
+// entry has been appended again, so that the log can be trimmed to k.compactionFrom.
+func (k *Keyed) compact(ctx context.Context, w keyed.Writers, changed, logBytes int64) (done bool, err error) {
 	u := k.store.Usage()
 	longest := max(k.options.LogBytes, keyedLogFactor*u.Encoded+min(stateLogFactor*u.Bytes, maxKeyedSlack))
-	if !k.rewriting && logBytes > longest {
-		k.rewriting, k.rewriteFrom, k.rewriteBytes = true, k.Logs.KeyedEnd, 0
+	if !k.compacting && logBytes > longest {
+		k.compacting, k.compactionFrom, k.compactionBytes = true, k.Logs.KeyedEnd, 0
 	}
-	if !k.rewriting {
+	if !k.compacting {
 		return false, nil
 	}
-	done, err = k.store.Rewrite(w, max(rewriteFactor*changed, int64(k.options.ChunkBytes)))
+	done, err = k.store.Rewrite(w, max(compactionFactor*changed, int64(k.options.ChunkBytes)))
 	if err != nil || !done {
 		return false, err
 	}
-	k.rewriting = false
-	if u.Partial { // the local copy must apply these records before they are trimmed
-		if err := k.copy.Advance(ctx, k.Logs.KeyedEnd); err != nil {
+	k.compacting = false
+	// If some entries are only in the on-disk store, that store must catch up with the log before the log is trimmed.
+	if u.Partial {
+		if err := k.disk.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 			return false, fmt.Errorf("write the state to disk: %w", err)
 		}
 	}
@@ -164,8 +174,8 @@ func (k *Keyed) measure(p *checkpoint.KeyedProgress) {
 	p.Backlog = !u.Partial && u.Bytes < k.allowance/2 && k.IsBehind()
 }
 
-// needsCommit reports whether the keyed state needs a commit although the job has nothing to read: to continue a
-// rewrite, to migrate, or to update outdated statistics in the checkpoint.
+// needsCommit reports whether the keyed state needs an epoch commit even without new input. A commit is needed to
+// continue a log compaction, to move the state to its own log, or to refresh the statistics in the checkpoint.
 func (k *Keyed) needsCommit() bool {
 	saved := k.Logs.Saved.Keyed
 	if k.store == nil || k.Transient {
@@ -179,5 +189,5 @@ func (k *Keyed) needsCommit() bool {
 	const noticeable = 1 << 20 // bytes
 	grown := now.MemoryBytes - saved.MemoryBytes
 	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
-	return k.rewriting || saved.Backlog && !now.Backlog || outdated && !k.CanFill()
+	return k.compacting || saved.Backlog && !now.Backlog || outdated && !k.CanFill()
 }

@@ -21,7 +21,7 @@ type Limits struct {
 	*env
 	keyed *Keyed
 
-	expired int64 // bytes of restored state that the first watermark will remove, see StateBytes
+	expired int64 // bytes of restored state that had already expired; the first watermark removes them
 }
 
 // memoryLimit returns the memory limit of the state, with the advice to show in the error when a limit is exceeded.
@@ -60,7 +60,8 @@ func (l *Limits) memoryLimit() statebudget.Limit {
 	return a
 }
 
-// noteRestored measures how much of the restored state had already expired. It is called after a restore.
+// noteRestored is called after a restore. Whatever was restored beyond the size recorded in the checkpoint must have
+// expired before that checkpoint, and is counted in l.expired.
 func (l *Limits) noteRestored() {
 	l.expired = max(0, l.graph.StateBytes()-l.Logs.Saved.SavedEpoch().StateBytes)
 }
@@ -68,8 +69,8 @@ func (l *Limits) noteRestored() {
 // NoteWatermark records that the operators have processed a watermark, which has removed the expired state.
 func (l *Limits) NoteWatermark() { l.expired = 0 }
 
-// StateBytes returns the size of the state, in memory and on disk. The state log does not record expiry, so a restore
-// may bring expired entries back until the first watermark. These are not counted.
+// StateBytes returns the size of the state, in memory and on disk. It excludes expired entries that a restore has
+// brought back. Such entries reappear because expiry is not logged, and the first watermark removes them again.
 func (l *Limits) StateBytes() int64 {
 	held := l.graph.StateBytes()
 	return max(held-l.expired, min(held, l.Logs.Saved.SavedEpoch().StateBytes))
@@ -93,8 +94,9 @@ func (l *Limits) diskUse() (held, most int64) {
 	return l.keyed.store.Usage().Encoded, l.Plan.MaxDiskBytes
 }
 
-// HasRoom reports whether the state is far enough from all limits that the job may read ahead of the watermark. Near a
-// limit, reading ahead could fail this query or another one on the node, or fill the disk.
+// HasRoom reports whether the state is far enough from all limits that the job may process more input before it
+// advances the watermark. Doing so makes the state grow, which near a limit could fail this query or another one on the
+// node, or fill the disk.
 func (l *Limits) HasRoom() bool {
 	a := l.Account
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
@@ -103,8 +105,8 @@ func (l *Limits) HasRoom() bool {
 	return !nearlyFull(l.ResidentBytes(), a.MaxBytes()) && !nearlyFull(l.diskUse()) && a.HalfFree()
 }
 
-// Check returns an error if the state exceeds the query's memory limit, the node's budget or the disk limit. The job
-// then does not commit the epoch, so a resumed query continues from the previous one.
+// Check returns an error if the state exceeds the query's memory limit, the node's memory budget or the disk limit.
+// After such an error the job does not commit its epoch, so a resumed query continues from the previous epoch.
 func (l *Limits) Check() error {
 	if err := l.CheckDisk(); err != nil {
 		return err
@@ -128,12 +130,14 @@ func (l *Limits) CheckDisk() error {
 		l.Plan.Name, held, most, query.OptionName("max_disk_bytes"), how)
 }
 
-// fullPercent is the percentage of a limit above which the checkpoint gets a warning.
+// fullPercent is the percentage of a memory or disk limit above which the state counts as nearly full, and the query
+// gets a warning.
 const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
-// Warnings returns the warnings about the limits that apply now. checkpoint.IsLimitWarning recognizes them.
+// Warnings returns a warning for each limit that the state is close to, and one if the disk limit has no effect. The
+// texts must stay recognizable to checkpoint.IsLimitWarning.
 func (l *Limits) Warnings() (all []string) {
 	warn := func(held, most int64, where, setting string) {
 		if nearlyFull(held, most) {
@@ -157,7 +161,8 @@ func (l *Limits) Warnings() (all []string) {
 	return all
 }
 
-// raise returns the advice at the end of a warning. setting is a query option, a node flag, or "" for no advice.
+// raise returns the advice to raise a limit, for the end of a warning. The parameter setting names the limit's query
+// option or node flag; if it is "", there is no advice.
 func (l *Limits) raise(setting string) string {
 	if setting == "" {
 		return ""

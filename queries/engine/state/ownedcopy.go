@@ -5,16 +5,16 @@ import (
 	"leat/queries/engine/epochstore"
 )
 
-// ownedCopy is a local copy that refuses reads once another job owns the query. After a takeover the copy receives the
-// epochs of the new owner, which do not match the state in this job's memory. Its operators would miss entries, and
-// panic or never finish.
+// ownedCopy wraps the on-disk store of keyed state, and refuses reads once another job has claimed the query. From then
+// on the store applies the new job's epochs, which do not match the state in this job's memory. This job's operators
+// would find entries missing, and panic or never finish.
 type ownedCopy struct {
 	Copy
 	logs *epochstore.Store
 }
 
-// NewCursor implements keyed.Disk. One check of the owner, after the cursor is opened, is enough: a cursor reads a
-// snapshot of the copy, and a new owner claims the query before it writes an epoch.
+// NewCursor implements keyed.Disk. It fails if another job has claimed the query. One check, after the cursor is
+// opened, is enough: the cursor reads a point-in-time snapshot, and a new job claims the query before it writes.
 func (c *ownedCopy) NewCursor() (keyed.Cursor, error) {
 	cursor, err := c.Copy.NewCursor()
 	if err != nil {

@@ -38,7 +38,7 @@ func TestCopyAfterATakeover(t *testing.T) {
 		jobs = append(jobs, s)
 	}
 	for i, wantFenced := range []bool{true, false} {
-		_, err := jobs[i].Keyed.copy.NewCursor()
+		_, err := jobs[i].Keyed.disk.NewCursor()
 		if fenced := err != nil && fault.KindOf(err) == fault.Conflict; fenced != wantFenced || !fenced && err != nil {
 			t.Errorf("the %s job opens a cursor with %v", jobs[i].env.Logs.Owner, err)
 		}

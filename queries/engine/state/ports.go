@@ -1,8 +1,8 @@
-// Package state saves and restores the state of a job's operators, and keeps it within its limits.
+// Package state saves and restores the state of a job's operators, and enforces its memory and disk limits.
 //
-// State is saved in two logs: keyed state in the keyed log, and all other state in the state log. Each epoch appends
-// the entries that have changed. When memory is short, keyed entries are evicted, and read from a local copy of the
-// keyed log on disk.
+// State is saved in two changelogs: keyed state in the keyed log, and all other state in the state log. Each epoch
+// appends the entries that have changed. When memory is short, keyed entries are evicted. They are then read from an
+// on-disk store that applies the keyed log (see Copy).
 package state
 
 import (
@@ -13,13 +13,14 @@ import (
 	"leat/log/bus"
 )
 
-// Topics is the subset of engine.Topics that is needed to read the state log and the keyed log.
+// Topics reads the logs that store a query's state. It is a subset of engine.Topics.
 type Topics interface {
 	Partition(topic string, p int32) (bus.Partition, error)
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 }
 
-// Copy is the local copy of the keyed log. engine.Copy explains its methods.
+// Copy is this node's on-disk store of a query's keyed state, which it builds by applying the state's changelog.
+// Evicted entries are read from it. engine.Copy documents the methods.
 type Copy interface {
 	keyed.Disk
 	Open(ctx context.Context) (log.Offset, error)

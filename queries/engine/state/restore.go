@@ -13,14 +13,16 @@ import (
 	"leat/queries/results/output"
 )
 
-// Once a job has claimed its query, it restores the state of its operators from the state log and the keyed log.
+// Once a job has claimed its query, it restores the state of its operators from two changelogs: the keyed log for keyed
+// state, and the state log for all other state.
 //
 // Invariants:
 //
-//  1. The end of the state log is read after the claim and a barrier, when no earlier owner can append any more.
+//  1. The end offset of the state log is read only after the claim and a read barrier. By then, no earlier job can
+//     append any more.
 //  2. The operators get exactly the entries of the committed epochs from Checkpoint.StateFrom on, in log order. Failed
 //     jobs may have left other entries in the log, even between two committed epochs.
-//  3. The keyed log is read last, because the state log says whether it is in use.
+//  3. The keyed log is read last, because a marker in the state log says whether the query has a keyed log.
 
 // restorer restores the state of new operators. It is used once.
 type restorer struct {
@@ -69,7 +71,8 @@ func (r *restorer) applyRecord(record *log.Record) error {
 	return nil
 }
 
-// findEpochs scans the state log, and sets committed and uncommitted.
+// findEpochs scans the state log. It stores the offset ranges of the committed epochs in r.committed, and the size of
+// the records after the last of them in r.uncommitted.
 func (r *restorer) findEpochs(ctx context.Context) error {
 	begin := r.store.Saved.StateFrom // the first offset of the epoch that is being read
 	return r.read(ctx, bus.OffsetRange{From: begin, To: r.store.StateNext}, func(record *log.Record) error {

@@ -12,18 +12,18 @@ import (
 	"leat/queries/results/output"
 )
 
-// keyedMark is the key of a record that says that the keyed state has its own log. Every complete rewrite of the state
-// log has one. The key names an operator that does not exist, so releases up to 0.3 refuse the query instead of running
-// it without state.
+// keyedMark is the key of a marker record in the state log. The marker says that keyed state is in a separate log, and
+// is written again at the end of every compaction. To releases up to 0.3, the key looks like the state of an unknown
+// operator, so they refuse the query instead of running it without its keyed state.
 const keyedMark = "\xfe\x00"
 
 // errNoRoom ends the replay of a keyed log whose entries do not fit in memory.
 var errNoRoom = errors.New("the state does not fit in memory")
 
-// restore loads the keyed state from its log into the empty store.
+// restore loads the keyed state from its log into the empty in-memory store.
 //
-// If there is a local copy, only the records that the copy lacks are read into memory. If even those do not fit,
-// restore first brings the copy up to date.
+// If the node has an on-disk store of this state, only the records that it has not applied yet are read into memory. If
+// even those do not fit, restore applies them to the on-disk store instead.
 func (k *Keyed) restore(ctx context.Context) error {
 	reader := &keyedlog.Reader{Topics: k.Topics, ID: k.Logs.ID}
 	last, err := k.findEnd(ctx, reader)
@@ -33,9 +33,9 @@ func (k *Keyed) restore(ctx context.Context) error {
 	saved := k.Logs.Saved.Keyed
 	k.misses = saved.Misses
 	var copied log.Offset
-	if k.copy != nil {
+	if k.disk != nil {
 		k.setAllowance(saved.Bytes, 0)
-		if copied, err = k.copy.Open(ctx); err != nil {
+		if copied, err = k.disk.Open(ctx); err != nil {
 			return fmt.Errorf("open the state on disk: %w", err)
 		}
 		if copied > last.Next {
@@ -44,20 +44,20 @@ func (k *Keyed) restore(ctx context.Context) error {
 	}
 	from := max(copied, saved.From)
 	if copied > 0 {
-		k.store.Attach(k.copy, last.Sizes)
+		k.store.Attach(k.disk, last.Sizes)
 	}
 	err = errNoRoom
-	if k.copy == nil || copied > 0 || saved.Bytes <= k.allowance {
+	if k.disk == nil || copied > 0 || saved.Bytes <= k.allowance {
 		_, err = reader.Replay(ctx, from, last.Next, 0, k.restoreEntry())
 	}
 	if !errors.Is(err, errNoRoom) {
 		return err
 	}
 	k.store.Clear()
-	if err := k.copy.Advance(ctx, last.Next); err != nil {
+	if err := k.disk.Advance(ctx, last.Next); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
-	k.store.Attach(k.copy, last.Sizes)
+	k.store.Attach(k.disk, last.Sizes)
 	return nil
 }
 
@@ -69,7 +69,7 @@ func (k *Keyed) restoreEntry() func(key, value []byte, deleted bool) error {
 		if err := k.store.Restore(key, value, deleted); err != nil {
 			return fault.New(fault.Corrupt, "corrupt_record", "the log of the keyed state: %w", err)
 		}
-		if unchecked += len(key) + len(value); unchecked >= checkBytes && k.copy != nil {
+		if unchecked += len(key) + len(value); unchecked >= checkBytes && k.disk != nil {
 			held := k.store.Usage().Memory
 			unchecked = 0
 			if held > min(k.allowance, k.ceiling.Adjust(held)) {
@@ -87,7 +87,7 @@ func (k *Keyed) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}
-	if s.Saved.Keyed == nil { // a node of release 0.3 has rewritten the checkpoint without this field
+	if s.Saved.Keyed == nil { // a node of release 0.3 wrote the checkpoint, and dropped this field
 		s.Saved.Keyed = &checkpoint.KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
 	}
 	last, err := reader.Last(ctx, s.Saved.Keyed.Begin, p.Next)

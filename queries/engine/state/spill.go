@@ -9,28 +9,31 @@ import (
 	"leat/queries/engine/statebudget"
 )
 
-// Keyed state that does not fit in memory is read from a local copy of its log. An entry can be evicted only when the
-// copy has it. An eviction therefore has three steps: the job commits, waits for the copy, and frees some memory.
+// Keyed state that does not fit in memory is read from an on-disk store, which applies the state's changelog. An entry
+// can be evicted only when that store has it. To evict, the job therefore commits its epoch, waits for the on-disk
+// store to apply the epoch, and only then frees memory.
 //
-// Windows, sessions, stream joins and rows that wait for the watermark are Spillers (see dataflow.Spiller). They keep
-// their state outside the keyed store, but share its memory allowance. If the allowance is exhausted and they use more
-// than half of it, their state moves to the keyed store before the eviction.
+// Windows, sessions, stream joins and operators that buffer rows until the watermark implement dataflow.Spiller. Their
+// state is normally not keyed state, but counts against the same memory limit, Keyed.allowance. If that limit is
+// reached and they use more than half of it, their state is converted to keyed state, so that it can be evicted too.
 
 const (
-	// maxEvictedBytes limits how much memory an eviction frees beyond what the allowance requires, so that the pause
-	// stays short.
+	// maxEvictedBytes limits how far an eviction goes below the memory limit to make room for growth. The job is paused
+	// while it evicts, and the pause should be short.
 	maxEvictedBytes = 32 << 20
-	// fillEntries is how many entries one call of Fill loads into memory. The job checks its sources between calls.
+	// fillEntries is how many evicted entries one call of Fill loads back into memory. The job checks for new input
+	// between calls.
 	fillEntries = 2048
 )
 
 // spills reports whether the query has keyed state that may be moved to disk.
-func (k *Keyed) spills() bool { return k.store != nil && k.copy != nil }
+func (k *Keyed) spills() bool { return k.store != nil && k.disk != nil }
 
 // IsOnDisk reports whether a part of the state is only on disk.
 func (k *Keyed) IsOnDisk() bool { return k.spills() && k.store.IsPartial() }
 
-// spillable returns the bytes of window, session and join state that can spill to disk: in total, and right now.
+// spillable returns the size of the window, session and join state that can spill to disk. all is the total, and now is
+// the part that can spill at this moment.
 func (k *Keyed) spillable() (all, now int64) {
 	if !k.spills() || !k.Version.Has(feature.SpilledWindows) {
 		return 0, 0
@@ -38,8 +41,8 @@ func (k *Keyed) spillable() (all, now int64) {
 	return k.graph.Spillable()
 }
 
-// spill moves the state of windows, sessions and joins to the keyed store if that state uses more than half of the
-// memory allowance. It reports whether it moved any.
+// spill converts window, session and join state to keyed state, which can be evicted to disk. It does so only if that
+// state takes more than half of the memory allowed (k.allowance), and reports whether it converted any.
 func (k *Keyed) spill() (spilled bool, err error) {
 	if _, now := k.spillable(); now <= k.allowance/2 {
 		return false, nil
@@ -47,16 +50,16 @@ func (k *Keyed) spill() (spilled bool, err error) {
 	return k.graph.Spill(k.allowance / 2)
 }
 
-// FollowVersion allows the aggregate values of large groups to spill to disk once all nodes of the cluster support
-// that.
+// FollowVersion checks the cluster's feature version. Once all nodes support it, the values that an aggregate collects
+// for a large group are allowed to spill to disk.
 func (k *Keyed) FollowVersion() {
 	for _, v := range k.spilledValues {
 		v.SetEnabled(!k.spills() || k.Version.Has(feature.SpilledValues))
 	}
 }
 
-// Nothing is evicted during a step of the job's loop. The next two methods therefore limit a step by the state that it
-// may add, and by the state that it may read from disk.
+// State is evicted only between the steps of the job's loop, so a step must not use too much memory. StepBytes limits
+// the state that a step may add, and RowsOfWideState limits the state that it may load from disk.
 
 // StepBytes returns the maximum total size of the records that the job may process in one step of its loop.
 func (k *Keyed) StepBytes() int {
@@ -66,9 +69,9 @@ func (k *Keyed) StepBytes() int {
 	return int(min(max(k.allowance/8, statebudget.StepGrowth/8), 2*statebudget.StepGrowth))
 }
 
-// RowsOfWideState returns the maximum number of records in one step of the job's loop, assuming that each record loads
-// the largest state entry from disk. An entry may be far larger than its record, as when a row with a long text is
-// deleted.
+// RowsOfWideState returns the maximum number of records in one step of the job's loop. It assumes the worst case, in
+// which each record loads the largest state entry from disk. The size of the records is no guide: a short delete record
+// may load a row with a long text.
 func (k *Keyed) RowsOfWideState() int {
 	if k.spills() {
 		if widest := k.store.Usage().Widest; widest > 0 {
@@ -78,9 +81,9 @@ func (k *Keyed) RowsOfWideState() int {
 	return math.MaxInt
 }
 
-// setAllowance computes the memory that the keyed state and the Spillers may use: the query's limit minus all other
-// state, capped by the query's share of the node's budget. wanted is the size that the keyed state would have if all of
-// it were in memory, and held is its current size in memory.
+// setAllowance sets k.allowance, the memory that spillable state may use. That is the query's memory limit minus the
+// state that cannot spill, capped by the query's share of the node's budget. wanted is the size that the keyed state
+// would have if all of it were in memory, and held is its current size in memory.
 func (k *Keyed) setAllowance(wanted, held int64) {
 	spillable, _ := k.spillable()
 	wanted, held = wanted+spillable, held+spillable
@@ -92,20 +95,20 @@ func (k *Keyed) setAllowance(wanted, held int64) {
 	k.allowance = min(own, k.Account.Share(min(own, wanted), held))
 }
 
-// room returns the memory available to the keyed store: the allowance minus the state of the Spillers. Spillers that
-// are in the middle of emitting rows are not subtracted, because they are about to free their memory.
+// room returns the memory available to keyed state: k.allowance minus the window, session and join state that can
+// spill. The state of an operator that is emitting rows is not subtracted, because it is about to be freed.
 func (k *Keyed) room() int64 {
 	_, spillable := k.spillable()
 	return k.allowance - spillable
 }
 
-// IsOverLimit recomputes the memory allowance, and reports whether the state that can spill exceeds it.
+// IsOverLimit recomputes how much spillable state may stay in memory, and reports whether more than that is there.
 func (k *Keyed) IsOverLimit() bool {
 	return k.spills() && k.UpdateAllowance() > k.room()
 }
 
-// UpdateAllowance reports the size of the state to the budget, so that other queries make room for it, and recomputes
-// the allowance. It returns the bytes of keyed state in memory.
+// UpdateAllowance recomputes how much spillable state may stay in memory. It also reports the state's size to the
+// node's budget, so that other queries make room. It returns the bytes of keyed state in memory.
 func (k *Keyed) UpdateAllowance() (held int64) {
 	if !k.spills() {
 		return 0
@@ -116,19 +119,20 @@ func (k *Keyed) UpdateAllowance() (held int64) {
 	return u.Memory + cached
 }
 
-// Evict drops entries from memory until the state is below its allowance. All changes must be durable in the keyed log.
+// Evict drops keyed entries from memory until the state is below its memory limit. The caller must have committed all
+// changes of the state.
 func (k *Keyed) Evict(ctx context.Context) error {
-	if err := k.copy.Advance(ctx, k.Logs.KeyedEnd); err != nil {
+	if err := k.disk.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
-	cached, _ := k.graph.Cached() // leave room for the caches, which will soon be as large again
+	cached, _ := k.graph.Cached() // leave room for the operators' caches, which are emptied next but soon refill
 	k.graph.Release()
-	k.store.Evict(k.copy, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
+	k.store.Evict(k.disk, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	k.UpdateAllowance()
 	return nil
 }
 
-// CanFill reports whether entries on disk would fit in memory.
+// CanFill reports whether there is enough free memory for Fill to load evicted entries back from disk.
 func (k *Keyed) CanFill() bool { return k.spills() && k.store.CanFill(k.room()) }
 
 // Fill loads some evicted entries back into memory, if they fit. Once all are loaded, the disk is no longer read.

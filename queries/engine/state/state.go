@@ -17,20 +17,21 @@ import (
 
 // Config is what the state needs from its job.
 type Config struct {
-	Plan      *plan.Plan
-	Topics    Topics
-	Logs      *epochstore.Store
-	Account   *statebudget.Account
-	Version   feature.Source // the version of the cluster, which decides what may spill
-	HoldCopy  func() Copy    // returns the local copy, or nil if all state has to fit in memory
-	IsBehind  func() bool    // reports whether the job has unread records, or the operators hold more output
-	Transient bool           // no job continues from the checkpoints of this one, so keyed state is not written
+	Plan    *plan.Plan
+	Topics  Topics
+	Logs    *epochstore.Store
+	Account *statebudget.Account
+	Version feature.Source // the version of the cluster, which decides what may spill
+	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
+	HoldCopy  func() Copy
+	IsBehind  func() bool // reports whether the job has unread records, or the operators hold more output
+	Transient bool        // no job will resume from this job's checkpoints, so keyed state is not saved
 }
 
 // Options holds sizes in bytes. engine.Options documents them and supplies their defaults.
 type Options struct {
 	MemoryLimit  int64 // the limit for all state of the query
-	KeyedMemory  int64 // the limit for keyed state that can spill; 0 for none
+	KeyedMemory  int64 // the memory limit for keyed state that can spill; 0 for none
 	ReadBytes    int
 	ChunkBytes   int
 	LogBytes     int64
@@ -43,7 +44,7 @@ type env struct {
 	options       Options
 	graph         *dataflow.Graph
 	crew          *crew.Crew
-	spilledValues []*aggregates.SpilledValues // the aggregate values that can spill, one entry per operator
+	spilledValues []*aggregates.SpilledValues // per operator, the values collected by aggregates that can spill
 }
 
 // State is the state of a job's operators. Only the job's goroutine may use it.
@@ -72,8 +73,8 @@ func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
 	s.env.Account.SetLimit(s.Limits.memoryLimit())
 }
 
-// Restore loads the state of the saved checkpoint into the operators, and opens them. Store.FindStateEnd must have been
-// called.
+// Restore loads the state of the last durable checkpoint into the operators, and opens the operators. The caller must
+// first have called epochstore.Store.FindStateEnd.
 func (s *State) Restore(ctx context.Context) error {
 	e := &s.env
 	r := restorer{store: e.Logs, topics: e.Topics, keyed: &s.Keyed, apply: e.graph.Restore, readBytes: e.options.ReadBytes}
@@ -88,14 +89,14 @@ func (s *State) Restore(ctx context.Context) error {
 	return nil
 }
 
-// Snapshot saves the changes of the state, and records its position in next. The caller has to commit the returned
-// transaction together with next.
+// Snapshot saves the changes of the state, and records the state's log offsets in the checkpoint next. The caller has
+// to commit the returned transaction together with that checkpoint.
 func (s *State) Snapshot(ctx context.Context, next *checkpoint.Checkpoint) (bus.Txn, error) {
 	return s.log.snapshot(ctx, next)
 }
 
-// Spill prepares an eviction by moving large window, session and join state to the keyed store. canEvict reports
-// whether that store has entries. unsaved reports whether the state has to be committed before Keyed.Evict is called.
+// Spill prepares for Keyed.Evict by converting large window, session and join state to keyed state. canEvict reports
+// whether there is any keyed state to evict. unsaved reports whether the job has to commit an epoch before it evicts.
 func (s *State) Spill() (canEvict, unsaved bool, err error) {
 	k := &s.Keyed
 	spilled, err := k.spill()
@@ -106,8 +107,9 @@ func (s *State) Spill() (canEvict, unsaved bool, err error) {
 	return spilled || k.logged || k.migrates(), spilled || k.ChangedBytes() > 0 || !k.logged, nil
 }
 
-// NeedsCommit reports whether the state needs a commit although the job has nothing to read.
-func (s *State) NeedsCommit() bool { return s.log.rewriting || s.Keyed.needsCommit() }
+// NeedsCommit reports whether the state needs an epoch commit even without new input, for example to continue a log
+// compaction.
+func (s *State) NeedsCommit() bool { return s.log.compacting || s.Keyed.needsCommit() }
 
 // BufferBytes returns the memory that FreeBuffers frees.
 func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }

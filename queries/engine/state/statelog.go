@@ -12,62 +12,67 @@ import (
 	"leat/queries/results/output"
 )
 
-// The state log holds the state of the Stateful operators (see dataflow/state.go). Each epoch appends the entries that
-// have changed. When the log has become much longer than the state, each epoch also rewrites some unchanged entries.
-// Once all have been rewritten, the log is trimmed to where the rewrite began.
+// The state log is the changelog of all non-keyed operator state (see dataflow.Stateful). Each epoch appends the
+// entries that have changed. When the log has become much larger than the state, it is compacted incrementally: each
+// epoch also appends some unchanged entries. Once every entry has been appended again, the log is trimmed to where the
+// compaction began.
 //
-// A full snapshot is a rewrite within a single epoch, and blocks the query while it runs. It is used only
-//   - if the state is so small that one epoch would rewrite it anyway,
+// A full snapshot compacts the log within a single epoch, and blocks the query while it runs. It is used only
+//   - if the state is so small that an incremental compaction would take just one epoch,
 //   - when the keyed state moves to its own log,
 //   - after operators have spilled, which leaves little state in memory, and
-//   - at a start that finds the log far too long, because earlier jobs ended before their rewrites did.
+//   - when a new job finds the log far too large, because earlier jobs ended before their compactions did.
 
-// These are the keys of the control records that follow the entries of an epoch. They are written in the transaction of
-// its checkpoint.
+// These are the keys of the control records that follow an epoch's entries in the state log. Control records are
+// written in the same transaction as the epoch's checkpoint.
 const (
 	// epochEnd is the last record of an epoch. Its value is the epoch number as a uvarint. Records after the last epochEnd
 	// were never committed.
 	epochEnd = "\xff"
-	// epochBegin gives the offset at which the epoch begins: the byte 1, then a uvarint. Records between the previous
-	// epoch and that offset were never committed. It is written if there are such records, and at the end of a rewrite.
-	// Release 0.3 mistakes this key for keyedMark, and so refuses a log that it would otherwise misread.
+	// epochBegin marks a record whose value is the epoch's first offset, encoded as the byte 1 and a uvarint. Records
+	// between the previous epoch and that offset were never committed. The marker is written if there are such records,
+	// and at the end of an incremental compaction. Release 0.3 would misread such a log, but it mistakes this key for
+	// keyedMark, and so refuses the query.
 	epochBegin = "\xfe\x01"
-	// spilledMark is written at the end of a rewrite while operators have spilled state. Releases up to 0.5 would
-	// continue without that state. The key names an operator that does not exist, so they refuse the query instead.
+	// spilledMark is written at the end of a log compaction if operators have spilled state to disk. Releases up to 0.5
+	// would run the query without that state. To them the key looks like the state of an unknown operator, so they
+	// refuse the query instead.
 	spilledMark = "\xfe\x02"
 )
 
-// The log is rewritten when it is more than stateLogFactor times as large as the state.
+// The state log is compacted when it is more than stateLogFactor times as large as the state.
 const stateLogFactor = 4
 
-// stateLog writes the state of a job at the end of an epoch.
+// stateLog appends the state of a job's operators to the state log at the end of an epoch.
 //
 // Invariants:
 //
-//  1. The entries of an epoch count only if epochEnd follows them, which is written together with the checkpoint.
-//  2. The log is trimmed only in the transaction that completes a rewrite, and only up to where that began.
+//  1. An epoch's entries are valid only if an epochEnd record follows them. That record is written atomically with
+//     the checkpoint.
+//  2. The log is trimmed only by the transaction that completes a compaction, and only up to the offset at which the
+//     compaction began.
 type stateLog struct {
 	*env
 	keyed *Keyed
 
-	restored    bool  // there has been no snapshot since the restore
-	needsFull   bool  // operators have spilled, so the next snapshot has to be a full one
-	uncommitted int64 // bytes at the end of the log that belong to no epoch
-	// inflation is the ratio of the entries' size in the log to their size in memory, as measured by the last rewrite. It
-	// exceeds 1 if many entries repeat a long group key.
+	restored    bool  // the state has not been saved since it was restored
+	needsFull   bool  // operators have spilled, so the next save must write all entries, not just changes
+	uncommitted int64 // bytes at the end of the log that a failed job wrote but never committed
+	// inflation is the ratio of the state's size in the log to its size in memory, as measured by the last log
+	// compaction. It exceeds 1 if many entries repeat a long group key.
 	inflation float64
 
-	rewriting bool
-	rewrite   stateRewrite
-	memory    []byte // buffer of the last snapshot, for reuse
+	compacting bool
+	compaction stateCompaction
+	memory     []byte // buffer of the last snapshot, for reuse
 }
 
-// stateRewrite is the progress of a rewrite.
-type stateRewrite struct {
-	from      log.Offset // the offset of the rewrite's first record; set with the first write
-	logBytes  int64      // the size of the log from that offset on
+// stateCompaction is the progress of a compaction of the state log, which may span several epochs.
+type stateCompaction struct {
+	from      log.Offset // the offset of the compaction's first record; set by its first write
+	logBytes  int64      // the number of bytes appended to the log since the compaction began
 	rewritten int64      // the part of logBytes that consists of unchanged entries
-	live      int64      // the largest size of the state so far
+	live      int64      // the largest in-memory size of the state during the compaction
 }
 
 // resume resets s after a restore. uncommitted is the size of the records after the last committed epoch in the log.
@@ -75,9 +80,9 @@ func (s *stateLog) resume(uncommitted int64) {
 	*s = stateLog{env: s.env, keyed: s.keyed, restored: true, uncommitted: uncommitted}
 }
 
-// snapshot writes the changes of the state and the next part of a rewrite, and records the position of the state in
-// next. Full chunks are written in separate transactions. txn holds the remainder, which has to be committed together
-// with next.
+// snapshot appends the changed entries to the state log, continues any compaction of that log, and records the log's
+// position in the checkpoint next. Whenever ChunkBytes have accumulated, they are sent in a separate transaction. txn
+// holds the remainder, and has to be committed together with the checkpoint.
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,
@@ -86,7 +91,7 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
 	var begins bool
-	if !s.Transient { // a transient job stores no log, so there is nothing to rewrite
+	if !s.Transient { // a transient job's state is never restored, so its log is not compacted
 		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
 		w.Full, s.needsFull = w.Full || migrates || s.needsFull, false
 	}
@@ -100,46 +105,49 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	if err != nil {
 		return txn, err
 	}
-	rewritten, err := s.continueRewrite(&w, live)
+	compacted, err := s.continueCompaction(&w, live)
 	if err != nil {
 		return txn, err
 	}
-	s.endEpoch(&w, next, &txn, rewritten)
+	s.endEpoch(&w, next, &txn, compacted)
 	if begins && !w.Full {
-		s.rewriting, s.rewrite = true, stateRewrite{live: live}
+		s.compacting, s.compaction = true, stateCompaction{live: live}
 		s.graph.BeginRewrite()
 	}
 	return txn, nil
 }
 
-// decide returns whether the next snapshot is a full one and, if it is not, whether a rewrite begins after it. live is
-// the size of the state, and changed is the size of its unsaved changes.
+// decide chooses how to compact the state log. If full is true, this epoch writes the entire state. Otherwise, if
+// begins is true, an incremental compaction starts after this epoch. The parameter live is the size of the state, and
+// changed is the size of its unsaved changes.
 func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begins bool) {
 	encoded := int64(s.inflation * float64(live))
 	longest := max(o.LogBytes, stateLogFactor*live, 2*encoded)
 	logBytes += s.uncommitted
-	due := s.rewriting || logBytes+changed > longest || o.RewriteBytes > 0
+	due := s.compacting || logBytes+changed > longest || o.RewriteBytes > 0
 	overgrown := s.restored && logBytes > longest+longest/2
-	full = overgrown || due && max(live, encoded) <= rewriteQuota(o, changed)
+	full = overgrown || due && max(live, encoded) <= compactionQuota(o, changed)
 	s.restored = false
-	return full, due && !s.rewriting
+	return full, due && !s.compacting
 }
 
-// rewriteQuota returns how many bytes of unchanged entries an epoch rewrites. changed is the size of its changes.
-func rewriteQuota(o *Options, changed int64) int64 {
-	return cmp.Or(o.RewriteBytes, max(rewriteFactor*changed, int64(o.ChunkBytes)))
+// compactionQuota returns how many bytes of unchanged entries an epoch appends during a log compaction. The parameter
+// changed is the size of the epoch's changed entries.
+func compactionQuota(o *Options, changed int64) int64 {
+	return cmp.Or(o.RewriteBytes, max(compactionFactor*changed, int64(o.ChunkBytes)))
 }
 
-// continueRewrite continues a rewrite after the changes of an epoch. It reports whether the log can be trimmed to
-// stateRewrite.from, as it can after a full snapshot.
-func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bool, err error) {
-	r := &s.rewrite
+// continueCompaction writes this epoch's share of unchanged entries to w, if the log is being compacted. It reports
+// whether the compaction is complete, so that the log can be trimmed to s.compaction.from. A full snapshot counts as a
+// complete compaction.
+func (s *stateLog) continueCompaction(w *dataflow.StateWriter, live int64) (done bool, err error) {
+	r := &s.compaction
 	changed := w.Bytes()
 	switch {
 	case w.Full:
-		done, *r = true, stateRewrite{rewritten: w.Bytes()}
-	case s.rewriting:
-		done, err = s.graph.Rewrite(w, rewriteQuota(&s.options, changed))
+		done, *r = true, stateCompaction{rewritten: w.Bytes()}
+	case s.compacting:
+		done, err = s.graph.Rewrite(w, compactionQuota(&s.options, changed))
 		r.rewritten += w.Bytes() - changed
 	default:
 		return false, nil
@@ -149,37 +157,38 @@ func (s *stateLog) continueRewrite(w *dataflow.StateWriter, live int64) (done bo
 	}
 	r.logBytes, r.live = r.logBytes+w.Bytes(), max(r.live, live)
 	if done {
-		s.rewriting, s.inflation = false, float64(r.rewritten)/float64(max(r.live, 1, r.rewritten/maxInflation))
+		s.compacting, s.inflation = false, float64(r.rewritten)/float64(max(r.live, 1, r.rewritten/maxInflation))
 	}
 	return done, err
 }
 
-// maxInflation caps stateLog.inflation, which is unreliable if the state was nearly empty.
+// maxInflation caps the measured ratio of the state's size in the log to its size in memory. The ratio is unreliable if
+// the state was nearly empty.
 const maxInflation = 64
 
-// endEpoch adds the last chunk and the control records of the epoch to txn. It adds nothing if the epoch has no entries
-// and completes no rewrite.
-func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint, txn *bus.Txn, rewritten bool) {
-	if len(w.Chunks) == 0 && !rewritten {
+// endEpoch adds the unsent state entries in w and the epoch's control records to txn. It adds nothing if the epoch has
+// no entries and completes no log compaction.
+func (s *stateLog) endEpoch(w *dataflow.StateWriter, next *checkpoint.Checkpoint, txn *bus.Txn, compacted bool) {
+	if len(w.Chunks) == 0 && !compacted {
 		return
 	}
 	topic := output.State.Topic(s.Logs.ID)
 	next.StateLogBytes += s.uncommitted + w.Bytes()
-	if rewritten {
-		next.StateFrom, next.StateLogBytes = s.rewrite.from, s.rewrite.logBytes
-		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: s.rewrite.from})
+	if compacted {
+		next.StateFrom, next.StateLogBytes = s.compaction.from, s.compaction.logBytes
+		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: s.compaction.from})
 	}
 	var last log.Block
 	if len(w.Chunks) > 0 {
 		last = w.Chunks[0]
 	}
-	if rewritten && s.keyed.logged {
+	if compacted && s.keyed.logged {
 		last.Add([]byte(keyedMark), []byte{1})
 	}
-	if rewritten && s.graph.SpilledBytes() > 0 {
+	if compacted && s.graph.SpilledBytes() > 0 {
 		last.Add([]byte(spilledMark), []byte{1})
 	}
-	if !w.Full && (rewritten || s.uncommitted > 0) {
+	if !w.Full && (compacted || s.uncommitted > 0) {
 		last.Add([]byte(epochBegin), binary.AppendUvarint([]byte{1}, uint64(s.Logs.StateNext)))
 	}
 	last.Add([]byte(epochEnd), binary.AppendUvarint(nil, next.Epoch))

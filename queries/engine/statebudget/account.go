@@ -12,8 +12,8 @@ import (
 const (
 	// StepGrowth is the growth of the state, in bytes, after which a step of the job's loop ends early.
 	StepGrowth = 16 << 20
-	// uncheckedGrowth is how much the state may grow within a step of the job before its limit is checked. This allows
-	// for state that the watermark releases at the end of the step.
+	// uncheckedGrowth is how many bytes the state may grow within one step of the job's loop before its limit is
+	// checked. The slack is for short-lived state, which the watermark frees at the end of the step.
 	uncheckedGrowth = 32 << 20
 )
 
@@ -32,9 +32,9 @@ type Account struct {
 	reservation
 
 	measured int64        // bytes of state at the last call of Settle
-	grown    atomic.Int64 // bytes charged since then
+	grown    atomic.Int64 // bytes added by Charge since the last call of Settle
 	watch    growthWatch
-	meter    func(stateBytes int64) error // receives the size of the state after each change; may be nil
+	onResize func(stateBytes int64) error // receives the size of the state after each change; may be nil
 }
 
 // Limit is the limit on the memory of one job's state, with advice for the error messages.
@@ -48,12 +48,13 @@ type Limit struct {
 	LimitAdvice, BudgetAdvice, MemoryAdvice string
 }
 
-// NewAccount returns the account of a query. Call SetLimit before the first charge, and Release at the end.
+// NewAccount returns the account of a query. Call SetLimit before the first call of Charge, and Release at the end.
 //
-// budget may be nil. yields, if not nil, reports whether other jobs may take this job's part of the budget. meter, if
-// not nil, gets the size of the state after each change. It may block, and its error is returned to the operator.
-func NewAccount(query string, budget *Budget, yields func() bool, meter func(stateBytes int64) error) *Account {
-	return &Account{query: query, reservation: reservation{budget: budget, yields: yields}, meter: meter}
+// budget and both callbacks may be nil. preemptible reports whether other jobs may take this job's part of the budget.
+// onResize receives the size of the state after each change. It may block, and its error is returned to the operator
+// that changed the state.
+func NewAccount(query string, budget *Budget, preemptible func() bool, onResize func(stateBytes int64) error) *Account {
+	return &Account{query: query, reservation: reservation{budget: budget, preemptible: preemptible}, onResize: onResize}
 }
 
 // SetLimit replaces the limit.
@@ -76,20 +77,21 @@ func (a *Account) SettledBytes() int64 { return a.measured }
 // EndsStep reports whether the state has grown so much that the job should end its current step early.
 func (a *Account) EndsStep() bool { return a.grown.Load() > StepGrowth }
 
-// AdmitReadAhead registers the job as reading ahead. It returns false if maxJobs jobs are registered already.
+// AdmitReadAhead registers the job as one that prefetches input batches. It returns false if maxJobs jobs that share
+// the budget are prefetching already.
 func (a *Account) AdmitReadAhead(maxJobs int) bool { return a.budget.admitAhead(maxJobs) }
 
 // EndReadAhead undoes AdmitReadAhead.
 func (a *Account) EndReadAhead() { a.budget.releaseAhead() }
 
-// Report passes the current size of the state to the meter, and returns its error.
+// Report passes the current size of the state to the onResize callback of NewAccount, and returns the callback's error.
 func (a *Account) Report() error { return a.reportBytes(a.measured + a.grown.Load()) }
 
 func (a *Account) reportBytes(held int64) error {
-	if a.meter == nil {
+	if a.onResize == nil {
 		return nil
 	}
-	return a.meter(held)
+	return a.onResize(held)
 }
 
 // Yield implements dataflow.Yielder.
@@ -117,8 +119,8 @@ func (a *Account) Charge(bytes int64) error {
 	return a.check(a.measured + grown)
 }
 
-// Remeasure replaces the estimates that were charged since the last call of Settle with held, the measured size of the
-// state.
+// Remeasure corrects the account in the middle of a step of the job's loop. It replaces the operators' estimates of
+// their growth (see Charge) with held, the measured size of the state.
 func (a *Account) Remeasure(held int64) error {
 	a.grown.Store(held - a.measured)
 	if err := a.Charge(0); err != nil {

@@ -11,14 +11,14 @@ import (
 	"leat/internal/memory"
 )
 
-// Budget limits the total state of all jobs that share it. It is safe for concurrent use. A job can be marked as
-// yielding: other jobs may then take its memory, which makes it fail.
+// Budget limits the total state of all jobs that share it. It is safe for concurrent use. A job can be preemptible:
+// other jobs may then take its memory, which makes the preemptible job fail.
 //
-// A Budget is part of the node's memory budget. State that can spill gets only the memory that the node has left. Other
-// state also counts against the node's budget, but is refused only above max, or when the process really runs out of
-// memory.
+// A Budget is part of the node's overall memory budget. State that can spill to disk gets only the memory that the node
+// has left. State that cannot spill also counts against the node's budget, but may overdraw it. Such state is refused
+// only when its total exceeds the field max, or when the process really runs out of memory.
 //
-// Invariant: reserved is the sum of all reservations, and lent is the sum of the reservations of yielding jobs.
+// Invariant: the field reserved is the sum of all reservations, and lent is the sum of those of preemptible jobs.
 // reserved - lent never grows beyond max.
 type Budget struct {
 	max               int64
@@ -27,8 +27,8 @@ type Budget struct {
 	mu             sync.Mutex
 	reserved, lent int64
 	requests       []*shareRequest // memory requests for keyed state; not included in reserved
-	wanted         int64           // the sum of wanted over all requests
-	ahead          int             // the number of jobs that read ahead
+	wanted         int64           // the sum of shareRequest.wanted over all requests
+	ahead          int             // the number of jobs that are prefetching input batches
 }
 
 // New returns a budget of at most max bytes. node is the node's memory budget, and may be nil.
@@ -45,8 +45,8 @@ func New(max int64, node *memory.Budget) *Budget {
 // isOverdrawn reports whether the state that cannot spill takes more than the node has left for it.
 func (b *Budget) isOverdrawn() bool { return b != nil && b.pinned.Used() > b.pinned.Limit() }
 
-// admitAhead registers one more job as reading ahead, or returns false if their number would exceed most. A nil Budget
-// admits every job.
+// admitAhead registers one more job as prefetching input batches, or returns false if the given maximum has been
+// reached. A nil Budget admits every job.
 func (b *Budget) admitAhead(most int) bool {
 	if b == nil {
 		return true
@@ -60,7 +60,7 @@ func (b *Budget) admitAhead(most int) bool {
 	return true
 }
 
-// releaseAhead undoes admitAhead.
+// releaseAhead unregisters a job that has stopped prefetching input batches.
 func (b *Budget) releaseAhead() {
 	if b == nil {
 		return
@@ -72,15 +72,15 @@ func (b *Budget) releaseAhead() {
 
 // reservation is the part of a budget that one job has reserved. If budget is nil, there is no limit.
 type reservation struct {
-	budget  *Budget
-	bytes   int64
-	lent    int64         // the part of bytes that other jobs may take
-	yields  func() bool   // reports whether other jobs may take this memory; nil means never
-	request *shareRequest // nil before the first call of Share
+	budget      *Budget
+	bytes       int64
+	lent        int64         // equal to bytes if other jobs may take this memory, and otherwise 0
+	preemptible func() bool   // reports whether other jobs may take this memory; nil means never
+	request     *shareRequest // the job's request for memory for keyed state; nil until Share is called
 }
 
-// resize sets the reservation to bytes. If the budget has too little left, it changes nothing and ok is false. others
-// is the memory that the other jobs have reserved.
+// resize sets the size of the reservation, in bytes. If the budget has too little left, it changes nothing and ok is
+// false. The result others is the memory that the other jobs have reserved.
 func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	b := r.budget
 	if b == nil {
@@ -91,7 +91,7 @@ func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	others = b.reserved - r.bytes
 	lent, lend := b.lent-r.lent, int64(0)
 	switch {
-	case r.yields != nil && r.yields():
+	case r.preemptible != nil && r.preemptible():
 		lend = bytes
 		if bytes > 0 && others+bytes > b.max {
 			return others, false

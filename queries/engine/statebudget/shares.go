@@ -5,9 +5,10 @@ import (
 	"slices"
 )
 
-// Keyed state can spill to disk, so it never fails for lack of memory. It shares the part of a Budget that other state
-// leaves free. A third of that part is set aside for the caches and buffers of the copies on disk. If the queries want
-// more than the rest, the small ones get what they want, and the large ones get equal shares.
+// Keyed state can spill to disk, so a query never fails because its keyed state lacks memory. The keyed state of all
+// queries shares the part of a Budget that other state leaves free. A third of that part is set aside for the caches
+// and buffers of the on-disk stores (Pebble). The rest is divided by max-min fairness: queries that want little get all
+// they want, and the others get equal shares.
 
 // minShare is the memory that the keyed state of a query gets even if the budget is used up.
 const minShare = 256 << 10
@@ -43,8 +44,9 @@ func (r *reservation) Share(wanted, held int64) int64 {
 // shared returns the memory that is available for the keyed state of all jobs together.
 func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
-// divide computes the largest share that a job gets when the jobs want more memory than is available. It signals the
-// requests that hold more than that share, skipping the request passed as except.
+// divide returns the max-min fair share: the most memory that one job's keyed state may use when the jobs together want
+// more than is available. It signals every job that uses more than that share, other than the job whose request is
+// passed as except.
 func (b *Budget) divide(except *shareRequest) (share int64) {
 	wanted := make([]int64, len(b.requests))
 	for i, c := range b.requests {
@@ -70,7 +72,8 @@ func (b *Budget) divide(except *shareRequest) (share int64) {
 	return share
 }
 
-// Pressure returns a channel that is signaled when the job should call Share again. It is nil before the first Share.
+// Pressure returns a channel that is signaled when the job's keyed state may be using more than its share of memory.
+// The job should then call Share again. The channel is nil before the first call of Share.
 func (r *reservation) Pressure() <-chan struct{} {
 	if r.request == nil {
 		return nil

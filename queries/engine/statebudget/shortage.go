@@ -5,30 +5,33 @@ import (
 	"leat/internal/headroom"
 )
 
-// The limit of a query and the budget count only the contents of the state. The process needs more than that, and the
-// budget may be too high for the machine. A job whose state grows therefore also checks how much memory the process
-// really has left. If that is too little, keyed state spills to disk, and other state fails the query. Operators check
-// large copies within a step themselves, see package headroom.
+// A query's memory limit and the Budget count only the contents of the state. The process needs more memory than that,
+// and the Budget may be too high for the machine. A job whose state grows therefore also checks how much memory the
+// process really has left. If too little is left, keyed state spills to disk, and growth of other state fails the
+// query. Operators that copy much data at once make the same check themselves, with package headroom.
 
 const (
-	// minWatchedBytes is the size below which a state is too small to be blamed for a shortage.
+	// minWatchedBytes is the state size at which a job starts to check the free memory of the process. A smaller state
+	// is unlikely to be the cause of a shortage.
 	minWatchedBytes = 16 << 20
 	// While the total state exceeds the node's budget, even a small state triggers a memory check each time it grows by
 	// overdrawnStep bytes.
 	overdrawnStep = 1 << 20
-	// checksPerState is the number of checks while a state doubles in size. A check may run the garbage collector.
+	// checksPerState limits how often a growing state checks the free memory of the process: at most once each time it
+	// grows by 1/checksPerState of its size. A check is costly, because it may run the garbage collector.
 	checksPerState = 32
-	// copyBytes is the memory that keyed state leaves free for its copy on disk, in addition to a third of its own size.
-	// The copy allocates in unchecked bursts, however little state is in memory: compactions read blocks of many tables,
-	// and Pebble encodes the first and last keys of all tables in one buffer.
-	copyBytes = 64 << 20
+	// pebbleReserveBytes is the memory kept free for Pebble, the on-disk store of spilled keyed state, in addition to a
+	// third of the state's size in memory. Pebble allocates in bursts that no limit covers, however small that state
+	// is: a compaction reads blocks of many SSTables, and the first and last keys of all SSTables are encoded in one
+	// buffer.
+	pebbleReserveBytes = 64 << 20
 )
 
-// growthWatch decides when a state has grown so much that the memory of the process is checked again.
+// growthWatch tracks the growth of a job's state, to decide when to check the free memory of the process again.
 type growthWatch struct{ held, grown int64 }
 
-// due records held as the current size of the state. If a check is due, it returns the growth in bytes until the next
-// check. Otherwise it returns 0.
+// due records held as the current size of the state. If it is time to check the free memory of the process, due returns
+// how many bytes the state may grow before the following check. Otherwise it returns 0.
 func (w *growthWatch) due(held int64) (next int64) {
 	w.held, w.grown = held, w.grown+max(0, held-w.held)
 	if next = max(headroom.Step, held/checksPerState); held < minWatchedBytes || w.grown < next {
@@ -64,12 +67,12 @@ type Ceiling struct {
 	watch growthWatch
 }
 
-// Adjust records held as the current memory of the keyed state, and returns the new ceiling. The ceiling drops to two
-// thirds of held at each shortage, and rises slowly otherwise.
+// Adjust records held as the bytes of keyed state in memory, and returns the new limit for that state. The limit drops
+// to two thirds of held whenever the process is short of memory, and rises slowly otherwise.
 func (c *Ceiling) Adjust(held int64) int64 {
 	switch next := c.watch.due(held); {
 	case next == 0:
-	case headroom.IsTight() || headroom.Check(next+held/3+copyBytes) != nil:
+	case headroom.IsTight() || headroom.Check(next+held/3+pebbleReserveBytes) != nil:
 		c.bytes = max(held/3*2, minWatchedBytes)
 	case c.bytes > 0:
 		c.bytes += next / 2
