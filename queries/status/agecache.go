@@ -13,8 +13,9 @@ import (
 	"leat/queries/monitor"
 )
 
-// How long the computed age of a result is cached. Computing an age costs several times as much as reading a row by
-// key. The age of a stale result expires sooner, so that a result that has caught up is not still reported as stale.
+// These are the times for which the age (staleness) of a query's result is cached. Computing an age costs several times
+// as much as reading a row by key. A stale result is rechecked sooner, so that it is reported as fresh soon after the
+// query catches up.
 const (
 	freshAgeTTL = 200 * time.Millisecond
 	staleAgeTTL = 10 * time.Millisecond
@@ -32,7 +33,7 @@ type ageCacheEntry struct {
 
 type computedAge struct {
 	age
-	revision uint64 // catalogue revision of the query
+	revision uint64 // revision of the query's catalogue entry when the age was computed
 	expires  time.Time
 }
 
@@ -40,7 +41,7 @@ type computedAge struct {
 // query. It is cheap enough to be called for every read of a view.
 func (ar *ageReader) Stale(name string) *monitor.Stale {
 	outage := ar.Outage(name)
-	if outage != nil && outage.Reason == string(bus.DiskHangs) { // the reads below may block
+	if outage != nil && outage.Reason == string(bus.DiskHangs) { // return early: reading from a hung disk would block
 		return outage
 	}
 	q, err := ar.catalogue.Find(name)
@@ -77,7 +78,8 @@ func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	if next.cause.Reason != "" {
 		ttl = staleAgeTTL
 	}
-	// Computing is slow while a shard elects a leader. The result is then cached longer, so that most calls stay fast.
+	// Computing an age is slow while a shard elects a leader. Cache the age for at least ten times as long as it took
+	// to compute, so that most calls stay fast.
 	done := ar.node.Clock.Now()
 	next.expires = done.Add(max(ttl, 10*done.Sub(now)))
 	v.last.Store(next)

@@ -13,22 +13,22 @@ import (
 	"leat/queries/monitor"
 )
 
-// Audience redacts responses for a client whose token is limited to some names. Its methods return copies of statuses,
-// errors and messages without the names of the queries, topics and transactions that the token does not cover. A nil
-// *Audience may see everything.
+// Audience redacts responses for a client whose access token covers only some queries, topics and transactions. Its
+// methods return copies of statuses, errors and messages without the names of all other such objects. A nil *Audience
+// redacts nothing.
 //
 // Redaction works on formatted messages, because messages are cached, stored, or written by other nodes before the
 // client is known. So a message must refer to another object as `query "name"`, `view "name"`, `topic "name"` or
-// `transaction "name"`, and an error must list the queries that it names in its "readers" detail.
+// `transaction "name"`. An error that names queries must also list them under the key "readers" in its details.
 type Audience struct {
 	Touched func(query string) (authz.Touched, error)
-	// CoversQuery reports whether the token covers a query that touches the given topics and subjects.
+	// CoversQuery reports whether the client's access token covers a query that uses the given topics and subjects.
 	CoversQuery func(authz.Touched) bool
 	// CoversName reports whether the token covers a topic or a transactional ID.
 	CoversName func(name string) bool
 }
 
-// Hides reports whether a query exists and the token does not cover it.
+// Hides reports whether the named query exists and the client may not see it.
 func (a *Audience) Hides(query string) bool {
 	if a == nil {
 		return false
@@ -39,16 +39,17 @@ func (a *Audience) Hides(query string) bool {
 
 var mention = regexp.MustCompile(`\b(query|view|topic|transaction(?: of|al ID)?) ("(?:[^"\\]|\\.)*")`)
 
-// command matches the name of a query in a statement or a call that a message recommends. It also matches CLI commands,
-// because releases up to 0.6 stored messages that contain them.
+// command matches a query name inside a SQL statement or API call that a message suggests to the user. It also matches
+// CLI commands, because releases up to 0.6 stored messages that contain them.
 var command = regexp.MustCompile(`(MATERIALIZED VIEW |[A-Z] /queries/|leat query [a-z-]+ |WHERE name = ')` +
 	`((?:(?:"[\w.-]+"|[\w-]+)\.?)*(?:"[\w.-]+"|[\w-]+)(?:\.+[\w-]+)*)`)
 
-// argument matches a topic name or a transactional ID in an API call that a message recommends (see package howto).
+// argument matches a topic name or a transactional ID inside an API call that a message suggests to the user. Package
+// howto formats these calls.
 var argument = regexp.MustCompile(
 	`([A-Z] /broker/topics/|/retention \{"topic":"|/abort \{"transactional_id":")([\w.-]+)`)
 
-// Text returns message with hidden names replaced by words such as "another query".
+// Text returns message with each name that the client may not see replaced by words such as "another query".
 func (a *Audience) Text(message string) string {
 	if a == nil {
 		return message
@@ -113,7 +114,8 @@ func (a *Audience) Stale(s *monitor.Stale) *monitor.Stale {
 	return &shown
 }
 
-// Status redacts s, the status of a query that the token covers.
+// Status returns a copy of s without the names that the client may not see. The client must be allowed to see the query
+// that s describes.
 func (a *Audience) Status(s Status) Status {
 	if a == nil {
 		return s

@@ -51,14 +51,15 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 	return nil
 }
 
-// addSourceWait adds a warning to s, the status of a downstream query, if the upstream query writer or any query
-// further upstream is waiting for a source.
+// addSourceWait adds a warning to s, the status of a downstream query, if a query upstream of it is waiting for a
+// source. It checks the given direct upstream query first, and then all queries further upstream.
 func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
 	seen := map[string]bool{writer.Name: true}
 	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
 		q := pending[0]
 		saved, _, err := checkpoint.Load(sr.docs, q.Shard, q.ID)
-		if err != nil || saved.Whole == nil || q.Paused { // only a query that runs in rounds waits for a cut
+		// A query without Checkpoint.Whole does not read its inputs from cut to cut, so it never waits for a source.
+		if err != nil || saved.Whole == nil || q.Paused {
 			continue
 		}
 		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // an error is reported in q's own status

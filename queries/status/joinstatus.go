@@ -22,7 +22,7 @@ func joinStatus(saved *checkpoint.Checkpoint) (joins []JoinStatus) {
 		if len(rows) == 0 {
 			continue
 		}
-		// While it emits rows, a spilled join may subtract a row before adding it, so a count can be negative.
+		// Clamp to 0: a join that is emitting rows from disk may decrement a count before incrementing it.
 		s := JoinStatus{Step: step, UnmatchedLeft: max(0, rows[0])}
 		if len(rows) > 1 {
 			s.UnmatchedRight = new(max(0, rows[1]))

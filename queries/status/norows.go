@@ -35,7 +35,8 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == runner.StatePaused:
 		return new(monitor.PausedWait(name))
-	// If there are no results yet and the query waits for a quiet partition, monitor.NoRows below gives the advice.
+	// Report why the results are held back. The exception is a query that has no results yet and waits for a partition
+	// without new records: monitor.NoRows, below, explains that case.
 	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()):
 		return &s.Waiting[held]
 	}
@@ -75,8 +76,8 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 	return new(monitor.NoRows(p))
 }
 
-// writerRemedy returns advice on how to keep idle partitions from holding back the watermarks of the given
-// plan's upstream queries. It implements monitor.Progress.WriterRemedy.
+// writerRemedy returns advice for a user whose query waits for the watermarks of upstream queries. For each upstream
+// query of the given plan, it says how to keep idle partitions from holding back the watermark.
 func (sr *Reader) writerRemedy(ctx context.Context, names plan.Names, reader *plan.Plan) string {
 	var remedies []string
 	for _, writer := range monitor.WritersByEventTime(ctx, sr.catalogue, reader) {
@@ -117,7 +118,7 @@ func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monito
 	return list
 }
 
-// firstFailure returns the reason in the first dead letter of the current version, or "" if it cannot be read.
+// firstFailure returns the error message in q's first dead letter, or "" if there is none or it cannot be read.
 func (sr *Reader) firstFailure(q *catalogue.Query) string {
 	var letter output.Reject
 	dead, err := results.ReadLog(sr.topics, output.Dead.Topic(q.ID), 0, 1)

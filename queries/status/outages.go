@@ -20,8 +20,8 @@ type Health interface {
 	Locate(topic string, partition int32) (bus.Location, bool)
 }
 
-// Outage reports the named query's result as stale if it depends on a shard that this node cannot serve, and otherwise
-// returns nil. Unlike the other causes that Stale reports, an outage can differ between nodes.
+// Outage returns a staleness report if the named query depends on a shard that this node cannot serve, and otherwise
+// nil. Unlike the other causes of staleness, an outage can differ between nodes.
 func (ar *ageReader) Outage(name string) *monitor.Stale {
 	if ar.health == nil {
 		return nil
@@ -32,7 +32,8 @@ func (ar *ageReader) Outage(name string) *monitor.Stale {
 		if err != nil {
 			return false
 		}
-		// If only this node has lost the shard, a job on another node still gets its input.
+		// An unavailable input shard stops the job only if the shard has no leader at all, or if the job runs on this
+		// node. A job on another node may still reach the shard.
 		stopsJob := outages[shard].Reason == bus.NoLeader || ar.node.Leads(q.Shard)
 		return q.Shard == shard || stopsJob && ar.readsShard(q, shard, map[string]bool{})
 	})
@@ -70,8 +71,8 @@ func (ar *ageReader) readsShard(q *catalogue.Query, shard uint64, visited map[st
 	return false
 }
 
-// withOutage combines the results of StaleOf and Outage. If there is an outage, it is reported as the cause, because
-// the cause from StaleOf is then based on outdated data.
+// withOutage merges two staleness reports, either of which may be nil. A shard outage takes precedence as the cause,
+// because the other report is then based on outdated data. The greater of the two ages is kept.
 func withOutage(stale, outage *monitor.Stale) *monitor.Stale {
 	if outage == nil {
 		return stale

@@ -24,7 +24,8 @@ type progressReader struct {
 	topics    Topics
 	clock     engine.Clock
 	startedAt time.Time // when this node started
-	// buffers pools values of *[]byte. Finding the age of a record reads its whole frame, and clients poll the status.
+	// buffers is a pool of *[]byte read buffers. Clients poll the status, and finding the age of one record requires
+	// reading the whole frame (batch of records) that contains it.
 	buffers sync.Pool
 }
 
@@ -76,8 +77,8 @@ func stateSize(saved *checkpoint.Checkpoint, running bool) StateSize {
 }
 
 // isStalled reports whether a query has committed no epoch for a long time, although it has a backlog or no checkpoint
-// yet. The check works even if the node that should run the query publishes no report. Time before this node started is
-// not counted, because the whole cluster may have been down.
+// yet. The check needs no progress report from the node that should run the query. Time before this node started is not
+// counted, because the whole cluster may have been down.
 func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool {
 	limit := monitor.StallReportedAfter.Milliseconds()
 	since := max(saved.MeasuredMs, s.CreatedMs, r.startedAt.UnixMilli())
@@ -126,9 +127,9 @@ func (r *progressReader) futureWatermarkWarnings(
 	return warnings
 }
 
-// partitions returns the status of all input partitions. A partition is marked as holding back the query's watermark if
-// its own watermark is the lowest. An idle partition is marked only if its watermark is strictly lower than those of
-// all active partitions. That happens, for example, while Kafka has yet to confirm that the partition is idle.
+// partitions returns the status of all input partitions. It sets Holds on those with the lowest watermark, which hold
+// back the query's watermark. An idle partition gets Holds only if its watermark is strictly lower than those of all
+// active partitions. That can happen in a mirror, until Kafka confirms that the partition is idle.
 func (r *progressReader) partitions(
 	sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool,
 ) []PartitionStatus {
@@ -169,8 +170,9 @@ func (r *progressReader) partitions(
 	return list
 }
 
-// lag returns the number of records left to read, or 0 if that is unknown. It counts deleted records, but not aborted
-// ones. held is the open transaction that holds back further records, or nil.
+// lag returns the number of records left to read, or 0 if that is unknown. The count includes records that were deleted
+// unread, but not those of aborted transactions. held is the open producer transaction that blocks further reading, or
+// nil.
 func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgress) (records int64, held *bus.Hold) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {

@@ -41,15 +41,16 @@ type Config struct {
 	NodeOf func(shard uint64) string
 	// Readers returns the names of the queries that read the named query.
 	Readers func(name string) ([]string, error)
-	// DescribeCopy describes the local copy of the keyed state of a version. It may be nil.
+	// DescribeCopy describes this node's on-disk store of keyed state for the query version with the given ID. It may
+	// be nil.
 	DescribeCopy func(id string) CopyStatus
-	// SourceProgress returns the state and latest cut of the named source. If it is nil, no result is reported as
-	// stale.
+	// SourceProgress returns the state and latest cut of the named source. If the function is nil, no query result is
+	// reported as stale.
 	SourceProgress func(name string) (source.Progress, error)
 }
 
 // Reader builds the status of a query from the query's documents and logs. If the query runs on this node, Reader also
-// consults its runner.Run. It is safe for concurrent use.
+// asks the running job for live data. It is safe for concurrent use.
 type Reader struct {
 	*ageReader // reports stale results
 	*history   // keeps samples of the counters
@@ -62,7 +63,7 @@ type Reader struct {
 	progress  progressReader
 }
 
-// NewReader returns the Reader of a node that starts now.
+// NewReader returns a Reader. Call it when the node starts: the Reader takes the current time as the node's start time.
 func NewReader(c Config) *Reader {
 	sr := &Reader{
 		config: c, node: c.Node, topics: c.Topics, docs: c.Docs, catalogue: c.Catalogue,

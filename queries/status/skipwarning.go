@@ -19,8 +19,9 @@ func skipWarning(query string, s *SinkStatus) string {
 		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
 }
 
-// otherTypeAdvice returns advice to append to skipWarning if the last skipped row may come from a record of an
-// unexpected message type. Otherwise it returns "".
+// otherTypeAdvice returns advice to append to the warning about rows that a sink has skipped. The advice is for an
+// input topic with several message types, where the last skipped row may be of the wrong type. In all other cases it
+// returns "".
 func otherTypeAdvice(q *catalogue.Query, s *SinkStatus) string {
 	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !strings.HasPrefix(s.LastSkip.Reason, "member ") {
 		return ""

@@ -14,8 +14,8 @@ import (
 // SQLStatus describes the "sql" field of a query, for clients that cannot parse SQL.
 type SQLStatus struct {
 	Columns []SQLColumn `json:"columns"`
-	Topics  []string    `json:"topics,omitempty"`  // read by the statement
-	Queries []string    `json:"queries,omitempty"` // read by the statement
+	Topics  []string    `json:"topics,omitempty"`  // the topics that the statement reads
+	Queries []string    `json:"queries,omitempty"` // the upstream queries that the statement reads
 	// Window is "fixed" or "session" if the query aggregates by windows, and otherwise empty.
 	Window string `json:"window,omitempty"`
 	Waits  bool   `json:"waits,omitempty"` // rows are emitted only once the watermark passes them
@@ -59,7 +59,7 @@ func sqlStatus(q *plan.Query) *SQLStatus {
 	return s
 }
 
-// roleOf returns the SQLColumn.Role of e, an output expression of the aggregation groups.
+// roleOf returns the SQLColumn.Role of an output column of an aggregation. The expression e computes that column.
 func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	role, reads := "group", e.Reads()
 	for _, call := range groups.Calls {

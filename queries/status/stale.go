@@ -25,14 +25,15 @@ import (
 	"leat/queries/spec"
 )
 
-// The age of a result is computed from replicated data only, so that every node reports the same age. A result is as
-// old as its oldest input:
+// The age of a query's result is how far the result lags behind the original data. It is computed from replicated data
+// only, so that every node reports the same age. A result is as old as its oldest input:
 //
-//   - A fully applied input is as old as the latest cut of its source, or as the result of its upstream query.
-//     Checkpoint.WholeMs cannot be used for this, because an idle query commits no epochs.
-//   - A table that is being copied or has stopped is as old as the last cut that included it.
+//   - An input that the query has caught up with is as old as the latest cut of its source, or as the result
+//     of its upstream query. The time in the query's own checkpoint (WholeMs) would be too old, because an idle
+//     query commits no epochs.
+//   - A table that its source is still copying, or has stopped replicating, is as old as the last cut that included it.
 //   - A mirror of a Kafka topic is as old as the last time at which all its partitions were known to be caught up.
-//   - An input with unapplied changes is as old as the first of them.
+//   - An input with changes that the query has not applied is as old as the first such change.
 //   - A topic with a long-running open transaction is as old as that transaction.
 //
 // A query has an age only if it reads, directly or indirectly, a topic of a source or a topic with a long-running open
@@ -47,14 +48,14 @@ type age struct {
 	// holds that query's name.
 	cause monitor.Wait
 	query string
-	// source is the most important of the causes that affect a source as a whole, rather than one of its tables.
+	// source is the most important cause of staleness that affects a whole source, rather than one of its tables.
 	source monitor.Wait
-	// stalled is true if some cause keeps this query or an upstream query from applying the changes in its inputs.
+	// stalled is true if this query or an upstream query is prevented from applying the changes in its inputs.
 	stalled bool
 }
 
-// reportCause makes cause the reported cause if it is more important than the current one. Unlike addCause, it leaves
-// a.source and a.stalled unchanged.
+// reportCause replaces a.cause, the reason given for a stale result, if the new cause is more important. Unlike
+// addCause, it leaves a.source and a.stalled unchanged.
 func (a *age) reportCause(cause monitor.Wait, query string) {
 	if cause.Precedes(a.cause) {
 		a.cause, a.query = cause, query
@@ -99,7 +100,7 @@ type ageReader struct {
 type ageCalculator struct {
 	*ageReader
 	now     time.Time
-	queries map[string]*age // by the ID of the version
+	queries map[string]*age // the ages computed so far, by ID of the query version
 	sources map[string]*source.Progress
 }
 
@@ -159,8 +160,8 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 	return a
 }
 
-// ownCause returns the reason why q itself is not applying the changes in its inputs, or the zero Wait if there is
-// none. behind is the age of the first unapplied change.
+// ownCause returns the reason why q is not applying the changes that are already in its inputs, for example that q is
+// paused. It returns the zero Wait if q keeps up. The parameter behind is the age of the first unapplied change.
 func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
@@ -168,7 +169,7 @@ func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoin
 	if f, _ := failuredoc.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
 	}
-	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // the status reports the error
+	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // safe to ignore: Reader.StatusOf reports this error
 	if report.Held && len(report.Waits) > 0 {
 		return report.HeldCause()
 	}
@@ -189,7 +190,8 @@ type input struct {
 	read  *checkpoint.SourceProgress
 }
 
-// followsCuts reports whether the query applies the input only up to its cuts.
+// followsCuts reports whether the query reads this input from cut to cut, so that its results reflect only whole
+// database transactions.
 func (in *input) followsCuts() bool { return in.Table && in.saved.FollowsSource() }
 
 // applied returns the offset of the first change that the result does not reflect. The input must have exactly one
@@ -205,8 +207,9 @@ func (in *input) applied() log.Offset {
 	return p.Offset
 }
 
-// addInput merges the age of one input into a, and records the cause if the input is stale. It returns the time of the
-// input's first unapplied change, or 0 if there is none.
+// addInput updates a, the age of a query's result, to account for one of the query's inputs. If the input is stale, it
+// also records the cause. It returns the time of the first change in the input that the query has not applied, or 0 if
+// there is none.
 func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
 	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
@@ -229,8 +232,8 @@ func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err erro
 	if !slices.ContainsFunc(in.query.Tables, func(t spec.SourceTable) bool { return t.Topic == in.Topic }) {
 		return 0, nil
 	}
-	// The topic has been deleted, either with its source or because its table was removed from the source. This makes
-	// the query fail.
+	// The input topic has been deleted, and the query will fail. Either its source was deleted, or its table was
+	// removed from the source.
 	a.tracked, a.asOfMs = true, min(a.asOfMs, in.saved.MeasuredMs)
 	name := (&bus.Topic{Name: in.Topic, Owned: true}).Source()
 	p, err := g.source(name)
@@ -255,7 +258,8 @@ func (g *ageCalculator) source(name string) (*source.Progress, error) {
 	return &p, nil
 }
 
-// addTable does the work of addInput for a topic that a source copies from a database table.
+// addTable updates the age a to account for an input topic that a source copies from a database table. It returns the
+// time of the first change that the query has not applied, or 0.
 func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	name := topic.Source()
 	p, err := g.source(name)
@@ -276,8 +280,8 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 	if err != nil {
 		return 0, err
 	}
-	// If the time at which the table dropped out of the source's cuts is unknown, use the time of the query's last
-	// round. That is safe, though it may be much too early.
+	// leftMs is when the source stopped including the table in its cuts. If that is unknown, use the time of the
+	// query's last round, which may overstate the age but never understates it.
 	lastRoundMs := in.saved.MeasuredMs
 	if in.saved.WholeMs != 0 {
 		lastRoundMs = p.LocalMs(in.saved.WholeMs)
@@ -301,13 +305,16 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 	if t, err := time.Parse(time.RFC3339Nano, string(committed)); err == nil {
 		return min(first.TimeMs, p.LocalMs(t.UnixMilli())), nil
 	}
-	if ms := in.saved.WholeMs; ms != 0 && ms <= table.LeftMs { // the record comes from copying the table again
+	// The record has no commit time. If the table dropped out of the source's cuts after the query's last round, the
+	// record comes from a new copy of the whole table.
+	if ms := in.saved.WholeMs; ms != 0 && ms <= table.LeftMs {
 		return min(first.TimeMs, leftMs), nil
 	}
 	return first.TimeMs, nil
 }
 
-// addMirror does the work of addInput for a mirror of a Kafka topic.
+// addMirror updates the age a to account for an input that mirrors a Kafka topic. It returns the time of the first
+// record that the query has not read, or 0.
 func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	p, err := g.source(topic.Source())
 	if err != nil {
@@ -329,7 +336,8 @@ func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unapplied
 	return unappliedMs, nil
 }
 
-// addWriter does the work of addInput for the results of an upstream query.
+// addWriter updates the age a to account for an input that is the results of an upstream query. It returns the time of
+// the first change that the query has not applied, or 0.
 func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err error) {
 	writer, err := g.catalogue.Find(in.Writer.Name)
 	if err != nil {
@@ -367,7 +375,8 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 	return 0, nil
 }
 
-// firstUnapplied returns the record at in.applied(). ok is false if there is none, or if it cannot be read.
+// firstUnapplied returns the first record of the input that the query's result does not reflect yet. ok is false if
+// there is none, or if it cannot be read.
 func (g *ageCalculator) firstUnapplied(in *input) (first log.Record, ok bool) {
 	from := in.applied()
 	frames, err := g.topics.Read(in.Topic, 0, from, 1, nil)
@@ -393,8 +402,9 @@ func (ar *ageReader) addStale(s *Status, q *catalogue.Query) {
 	}
 }
 
-// failedRebuildCause explains why the query reader is stale: its upstream query (writer) has a new version, and
-// rebuilding reader against that version has failed. problem is the rebuild's error message.
+// failedRebuildCause explains why a downstream query is stale: its upstream query has switched to a new version, and
+// rebuilding the downstream query against that version has failed. The parameter problem is the rebuild's error
+// message.
 func failedRebuildCause(
 	topics Topics, docs catalogue.Documents, reader, writer *catalogue.Query, problem string,
 ) monitor.Wait {

@@ -38,14 +38,15 @@ type Status struct {
 	// emits the resulting rows.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
 	Draining   bool                `json:"-"`                   // rows released by the watermark are still to be emitted
-	Restoring  bool                `json:"restoring,omitempty"` // loading its state, e.g. after a node restart
+	Restoring  bool                `json:"restoring,omitempty"` // the job is loading its state, e.g. after a restart
 	Sinks      []SinkStatus        `json:"sinks,omitempty"`
 	Busy       float64             `json:"busy"`              // fraction of time spent processing rows
 	Readers    []string            `json:"readers,omitempty"` // the queries that read its results
 	Now        *NowStatus          `json:"now,omitempty"`     // absent if the query does not use now()
 	StateSize
 	StateCopy CopyStatus `json:"state_copy,omitzero"`
-	// Sizes of the query's logs on disk. The size of the results includes the rows kept for views.
+	// Sizes of the query's logs on disk, in bytes. ResultsBytes includes the log that stores the rows of the query's
+	// view.
 	ResultsBytes int64 `json:"results_bytes"`
 	LateBytes    int64 `json:"late_bytes"`
 	DeadBytes    int64 `json:"dead_letter_bytes"`
@@ -58,15 +59,18 @@ type Status struct {
 
 	Checkpoint CheckpointStatus `json:"checkpoint"`
 	Error      string           `json:"error,omitempty"`
-	Waiting    []monitor.Wait   `json:"waiting,omitempty"` // also in Warnings, as text
-	Stale      *monitor.Stale   `json:"stale,omitempty"`   // absent if the result is fresh
-	Warnings   spec.Warnings    `json:"warnings,omitempty"`
-	CreatedMs  int64            `json:"created_ms"`
-	Spec       json.RawMessage  `json:"spec"`
-	SQL        *SQLStatus       `json:"sql,omitempty"` // absent unless the spec has "sql"
-	// Table is true if the results are a table: rows replace and withdraw earlier ones, and the view has the current rows.
+	// Waiting lists the reasons why the query or its sinks are not advancing. Warnings has them too, as text.
+	Waiting   []monitor.Wait  `json:"waiting,omitempty"`
+	Stale     *monitor.Stale  `json:"stale,omitempty"` // absent if the result is fresh
+	Warnings  spec.Warnings   `json:"warnings,omitempty"`
+	CreatedMs int64           `json:"created_ms"`
+	Spec      json.RawMessage `json:"spec"`
+	SQL       *SQLStatus      `json:"sql,omitempty"` // absent unless the spec has "sql"
+	// Table is true if the results are a changelog of a table: a result may replace or delete an earlier row, and the
+	// query's view holds the current rows.
 	Table bool `json:"table,omitempty"`
-	// Changes says that a result may replace or withdraw an earlier one, as in a table or with "emit": "changes".
+	// Changes is true if a result may replace or delete an earlier one, as when Table is true or the spec has "emit":
+	// "changes".
 	Changes bool `json:"changes,omitempty"`
 	// Text is the spec as the user wrote it. It is absent if the spec had neither comments nor line breaks, and in the
 	// results of List.
@@ -83,8 +87,9 @@ type Status struct {
 // NowStatus holds the value of now() in a query. An idle query commits no epochs, so the value is the time at which the
 // query last changed.
 type NowStatus struct {
-	TimeMs int64  `json:"time_ms"`
-	DueMs  *int64 `json:"due_ms,omitempty"` // when a row next enters or leaves the result; absent if none will
+	TimeMs int64 `json:"time_ms"`
+	// DueMs is the next value of now() at which a row enters or leaves the result. It is absent if no row will.
+	DueMs *int64 `json:"due_ms,omitempty"`
 }
 
 // StateSize describes the state of a query.
@@ -101,11 +106,11 @@ type StateSize struct {
 	StateWarning string `json:"state_warning,omitempty"`
 }
 
-// CopyStatus describes this node's local copy of the keyed state. The values may be a few seconds old.
+// CopyStatus describes this node's on-disk store of a query's keyed state. The values may be a few seconds old.
 type CopyStatus struct {
-	DiskBytes int64 `json:"bytes"`    // size of its files
-	Lag       int64 `json:"lag"`      // records of the state log that a starting job would have to replay
-	Rebuilds  int64 `json:"rebuilds"` // number of times the copy was discarded since the node started
+	DiskBytes int64 `json:"bytes"`    // size of the store's files
+	Lag       int64 `json:"lag"`      // state changelog records that a starting job would have to replay
+	Rebuilds  int64 `json:"rebuilds"` // times the store was discarded since the node started
 }
 
 // PartitionStatus is the progress of a query in one input partition.
@@ -135,8 +140,9 @@ type PartitionStatus struct {
 
 // CheckpointStatus describes the last committed epoch.
 //
-// Generation grows with every start of a job. StateFrom is the sum of the first offsets of the two state logs, so it
-// grows when either is trimmed. StateLogBytes is the size of both logs.
+// Generation grows each time a job starts. A query stores its state in two logs, one for keyed state and one for the
+// rest. StateFrom is the sum of their first offsets, so it grows when either log is trimmed. StateLogBytes is their
+// total size.
 type CheckpointStatus struct {
 	Epoch         uint64 `json:"epoch"`
 	Generation    uint64 `json:"generation"`
@@ -147,7 +153,7 @@ type CheckpointStatus struct {
 // SinkStatus is the progress of one sink in copying a log of the query to its target.
 type SinkStatus struct {
 	Log        output.Log // results, late, dead
-	Kind, Name string     // of the target; in JSON they form one field, such as "kv": "latest"
+	Kind, Name string     // the target's kind and name; one JSON field, such as "kv": "latest"
 	SinkProgress
 	warnings []string // shown among the warnings of the query
 }
@@ -184,7 +190,8 @@ func (s SinkStatus) MarshalJSON() ([]byte, error) {
 		progress[1:]), nil
 }
 
-// Get returns the status of a query; NotFound "unknown_query" if there is none.
+// Get returns the status of the named query. If there is no such query, the error is a fault.NotFound with the code
+// "unknown_query".
 func (sr *Reader) Get(ctx context.Context, name string) (Status, error) {
 	q, err := sr.catalogue.Find(name)
 	if err != nil {
@@ -193,8 +200,8 @@ func (sr *Reader) Get(ctx context.Context, name string) (Status, error) {
 	return sr.fullStatus(ctx, q)
 }
 
-// fullStatus is like StatusOf, but also reads input records, to compute the age of the backlog and to refresh warnings
-// about the records.
+// fullStatus returns the status of q, including the parts that require reading input records: the age of the backlog,
+// and up-to-date warnings about those records.
 func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, error) {
 	for _, v := range q.Jobs() {
 		if r := sr.config.Runs.Find(v.ID); r != nil {
@@ -215,7 +222,8 @@ func (sr *Reader) List(ctx context.Context) []Status {
 	return list
 }
 
-// Listed returns the status of q as List shows it.
+// Listed returns the status of q for a list of queries. It omits the spec's text, and reports any error inside the
+// status.
 func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
 	s, err := sr.fullStatus(ctx, q)
 	switch {
@@ -234,8 +242,8 @@ func (sr *Reader) Listed(ctx context.Context, q *catalogue.Query) Status {
 	return s
 }
 
-// StatusOf returns the status of version q. LagMs and Stale are only set if withAges is true, because they require
-// reading records.
+// StatusOf returns the status of q, which is one version of a query. PartitionStatus.LagMs and Status.Stale are set
+// only if withAges is true, because computing them requires reading records.
 func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 	s := Status{
 		Name: q.Name, State: runner.StateRunning, Partitions: []PartitionStatus{}, CreatedMs: q.CreatedMs, Spec: q.Spec,
@@ -371,8 +379,8 @@ func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *
 	return err
 }
 
-// isJustClaimed reports whether q's checkpoint was written recently. A starting job writes the checkpoint to claim the
-// query, before it restores the state and possibly before it publishes its first report.
+// isJustClaimed reports whether a job may have just started on q, judging by a recent write of q's checkpoint. A job
+// writes the checkpoint to claim the query, before it restores the state and possibly before it reports any progress.
 func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
 	doc, err := sr.docs.Doc(q.Shard, checkpoint.Key(q.ID))
 	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
@@ -386,7 +394,8 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 	}
 	s.ResultsFrom = parts.Last().Base
 	replacing := q.Rebuild
-	if parts.Last().Topic != output.Results.Topic(q.ID) { // the replaced version's log has not ended yet
+	// The previous version is still writing results, so show q's version as a rebuild in progress.
+	if parts.Last().Topic != output.Results.Topic(q.ID) {
 		replacing = q.WithVersion(q.Version, catalogue.Building)
 	}
 	if replacing == nil {

@@ -31,7 +31,8 @@ func (in blockingTxn) isOld(now time.Time) bool {
 	return in.Hold != nil && now.Sub(time.UnixMilli(in.StartedMs)) >= monitor.StaleAfter
 }
 
-// wait describes the transaction. It returns nil if there is none.
+// wait describes the open transaction as a reason why the query is not advancing. It returns nil if there is no
+// transaction.
 func (in blockingTxn) wait() *monitor.Wait {
 	if in.Hold == nil {
 		return nil
@@ -44,7 +45,8 @@ func (in blockingTxn) wait() *monitor.Wait {
 }
 
 // awaitedTransaction returns the oldest open producer transaction that holds back q. The transaction may be in an input
-// of q, or in an input of an upstream query whose results or sink topic q reads.
+// of q, or in an input of an upstream query. Here, a query also counts as upstream if its sink writes to a topic that q
+// reads.
 func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blockingTxn) {
 	if s.State != runner.StateRunning {
 		return in
@@ -68,8 +70,9 @@ func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blocking
 	return in
 }
 
-// writersOf returns the upstream queries whose results or sink topics q reads continuously. It omits a query whose
-// catalogue entry cannot be read, because that query's own status reports the error.
+// writersOf returns the queries that feed q: those whose results q reads, and those whose sink writes to a topic that q
+// reads without an end offset. It omits a query whose catalogue entry cannot be read, because that query's own status
+// reports the error.
 func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	if q.Parsed == nil {
 		return nil
