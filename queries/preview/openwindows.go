@@ -125,8 +125,9 @@ func (pv *Previewer) flushWindows(
 	return rows, err
 }
 
-// stateCopy lets a job read the logs of a query, and intercepts its writes. It needs no lock, because the job commits
-// from one goroutine.
+// stateCopy is the storage of the temporary job that OpenWindows runs. Reads go to the query's real logs. Writes never
+// reach them: result rows and the checkpoint stay in memory, and the rest is dropped. stateCopy needs no lock, because
+// the job writes from one goroutine.
 type stateCopy struct {
 	engine.Topics
 

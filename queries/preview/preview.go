@@ -34,7 +34,7 @@ import (
 const (
 	MaxRecords      = 10_000
 	maxPreviewBytes = 4 << 20 // maximum size of the returned rows
-	maxPreviewState = 1 << 30 // maximum memory for state, which running queries then cannot use
+	maxPreviewState = 1 << 30 // maximum memory for state, which is taken from the budget of running queries
 
 	maxPreviewFailures = 20 // maximum number of returned late rows, and of dead letters
 )
@@ -51,8 +51,8 @@ type Result struct {
 	Truncated bool
 	// Gaps has one sentence for each reason why Rows may differ from the results of a real query.
 	Gaps []string
-	// Mistakes are the warnings that creating a query from the spec would give, except for warnings that the query will
-	// wait for records.
+	// Mistakes are the warnings about likely errors in the spec, as creating the query would report them. Warnings
+	// about a stalled watermark are left out.
 	Mistakes spec.Warnings
 }
 
@@ -71,7 +71,7 @@ type Config struct {
 	Values func(ctx context.Context) engine.Values
 	// Names returns the environment that resolves the names of queries and tables in a spec.
 	Names func(ctx context.Context) plan.Names
-	// AwaitWriters waits until the upstream queries in reads have started; see runner.Runner.AwaitWriters.
+	// AwaitWriters waits until the given upstream queries have started.
 	AwaitWriters func(ctx context.Context, reads spec.Pinned) error
 	// LatestCheckpoint returns q's checkpoint, including uncommitted progress if q runs on this node.
 	LatestCheckpoint func(q *catalogue.Query) (c checkpoint.Checkpoint, version uint64, err error)
@@ -131,7 +131,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 		if err != nil {
 			return Result{}, err
 		}
-		for _, text := range []string{gap, pv.sourceGap(s, copying)} {
+		for _, text := range []string{gap, pv.incompleteInputNotice(s, copying)} {
 			if text != "" && !slices.Contains(gaps, text) {
 				gaps = append(gaps, text)
 			}
@@ -163,8 +163,8 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	}, nil
 }
 
-// withMemoryLimits charges the memory of a job to the workload task in ctx. Without a task, the job shares the state
-// budget of the running queries.
+// withMemoryLimits returns c with memory accounting set up. If ctx belongs to a task of the workload scheduler, the
+// job's memory is charged to that task. Otherwise the job shares the state budget of the running queries.
 func (pv *Previewer) withMemoryLimits(ctx context.Context, c engine.Config) engine.Config {
 	if account := workload.NewAccount(ctx); account != nil {
 		c.Meter = account.Set
@@ -178,15 +178,15 @@ func (pv *Previewer) withMemoryLimits(ctx context.Context, c engine.Config) engi
 	return c
 }
 
-// specWarnings returns the warnings for Result.Mistakes.
+// specWarnings returns warnings about likely errors in a spec, some of which it finds by sampling the input records.
 func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
 	names.Records = pv.topics
 	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
 }
 
-// CompileRun returns a plan that runs a spec once over all records, and warnings about likely mistakes. The spec needs
-// no name and no bound on its state. The permissions in ctx apply (see authz.WithAccess and authz.WithSchemasOf). Its
-// errors have a fault.Kind.
+// CompileRun returns a plan that runs a spec once over all records, and warnings about likely mistakes. Unlike the spec
+// of a continuous query, this spec may lack a name, and its state may be unbounded. The permissions in ctx apply (see
+// authz.WithAccess and authz.WithSchemasOf). The errors of CompileRun have a fault.Kind.
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
 	names := pv.config.Names(ctx)
 	names.Limited = true
@@ -210,7 +210,7 @@ func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, s
 	return compiled.OverAllRecords(), warnings, nil
 }
 
-// SampleOf previews the spec draft and returns some of its rows. SQL uses them to infer column types.
+// SampleOf runs a preview of draft and returns some of the result rows, from which the SQL planner infers column types.
 func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]byte, err error) {
 	ctx, stop := context.WithTimeout(ctx, 5*time.Second)
 	defer stop()
@@ -221,9 +221,9 @@ func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]b
 	return rows, err
 }
 
-// startAtLast sets the start offsets of input s so that only the given number of latest records is read. gap is a
-// notice about the skipped records, or "" if none are skipped.
-func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap string, err error) {
+// startAtLast sets the start offsets of input s so that only its newest records are read, at most the given number.
+// notice tells the user about the skipped records. It is "" if none are skipped.
+func startAtLast(s *plan.Source, topics engine.Topics, records int64) (notice string, err error) {
 	start, err := sample.Reader{Topics: topics, Records: topics}.LastRecords(s.Topic, records)
 	if err != nil {
 		return "", err
@@ -250,9 +250,9 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (gap strin
 		what, usertext.Thousands(skipped)), nil
 }
 
-// sourceGap returns a notice if input s is still missing rows, and otherwise "". copying lists the topics that
-// engine.AtCuts reports as incomplete.
-func (pv *Previewer) sourceGap(s *plan.Source, copying []string) string {
+// incompleteInputNotice returns a notice for the user if input s does not have all its rows yet, and otherwise "".
+// copying lists the topics of the database tables that are still being copied.
+func (pv *Previewer) incompleteInputNotice(s *plan.Source, copying []string) string {
 	if slices.Contains(copying, s.Topic) || !s.Cuts && pv.isIncomplete(s) {
 		return fmt.Sprintf(`topic %q does not have the whole table yet; %s shows how far its source is`,
 			s.Topic, howto.ListSources)
@@ -271,14 +271,15 @@ func (pv *Previewer) sourceGap(s *plan.Source, copying []string) string {
 	return ""
 }
 
-// isIncomplete reports whether s reads a source table that is being copied, or a column that is being backfilled.
+// isIncomplete reports whether s reads a database table that is still being copied, or a column that is being
+// backfilled.
 func (pv *Previewer) isIncomplete(s *plan.Source) bool {
 	topic, _ := pv.topics.Topic(s.Topic)
 	if !topic.Owned {
 		return false
 	}
 	at, err := pv.topics.Partition(topic.Name, 0)
-	if err != nil { // reading the records fails too
+	if err != nil { // safe to ignore: reading the partition will fail too
 		return false
 	}
 	cut, err := store.LoadCut(pv.docs, at.Shard, topic.Source())

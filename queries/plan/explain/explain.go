@@ -18,8 +18,8 @@ type Node struct {
 	*Figures
 }
 
-// Sorted returns the node with the given ID, last, and all nodes that it depends on. Each node comes after its inputs.
-func Sorted(all []Node, last string) (sorted []Node) {
+// Sorted returns the node with ID rootID and all nodes that it depends on, in topological order: inputs come first.
+func Sorted(all []Node, rootID string) (sorted []Node) {
 	added := map[string]bool{}
 	var add func(id string)
 	add = func(id string) {
@@ -33,7 +33,7 @@ func Sorted(all []Node, last string) (sorted []Node) {
 		}
 		sorted = append(sorted, n)
 	}
-	add(last)
+	add(rootID)
 	return sorted
 }
 

@@ -14,10 +14,12 @@ import (
 // The delay of a record is its append time minus its event time. Short delays indicate live records, for which
 // "max_delay" is the right setting. Long delays indicate historical data, such as an imported file.
 
-// The values that are recommended for "max_delay", in ms. Records with longer delays do not count as live.
+// The two values of "max_delay" that warnings recommend, in ms. A record that was appended more than longDelayMs after
+// its event time counts as historical data.
 const shortDelayMs, longDelayMs = 5000, 60_000
 
-// delays returns the delays of a sample of the source's records in ms, in ascending order.
+// delays samples the source's records, and returns their delays (append time minus event time) in ms, in ascending
+// order.
 func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
 	if l.Records == nil {
 		return nil
@@ -66,7 +68,9 @@ func (l *Linter) WaitRemedy(ctx context.Context) string {
 		return setMaxDelay(query, sources, shortDelayMs)
 	case longest <= longDelayMs:
 		return setMaxDelay(query, sources, longDelayMs)
-	case slices.ContainsFunc(sources, func(s *Source) bool { return s.IsTable }): // old table rows may join live rows
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.IsTable }):
+		// Even a live stream can be joined with old table rows, so long delays do not prove that the data is
+		// historical.
 		return query.RunOnce() + "; a continuous query needs " + query.Spell(advice.IdleOptions()...) + " on both sides"
 	case l.CouldPairOnArrival && (query.IsSQL || len(l.Stages) == 1):
 		return fmt.Sprintf("to write each pair at once, give the query %s with %s; or %s",
@@ -101,7 +105,7 @@ func topicsOf(sources []*Source) (topics []string) {
 	return topics
 }
 
-// addToEach advises adding an option to each source of a spec that has an event time.
+// addToEach returns advice to add option to every source in the spec that has an event time.
 func addToEach(query advice.Subject, sources []*Source, option advice.Option) string {
 	if query.TablesOf(topicsOf(sources)...) != nil {
 		return fmt.Sprintf(`add %s to each table in "tables" that has an event time`, query.Spell(option))
@@ -131,7 +135,8 @@ func setIdleAdvance(query advice.Subject, sources []*Source) string {
 	return fmt.Sprintf("add %s to %s with %s", query.Spell(advice.IdleOptions()...), where, query.Edit())
 }
 
-// setMaxDelay advises giving the sources a "max_delay" of at least ms, and removing the options that it replaces.
+// setMaxDelay returns advice to give the sources a "max_delay" of at least ms milliseconds, and to remove the options
+// that conflict with "max_delay".
 func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 	var replaced []string
 	for _, s := range sources {

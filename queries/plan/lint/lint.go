@@ -22,8 +22,8 @@ import (
 
 // Writers knows which queries write to which topics.
 type Writers interface {
-	// Passes reports whether an empty partition does not hold back the watermark, because queries that read it use the
-	// watermark of the query that writes it.
+	// Passes reports whether the partition inherits the watermark of the upstream query that writes to it. Such a
+	// partition does not hold back downstream queries, even while it is empty.
 	Passes(ctx context.Context, topic string, partition int32) bool
 	// WriterOf returns the name of the query that wrote all records of the topic, or "" if there is no such query.
 	WriterOf(ctx context.Context, topic string) string
@@ -41,8 +41,9 @@ type Linter struct {
 	Sinks   []sink.Sink
 	Stages  []*Stage  // in dependency order
 	Sources []*Source // the topic sources of all stages, indexed by sourcebind.Source.Index
-	// CouldPairOnArrival means that the query would not wait for the watermark if its joins emitted matches as soon as
-	// rows arrive. That is so if only inner joins wait, and none of them emits on arrival yet.
+	// CouldPairOnArrival means that the query could avoid waiting for the watermark, by having its joins emit each
+	// match as soon as both rows have arrived. It is set if inner joins are the only operators that wait for the
+	// watermark, and no join emits early yet.
 	CouldPairOnArrival bool
 }
 
@@ -51,12 +52,12 @@ type Stage struct {
 	Spec    *lower.Query // nil for a stage that the planner has added
 	Final   bool
 	Sources []*Source
-	Start   spec.Start // where its first source starts, according to the spec
+	Start   spec.Start // the "start" option of the stage's first source
 	// SpanMs is how far event time must advance past a row before the stage emits the row. JoinSpanMs is the part of
 	// SpanMs that is due to the stage's joins.
 	SpanMs, JoinSpanMs int64
-	// AwaitedEvent is a phrase for warnings that says what happens when the watermark advances, such as "window
-	// closes".
+	// AwaitedEvent names what the stage does when the watermark advances, such as "window closes". The phrase is
+	// inserted into warnings about a stalled watermark.
 	AwaitedEvent string
 }
 
@@ -80,8 +81,8 @@ type Source struct {
 	EventTimes func(ctx context.Context, records []log.Record) []dataflow.Time
 }
 
-// PlanWarnings returns the warnings about a new plan that need only its spec and the offsets of its topics, and not the
-// records. The given sinkWarnings are included, before the warnings about the last stage.
+// PlanWarnings returns the warnings about a new plan that can be found without reading records, from the spec and the
+// offsets of the topics alone. It inserts sinkWarnings before the warnings about the last stage.
 func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (warnings spec.Warnings) {
 	query := l.subject()
 	remedy := sync.OnceValue(func() string { return l.WaitRemedy(ctx) })

@@ -11,9 +11,9 @@ import (
 	"leat/queries/spec"
 )
 
-// MissingRows warns about each input table that would be incomplete if the query began now, because records were
-// deleted or "start" skips them. Compaction does not count as deletion: it loses no rows and does not change the first
-// offset of a partition.
+// MissingRows warns about each input table that would lack rows if the query started now. A table lacks rows if the
+// oldest records of its topic were deleted, or if the "start" option skips them. Compaction causes no warning about
+// lost rows, because it keeps the latest record of each key and does not move a partition's first offset.
 func (l *Linter) MissingRows() (warnings spec.Warnings) {
 	const missing = "so the table lacks the rows that have not changed since"
 	for _, s := range l.Sources {
@@ -68,15 +68,16 @@ func (l *Linter) MissingVersions() (warnings spec.Warnings) {
 func (l *Linter) isCompacted(name string) bool {
 	topic, _ := l.Topics.Topic(name)
 	for number := range topic.Partitions {
-		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 { // the job reports any error when it reads
+		// The error is safe to ignore: the job reports it when it reads the partition.
+		if at, _ := l.Topics.Partition(name, number); at.CompactedTo > 0 {
 			return true
 		}
 	}
 	return false
 }
 
-// missingResults warns if s reads another query whose earliest results have been deleted, or lack the event times that
-// this query needs.
+// missingResults warns if s reads an upstream query whose oldest results have been deleted. It also warns if the oldest
+// results lack the event times that this query needs.
 func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
 	w := s.Writer
 	at, err := l.Topics.Partition(s.Topic, 0)
@@ -94,7 +95,8 @@ func (l *Linter) missingResults(s *Source) (warnings spec.Warnings) {
 	if !s.Awaited || w.Table || w.WindowMs > 0 {
 		return warnings
 	}
-	frames, _ := l.Records.Read(s.Topic, 0, at.First, 1, nil) // after an error, there is no record to warn about
+	// The error is safe to ignore: a failed read returns no record, and so causes no warning.
+	frames, _ := l.Records.Read(s.Topic, 0, at.First, 1, nil)
 	cursor := frames.Records(at.First)
 	if r, ok := cursor.Next(); ok {
 		if _, stamped := output.StampOf(r.Key, r.Headers); !stamped {

@@ -14,7 +14,8 @@ import (
 
 func (l *Linter) reader() sample.Reader { return sample.Reader{Topics: l.Topics, Records: l.Records} }
 
-// sampled describes source i of stage q for package sample. It returns nil if the source reads other stages.
+// sampled returns the i-th source of stage q as a sample.Source, which can check sample records against the query. It
+// returns nil if the source reads other stages instead of a topic.
 func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	from, _ := q.Inputs[i].From.(*sourcebind.Source)
 	if from == nil {
@@ -23,8 +24,9 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	s := l.Sources[from.Index].Sampled()
 	s.Query, s.Table = l.subject(), l.Sources[from.Index].SQLTable
 	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
-	// A query that outputs whole records takes them from its first source, so that source must have the fields that the
-	// sinks' options name. If the output fields are known, package sinkbind has already checked the names.
+	// Sink options can refer to output fields by name. If the output fields are known, package sinkbind has checked
+	// those names. Otherwise the query passes on the records of its first source, so look for the fields in that
+	// source.
 	for k := 0; k < len(l.Sinks) && q == l.Query && i == 0 && q.Rows.Members == nil; k++ {
 		for _, n := range l.Sinks[k].Needs {
 			if !slices.Contains(q.Rows.Added(), n.Value.Str) {
@@ -36,7 +38,7 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 	return s
 }
 
-// sinkOptionOf returns the name of the option in "sink" that contains n.
+// sinkOptionOf returns the name of the sink option (a field of the spec's "sink" object) that contains node n.
 func sinkOptionOf(n *spec.Node) string {
 	for n.Parent.Parent.Parent != nil {
 		n = n.Parent
@@ -56,8 +58,8 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 	return list
 }
 
-// CheckNewQuery warns where a new query does not seem to match the records of its topics. If l.Records is nil, it only
-// checks that each topic is read in a way that suits its kind.
+// CheckNewQuery warns where a new query does not seem to match the records of its topics. If l.Records is nil, it reads
+// no records, and only warns if a table's change events are combined as if they were the table's rows.
 func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
@@ -80,8 +82,9 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader().Outer, true)))
 }
 
-// CheckRunningQuery returns the warnings that can appear or disappear as records arrive. They cover the joins that
-// TableGaps finds, and problems in the newest change data capture events, such as a renamed column.
+// CheckRunningQuery returns the warnings that can appear or disappear as records arrive. It warns about stream-table
+// joins whose table has no valid rows at the stream's event times. It also warns about problems in the newest change
+// data capture events, such as a renamed column.
 func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
@@ -91,11 +94,11 @@ func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings)
 	return append(warnings, gapWarnings(l.TableGaps(ctx))...)
 }
 
-// CheckRecords checks the query against the records that the function given returns for each topic. It warns if they
-// lack the field names, kinds of values or event times that the query expects.
-func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []log.Record) (warnings spec.Warnings) {
+// CheckRecords checks the query against the records that recordsOf returns for each topic. It warns if those records
+// lack the field names, value types or event times that the query expects.
+func (l *Linter) CheckRecords(ctx context.Context, recordsOf func(topic string) []log.Record) (warnings spec.Warnings) {
 	records := func(topic string) (values [][]byte) {
-		for _, r := range given(topic) {
+		for _, r := range recordsOf(topic) {
 			values = append(values, r.Value)
 		}
 		return values
@@ -106,12 +109,15 @@ func (l *Linter) CheckRecords(ctx context.Context, given func(topic string) []lo
 		}
 	}
 	values, _ := l.checkValueKinds(ctx, records, false)
-	withoutRecords := *l // this copy adds only the warnings that need no records
+	// With Records set to nil, CheckNewQuery runs only the checks that read no records.
+	withoutRecords := *l
 	withoutRecords.Records = nil
-	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, given, true)), withoutRecords.CheckNewQuery(ctx))
+	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, recordsOf, true)),
+		withoutRecords.CheckNewQuery(ctx))
 }
 
-// ExpectsKinds reports whether CheckValueKinds can return warnings.
+// ExpectsKinds reports whether the query has a join or an array function. Only then does it expect values of certain
+// types, so that CheckValueKinds has something to check.
 func (l *Linter) ExpectsKinds() bool {
 	expects := func(q *lower.Query) bool { return q.Join != nil || q.Expected.ArrayCalls != nil }
 	return slices.ContainsFunc(l.Query.All, expects)
@@ -124,8 +130,8 @@ func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, s
 	return l.checkValueKinds(ctx, l.reader().Last, false)
 }
 
-// checkValueKinds is like CheckValueKinds, but checks the given records. If isNew is set, it adds the warnings for a
-// new query that need no records.
+// checkValueKinds warns if the given records have values of other types than the query expects. If isNew is set, it
+// also returns the warnings for a new query that do not depend on records.
 func (l *Linter) checkValueKinds(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {

@@ -22,7 +22,8 @@ func (s *Source) inferredFloats() (paths []codecs.Path) {
 	return paths
 }
 
-// InfersFloats reports whether CheckRounding can return warnings.
+// InfersFloats reports whether the query reads a column whose type was inferred as double precision. If not, there is
+// no need to call CheckRounding.
 func (l *Linter) InfersFloats() bool {
 	return slices.ContainsFunc(l.Sources, func(s *Source) bool { return s.inferredFloats() != nil })
 }
@@ -38,7 +39,7 @@ func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.
 		}
 		topic, _ := l.Topics.Topic(s.Topic)
 		records := l.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
-		raw := *s.Source // a copy without SQLTable decodes numbers without converting them to floats
+		raw := *s.Source // without SQLTable, the decoder does not convert numbers to floats
 		raw.SQLTable = nil
 		columns := raw.Decode(ctx, paths, records)
 		for i := 0; columns != nil && i < len(paths); i++ {

@@ -16,7 +16,8 @@ func (l *Linter) TableGaps(ctx context.Context) []sample.TableGap {
 	return l.tableGaps(ctx, l.reader().Outer, false)
 }
 
-// gapWarnings returns gaps as warnings.
+// gapWarnings returns one warning for each distinct table gap, which is a stream-table join whose table has no valid
+// rows at the stream's event times.
 func gapWarnings(gaps []sample.TableGap) (warnings spec.Warnings) {
 	for _, g := range gaps {
 		if !slices.Contains(warnings, g.String()) {
@@ -40,7 +41,9 @@ func (l *Linter) tableGaps(
 			left.Delay = dataflow.Time(s.JoinSpanMs).Plus(int64(left.Delay))
 			if gap, found := table.Gap(&left, right.TTLMs, isNew); found {
 				gap.DropsAll = gap.DropsAll && right.DropsUnmatched
-				if l.Query.SQL != nil { // a table in SQL has neither a ttl nor an expression for its event time
+				// The default advice does not apply to SQL, whose tables have neither a ttl nor an event time
+				// expression.
+				if l.Query.SQL != nil {
 					gap.Remedy = "to join them with the rows that the table has now, leave out as_of"
 				}
 				gaps = append(gaps, gap)

@@ -45,8 +45,8 @@ func (l *Linter) emptyPartitions(ctx context.Context, s *Source) (empty []string
 	return empty
 }
 
-// WriterWarnings returns warnings to show for downstream queries that read this query. They name the input topics whose
-// empty partitions hold back this query's watermark.
+// WriterWarnings warns about each input topic whose empty partitions hold back this query's watermark. The warnings are
+// worded for the author of a downstream query, which is held back as well.
 func (l *Linter) WriterWarnings(ctx context.Context) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		if l.emptyPartitions(ctx, s) != nil {

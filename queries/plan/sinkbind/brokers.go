@@ -11,7 +11,7 @@ import (
 	"leat/queries/spec"
 )
 
-// Brokers gives access to the Kafka brokers and schema registries of sinks that have a sink.Target.Connection.
+// Brokers gives access to the external Kafka brokers and schema registries that sinks write to.
 type Brokers interface {
 	// Probe returns an error if a new query could not write to its sink. inputs are the topics that the query reads.
 	Probe(ctx context.Context, query string, s *sink.Sink, inputs []string) (warnings []string, err error)
@@ -19,8 +19,8 @@ type Brokers interface {
 	Formats(query string, to *sink.Target) sink.Formats
 }
 
-// bindBroker checks a sink that writes to an external Kafka broker, and resolves its formats. It sends no requests for
-// a query whose formats are already stored (b.Pins), because an existing query must be able to run while the schema
+// bindBroker checks a sink that writes to an external Kafka broker, and resolves its formats. It does nothing for an
+// existing query, whose formats were stored at creation (b.Pins): such a query must be able to run while the schema
 // registry is down.
 func (b *binder) bindBroker(s *sink.Sink) {
 	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.query.Flawed {
@@ -41,7 +41,7 @@ func (b *binder) bindBroker(s *sink.Sink) {
 	}
 }
 
-// inputTopics returns the topics that the query reads, also through other queries.
+// inputTopics returns the topics that the query reads, directly or through upstream queries.
 func (b *binder) inputTopics() (topics []string) {
 	for _, s := range b.query.Topics() {
 		topics = append(topics, s.Topic)
@@ -66,8 +66,8 @@ func (b *binder) bindKeyFormat(s *sink.Sink, formats sink.Formats) {
 	}
 }
 
-// keyType returns the record type of the sink's key. Enums become strings, because adding a symbol would change the
-// schema ID in every key.
+// keyType returns the record type of the sink's key. Enums become strings: a new enum symbol would create a new schema,
+// whose ID would change the bytes of every key.
 func keyType(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	key := &codecs.Type{Kinds: codecs.Kinds(codecs.Object)}
 	for _, field := range s.Keys {
@@ -96,7 +96,8 @@ func withoutEnums(t *codecs.Type) *codecs.Type {
 	return stored.TypeWithAnnotations(annotations)
 }
 
-// checkKeyFields reports the key parts that are not named fields. A key with a schema needs a name for each part.
+// checkKeyFields reports an error if a sink has a "key_format", and a part of its key is not a field of the output row.
+// The key's schema needs a field name for each part.
 func checkKeyFields(s *sink.Sink, r *spec.Reader) {
 	for _, key := range s.Keys {
 		isComputed := key.Expr != "" && !slices.Contains(s.Members, key.Text)

@@ -31,7 +31,8 @@ func (b *binder) bindFormat(s *sink.Sink, formats sink.Formats) {
 	if b.Found() == 0 && !b.query.Flawed {
 		row = b.sources.ResultType()
 	} else if s.Format.Schema == "" {
-		return // the schema may be derived from the rows, whose type is unknown because of a problem
+		// The schema may have to be derived from the row type, which is unknown because the spec has errors.
+		return
 	}
 	at := cmp.Or(b.query.Sink.Member("schema"), b.query.Sink.Member("format"))
 	f, err := b.formatFor(formats, s.Format, row, func(t *codecs.Type) *codecs.Type { return b.withWithdrawals(s, t) })
@@ -54,14 +55,14 @@ func (b *binder) addFormat(f codecs.RowFormat) {
 	}
 }
 
-// formatFor returns the format in which a sink writes rows of the given type. The function written converts a row type
-// to the type of the record's value or key.
+// formatFor returns the format in which a sink writes rows of the given type. toRecordType converts a row type to the
+// type of the record's value or key.
 //
-// formatFor first ignores the column types that come from change data capture envelopes, and uses them only if that
-// attempt fails. These types change when the upstream table does, so they must not cause an existing schema to be
-// refused. The types inside the jsonb columns of a SQL query are treated likewise.
+// formatFor first tries without the column types that come from change data capture envelopes, and uses them only if
+// that attempt fails. Those types change with the database table, so they must not cause the sink's existing schema to
+// be rejected. Likewise, the types of the fields inside a SQL query's jsonb columns are only a fallback.
 func (b *binder) formatFor(
-	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, written func(*codecs.Type) *codecs.Type,
+	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, toRecordType func(*codecs.Type) *codecs.Type,
 ) (f codecs.RowFormat, err error) {
 	types := []*codecs.Type{row}
 	format.Hints = b.sources.SinkHints(format, row)
@@ -72,11 +73,11 @@ func (b *binder) formatFor(
 		if b.query.Statement != nil {
 			all, nested := b.sources.PassedTypes(b.query.Statement.Query)
 			types = append(types, nested)
-			format.Passed = written(all)
+			format.Passed = toRecordType(all)
 			b.checkExtensionFields(formats, format)
 		}
 		for i := range types {
-			types[i] = written(types[i])
+			types[i] = toRecordType(types[i])
 		}
 	}
 	if format.KeepTypes { // try the most exact type first
@@ -146,7 +147,8 @@ func (b *binder) unknownTypeAdvice() string {
 		`another subject, name that with "schema" in the source`
 }
 
-// withWithdrawals extends the row type to cover withdrawals, if the sink writes those as rows.
+// withWithdrawals returns the type of the records that sink s writes. If s writes withdrawals as ordinary rows, every
+// field of row becomes nullable, and the field "withdrawn" is added. Otherwise row is returned unchanged.
 func (b *binder) withWithdrawals(s *sink.Sink, row *codecs.Type) *codecs.Type {
 	if b.query.Rows.Changes != relation.Retract || s.Keys != nil || s.OmitsWithdrawals {
 		return row
@@ -189,8 +191,9 @@ func (b *binder) fieldNode(path string) *spec.Node {
 }
 
 // checkExtensionFields checks whether the sink's schema has fields for the Protobuf extensions in the rows of a SQL
-// query, and passes the answer to NoteMissingField. The ordinary type check misses this, because it accepts a jsonb
-// column for any message. The sink would then skip every row whose jsonb value has an extension.
+// query, and passes the answer to NoteMissingField. The ordinary type check does not notice such a missing field,
+// because it lets a jsonb column match any Protobuf message. At run time, the sink would then skip every row that has
+// an extension.
 func (b *binder) checkExtensionFields(formats sink.Formats, format codecs.FormatSpec) {
 	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
 		return

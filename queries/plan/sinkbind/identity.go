@@ -24,7 +24,7 @@ func (b *binder) rowIdentity() *sink.Identity {
 	if b.query.Rows.Windowed {
 		find(b.isWindowBound)
 	}
-	for _, part := range b.neededParts() {
+	for _, part := range b.requiredKeyColumns() {
 		switch c := b.query.Identity()[part]; {
 		case !whole:
 			find(func(name string) bool { return b.covers(fieldNamed(name), part) })
@@ -45,7 +45,8 @@ func (b *binder) rowIdentity() *sink.Identity {
 	return id
 }
 
-// isWindowBound reports whether the named output field is a window bound that never changes.
+// isWindowBound reports whether the named output field is the start of the window, or the end of a tumbling or
+// hopping window. Those bounds never change, so they can identify a row.
 func (b *binder) isWindowBound(name string) bool {
 	groups, _ := relation.Find[relation.Aggregate](b.query.Rows)
 	e, _ := b.query.Rows.Value(codecs.MemberPath(name)) // cannot fail for an output field

@@ -31,7 +31,8 @@ func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 	}
 	scan, identifies := q.Rows.IdentifiedByRecordKey()
 	identifies = identifies && (q.Rows.Grouped || q.Rows.OverTables())
-	// "group_by": ["key()"] creates a field of that name, which release 0.6 wrote as text.
+	// With "group_by": ["key()"], the output has a field named "key()". The sink key may then mean that field instead
+	// of the source record's key, as it always did in release 0.6.
 	if slices.Contains(s.Members, key.Text) && (c.Records06 || !identifies || q.Outputs() != nil) {
 		return false
 	}
@@ -85,7 +86,8 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 				err = fmt.Errorf(`the key of a table consists of members of the row, and %q is none: give it a name in `+
 					`"select"`, key.Text)
 			}
-		case s.Columns, slices.Contains(s.Members, key.Text): // even if the name is not an identifier
+		case s.Columns, slices.Contains(s.Members, key.Text):
+			// Look up the key text as a literal field name, even if it is not a valid identifier.
 			e, err = expr.Field(row, codecs.MemberPath(key.Text))
 		case key.Expr != "":
 			e, err = expr.Parse(key.Expr, row)

@@ -14,7 +14,8 @@ import (
 )
 
 // PrecisionWarnings warns about times that are truncated to milliseconds although the sink could store more digits. row
-// is the type of the output rows. The Paths of the sources must already be set.
+// is the type of the output rows. Source.Paths, the list of fields that the query reads, must already be set in each
+// source.
 func PrecisionWarnings(
 	b *sourcebind.Binding, sinks []sink.Sink, row *codecs.Type, sources []*sourcebind.Source,
 ) (warnings spec.Warnings) {
@@ -36,7 +37,7 @@ func PrecisionWarnings(
 		stage, last = "a subquery in WITH", "DISTINCT ON keeps all digits of the row that it selects"
 	}
 	for _, s := range sources {
-		// Times from databases are text, and keep all their digits.
+		// A non-SQL upstream query over change data capture events loses no digits: it passes times on as text.
 		if s.Writer != nil && (!s.Writer.Evolves || s.Writer.HasSQL) {
 			add(fineTimes(s), "in the results of query "+s.Writer.Name+": to keep all digits, make that query "+stage)
 		}
@@ -107,7 +108,7 @@ func groupedFineTimes(b *sourcebind.Binding) (names []string) {
 	return names
 }
 
-// truncatedKeyFields returns the sub-millisecond times in the key of a table sink, unless the sink keeps their digits.
+// truncatedKeyFields returns the key fields of a table sink whose times get truncated to milliseconds.
 func truncatedKeyFields(sinks []sink.Sink, row *codecs.Type) []string {
 	if len(sinks) == 0 || !sinks[0].Columns || sinks[0].HasDetailedKeys() {
 		return nil

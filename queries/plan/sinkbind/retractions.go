@@ -10,11 +10,11 @@ import (
 	"leat/queries/sink"
 )
 
-// An emitted row becomes invalid when its session is merged into another, or when "having" no longer holds for its
-// group. The query then writes a withdrawal to the result log, marked as such in its record key. A withdrawal has only
-// the field "withdrawn" and the fields that do not depend on aggregates. A topic sink writes it as a tombstone record,
-// a key-value sink deletes the key, and a view skips the row. Because a withdrawal has no aggregate values, the group
-// and the window alone must identify a row.
+// An emitted row becomes invalid when its session window is merged into another, or when its group no longer satisfies
+// "having". The query then writes a withdrawal to the result log, with a record key that marks it as one. A withdrawal
+// has only the field "withdrawn" and the fields that do not depend on aggregates. A topic sink writes it as a tombstone
+// record, a key-value sink deletes the key, and a view skips the row. Because a withdrawal has no aggregate values, the
+// group key and the window alone must identify a row.
 
 // checkRetractions checks that the output rows and the sink can represent withdrawals, if the query has any.
 func (b *binder) checkRetractions() {

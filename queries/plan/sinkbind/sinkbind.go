@@ -22,8 +22,8 @@ import (
 	"leat/queries/spec/lower"
 )
 
-// Config is what Bind needs besides the query. The fields without a comment are documented in plan.Names and
-// plan.Semantics.
+// Config holds the environment and the compatibility settings for Bind. The fields without a comment are copied from
+// plan.Names and plan.Semantics, which document them.
 type Config struct {
 	Kinds               sink.Kinds // parses the field "sink" of the spec
 	Topics              sample.Topics
@@ -41,9 +41,9 @@ type Config struct {
 // Result has the bound sinks of a query.
 type Result struct {
 	Sinks      []sink.Sink
-	RowFormats []codecs.RowFormat // the formats of the result sink: for its values, then for its keys
+	RowFormats []codecs.RowFormat // the value format of the sink for results, then its key format, if any
 	Warnings   spec.Warnings      // for the author of a new query
-	Notices    spec.Warnings      // further warnings, which become part of plan.Plan.Notices
+	Notices    spec.Warnings      // warnings that are also shown for previews and one-time runs
 }
 
 // binder checks the sinks of a query against the query's operator tree.
@@ -72,13 +72,14 @@ func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	return config.parseSinks(q, r), r.Problems()
 }
 
-// DetailUse says whether the results of a parsed query go to a destination that can store a codecs.Detail, such as the
-// sub-millisecond digits of a time. typedCaller is true if the caller of the query stores the results in typed columns.
+// DetailUse reports whether the destination of q's results can store extra precision (codecs.Detail), such as the
+// sub-millisecond digits of a time. typedCaller is true if the client that runs the query stores the results in typed
+// columns.
 func DetailUse(kinds sink.Kinds, q *lower.Query, typedCaller bool) sourcebind.DetailUse {
 	if q.Flawed || q.Sink == nil {
 		return sourcebind.DetailUse{Columns: typedCaller && !q.Flawed}
 	}
-	to, _ := kinds.Read(&spec.Reader{Reporter: q.Reporter()}, q.Sink) // Bind reports its problems
+	to, _ := kinds.Read(&spec.Reader{Reporter: q.Reporter()}, q.Sink) // Bind reports any errors in the sink
 	return sourcebind.DetailUse{Records: to.Format.Name != "", Columns: typedCaller || to.Columns || to.Parquet}
 }
 
@@ -125,7 +126,7 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 	return sinks
 }
 
-// checkNeeds reports the fields that the sink's options refer to and that the output rows lack.
+// checkNeeds reports an error for each field that a sink option refers to but that the output rows lack.
 func checkNeeds(s *sink.Sink, r *spec.Reader) {
 	for _, n := range s.Needs {
 		if name := n.Value.Str; s.Members != nil && !slices.Contains(s.Members, name) {
@@ -139,7 +140,7 @@ func followsPartitions(q *lower.Query) bool {
 	return !q.Rows.HasView() && !q.Rows.OverTables() && !q.MayCombineRows()
 }
 
-// bindSinks resolves the sinks of the query. Missing topics are created later.
+// bindSinks resolves the sinks of the query. A sink's topic need not exist yet; it is created later.
 func (b *binder) bindSinks() {
 	b.Sinks = b.parseSinks(b.query, &spec.Reader{Reporter: b.Reporter})
 	for i := range b.Sinks {

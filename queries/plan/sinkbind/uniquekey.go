@@ -36,7 +36,7 @@ func (b *binder) checkUniqueKey() {
 	for _, key := range to.Keys {
 		keys = append(keys, b.elementsOf(key)...)
 	}
-	needed := b.neededParts()
+	needed := b.requiredKeyColumns()
 	for _, part := range needed {
 		switch {
 		case slices.ContainsFunc(keys, func(key spec.Field) bool { return b.covers(key, part) }):
@@ -55,9 +55,10 @@ func (b *binder) checkUniqueKey() {
 	}
 }
 
-// neededParts returns the indexes in b.query.Identity() of the columns that a sink key must include to be unique. It
-// omits columns that are null in every row, and columns that only distinguish two rows whose keys are null.
-func (b *binder) neededParts() (parts []int) {
+// requiredKeyColumns returns the columns that a sink key must include to be unique, as indexes into the rows' unique
+// key, b.query.Identity(). It omits columns that are always null. It also omits the hidden columns (relation.Present)
+// that a join adds only to tell apart rows with null keys.
+func (b *binder) requiredKeyColumns() (parts []int) {
 	nulls := b.query.Rows.Nulls()
 	for part, c := range b.query.Identity() {
 		if !c.IsPresent() && (b.query.Rows.Grouped || !nulls.Has(c.ID)) {
@@ -87,8 +88,8 @@ func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 	return fields
 }
 
-// isOutsideIdentity reports whether field is not one of the columns that uniquely identify a row. It applies to queries
-// that output whole joined rows.
+// isOutsideIdentity reports whether field is not part of the unique key of the output rows. It is meant for joins that
+// output the complete rows of both sides.
 func (b *binder) isOutsideIdentity(field spec.Field) bool {
 	return !slices.ContainsFunc(b.query.Identity(), func(of relation.Column) bool {
 		return of.IsField() && field.Expr == "" && of.Path.Equal(field.Path)
@@ -103,7 +104,8 @@ func (b *binder) covers(field spec.Field, i int) bool {
 		return field.Expr == "" && identity[i].Path.Equal(field.Path) && b.preserves(identity[i])
 	}
 	name := field.Text
-	if !slices.Contains(rows.Members, name) && field.Expr == "" { // as in bindKey, a literal name takes precedence
+	// As in bindKey, the text is read as a path only if no output field has exactly that name.
+	if !slices.Contains(rows.Members, name) && field.Expr == "" {
 		name = rowformat.ColumnName(field.Path)
 	}
 	if !slices.Contains(rows.Members, name) {
@@ -114,7 +116,8 @@ func (b *binder) covers(field spec.Field, i int) bool {
 		return rows.Canonical(e.Inputs[column]) == rows.Canonical(identity[part].ID)
 	}
 	if first, second, is := e.Tree.IsEither(); is && rows.Selected().EitherKey {
-		// When a row gains or loses its join partner, the old row is withdrawn before the new one takes its key.
+		// The field has the form left_key ?? right_key, which is unique in an outer join: when a row gains or loses its
+		// match, the old joined row is withdrawn before the new one reuses the key.
 		return has(first, 0) && has(second, 1) || has(first, 1) && has(second, 0)
 	}
 	return slices.ContainsFunc(e.Tree.Underlying().Elements(), func(element *expr.Expr) bool {
@@ -123,23 +126,23 @@ func (b *binder) covers(field spec.Field, i int) bool {
 	})
 }
 
-// preserves reports whether a query that outputs whole rows leaves the key column c intact at its path. A plan step,
-// such as a lookup, may have overwritten the column.
+// preserves reports whether key column c reaches the output unchanged, in a query that passes on its input rows whole.
+// A plan step, such as a lookup, may overwrite the column.
 func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
 
-// acceptedBy04 reports whether the sink key must be accepted for compatibility with release 0.4. That release was
-// satisfied if one of keys had the same path as the identifying column, even if a lookup had overwritten the field. If
-// the key is accepted, acceptedBy04 adds a warning about the overwritten field.
-func (b *binder) acceptedBy04(keys []spec.Field, part relation.Column) bool {
-	same := func(key spec.Field) bool { return key.Expr == "" && part.IsField() && key.Path.Equal(part.Path) }
+// acceptedBy04 reports whether the sink key includes column c by the looser rule of release 0.4. That release only
+// required a key field with the same path as c, even if a lookup had overwritten the column. Such a sink key stays
+// valid for compatibility, but acceptedBy04 adds a warning.
+func (b *binder) acceptedBy04(keys []spec.Field, c relation.Column) bool {
+	same := func(key spec.Field) bool { return key.Expr == "" && c.IsField() && key.Path.Equal(c.Path) }
 	if b.query.Rows.Members != nil || !slices.ContainsFunc(keys, same) {
 		return false
 	}
 	b.Notices = append(b.Notices, fmt.Sprintf(`a lookup replaces the key %q, so several rows may have the same key in `+
 		`the sink, and replace or delete each other there: give the value another name in "as", and run %s`,
-		part.Name, howto.RebuildQuery.For(b.query.Name)))
+		c.Name, howto.RebuildQuery.For(b.query.Name)))
 	return true
 }
 
@@ -181,7 +184,8 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	return text
 }
 
-// sqlKeyAdvice advises how to make the sink key of a SQL query unique. needed is as for keyAdvice.
+// sqlKeyAdvice returns advice on how to make the sink key of a SQL query unique. needed lists the columns that the key
+// must have, as indexes into b.query.Identity().
 func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	query, option := advice.For(b.query.Name, b.query.Query, b.query.SQLPins()), `"key"`
 	if query.IsSQL {
@@ -202,7 +206,7 @@ func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
 	return "write " + query.Spell(advice.Set(option, key))
 }
 
-// readsTopOne reports whether the query reads a stage whose "top" keeps only one row for each group in "per".
+// readsTopOne reports whether the query's input is a top-N stage that keeps one row per group.
 func (b *binder) readsTopOne() bool {
 	from := b.query.Sources[0].From
 	if b.query.Join != nil || b.query.Window != nil || len(from) != 1 {
@@ -213,8 +217,9 @@ func (b *binder) readsTopOne() bool {
 
 var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
-// keyFields proposes the output fields for a unique sink key, one for each index into b.query.Identity() in parts.
-// selects lists the entries that the user must add to "select" so that these fields exist.
+// keyFields proposes output fields that would make a unique sink key. parts lists the required columns, as indexes into
+// b.query.Identity(), and fields has one element for each. selects lists the entries that the user must add to "select"
+// so that these fields exist.
 func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
 	identity, members := b.query.Identity(), b.query.Rows.Members
 	for _, part := range parts {
@@ -231,7 +236,8 @@ func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, sel
 		fields = append(fields, field)
 	}
 	lacks := func(f spec.Field) bool { return f.Text == "" }
-	replaces := b.query.Select == nil && slices.ContainsFunc(fields, lacks) // a new "select" must list every key field
+	// Adding a "select" to the spec replaces the default output fields, so the new "select" must list every key field.
+	replaces := b.query.Select == nil && slices.ContainsFunc(fields, lacks)
 	if replaces {
 		members = b.defaultFields()
 	}
@@ -284,9 +290,9 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 	return "[" + strings.Join(texts, ", ") + "]"
 }
 
-// testedSide detects a filter that is probably meant to select the unmatched rows of a join. It finds the join side
-// that supplies the column b.query.Identity()[part], and returns that side's name if the filter requires one of its
-// fields to be null. Otherwise it returns "". Such a filter does not prove that a row is unmatched.
+// testedSide returns the name of the join side that supplies the key column b.query.Identity()[part], if the query's
+// filter requires a field of that side to be null. Otherwise it returns "". The author of such a filter probably wants
+// the unmatched rows of the join, but a matched row can have a null field too.
 func (b *binder) testedSide(part int) string {
 	if b.query.Join == nil || b.query.Rows.Grouped || b.query.FiltersLeft() {
 		return ""

@@ -11,15 +11,15 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// DecoderOf returns a new decoder for the given fields of the records. If the decoder needs a call of Prepare before
-// each batch, to load schemas, the second result is the same decoder as a FramedDecoder. Otherwise the second result is
+// DecoderOf returns a new decoder for the given fields of the records. Some decoders must load schemas, through a call
+// of Prepare before each batch. For those, the second result is the same decoder as a FramedDecoder; otherwise it is
 // nil.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	return s.decoderWith(paths, codecs.Prefilter{})
 }
 
-// PrefilteredDecoder is like DecoderOf, but saves work on the rows that the filter p rejects. It may be called only if
-// ConvertsColumns is true, or if Format is a codecs.PrefilteringFormat.
+// PrefilteredDecoder returns a decoder like that of DecoderOf, which also applies filter p early to save work on the
+// rejected rows. It may be called only if s.ConvertsColumns() is true, or if s.Format is a codecs.PrefilteringFormat.
 func (s *Source) PrefilteredDecoder(paths []codecs.Path, p codecs.Prefilter) (codecs.Decoder, codecs.FramedDecoder) {
 	if s.ConvertsColumns() {
 		return s.decoderWith(paths, p)
@@ -28,7 +28,8 @@ func (s *Source) PrefilteredDecoder(paths []codecs.Path, p codecs.Prefilter) (co
 	return d, d
 }
 
-// decoderWith is like DecoderOf. The prefilter p applies to the conversion to SQL types, and may be zero.
+// decoderWith returns a new decoder for the given fields. If the decoder converts values to SQL types, it saves that
+// work for the rows that filter p rejects. p may be the zero value.
 func (s *Source) decoderWith(paths []codecs.Path, p codecs.Prefilter) (codecs.Decoder, codecs.FramedDecoder) {
 	var d codecs.Decoder
 	var framed codecs.FramedDecoder
@@ -62,8 +63,8 @@ func (s *Source) rowDecoder(paths []codecs.Path) (codecs.Decoder, codecs.FramedD
 	return s.EnvelopeDecoder(paths)
 }
 
-// EnvelopeDecoder is like DecoderOf, but decodes records as they are stored. It neither unwraps envelopes nor converts
-// values to SQL types.
+// EnvelopeDecoder returns a decoder for the records as they are stored. Unlike the decoder of DecoderOf, it neither
+// unwraps change data capture envelopes nor converts values to SQL types.
 func (s *Source) EnvelopeDecoder(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	if s.Format == nil {
 		return jsoncodec.New(paths), nil
@@ -90,7 +91,7 @@ func (s *Source) Decode(ctx context.Context, paths []codecs.Path, records [][]by
 	return columns
 }
 
-// convertedDecoder is a codecs.FramedDecoder that converts its cells to SQL types.
+// convertedDecoder is a codecs.FramedDecoder that converts the decoded values to SQL types.
 type convertedDecoder struct {
 	codecs.FramedDecoder
 	converting codecs.Decoder

@@ -11,8 +11,8 @@ import (
 	"leat/queries/spec"
 )
 
-// envelopeOptions returns how the values in a source's envelope are converted. It returns nil if the source has no
-// envelope, or if the query keeps the behaviour of release 0.3.
+// envelopeOptions returns the options for converting the column values in a source's change data capture events. It
+// returns nil if the source has no such events, or if the query must decode them as release 0.3 did.
 func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 	knownTo03 := s.Table != nil && s.Envelope == spec.EnvelopeDebezium && s.At.Member("envelope") == nil
 	if s.Envelope == "" || knownTo03 && b.As03 {
@@ -56,9 +56,9 @@ func (b *Binding) bindEnvelope(s *topicSource, last bool) {
 	}
 }
 
-// envelopeInstants returns the event time format for a source with an envelope. Dates and timestamps without a zone are
-// in UTC, unless the source names another zone. If the spec states a unit, the raw number is read, and counts from 1970
-// in UTC.
+// envelopeInstants adjusts the event time format of a source that reads change data capture events. Times without a
+// zone are in UTC, unless the spec names another zone. If the spec states a unit, the event time is a Unix timestamp in
+// that unit, and the zone is always UTC.
 func envelopeInstants(written codecs.Instants) codecs.Instants {
 	if written.Zone == nil || written.Unit != codecs.UnstatedUnit {
 		written.Zone = time.UTC

@@ -20,7 +20,8 @@ func (b *Binding) bindFormat(s *topicSource) {
 	}
 	if s.spec.Lines != nil {
 		f := *s.spec.Lines
-		f.Typed = s.SQLTable == nil && !b.DescribesTable // the columns of a table have their own types
+		// Leave the fields untyped for a SQL table, whose definition supplies the column types.
+		f.Typed = s.SQLTable == nil && !b.DescribesTable
 		s.Format, s.fields.Format, s.FormatID, s.HasLines = &f, &f, fmt.Sprint(f.String(), f.Typed), true
 		return
 	}
@@ -53,13 +54,15 @@ func (b *Binding) bindFormat(s *topicSource) {
 	s.replacedMessage = b.replacedMessage(s, q)
 	s.Message = q.Message
 	s.UnpacksAny = q.UnpackAny && s.Protobuf().HasAny
-	if !s.Debezium { // otherwise the schema is that of the envelope
+	// With change data capture, f describes the envelope, and not the rows that expressions see.
+	if !s.Debezium {
 		s.fields.Format = f
 	}
 }
 
-// formatID returns a string that identifies how a topic is decoded. If f.Pin() names a schema registry subject, that
-// alone determines the format, so the "format" and "schema" options are left out.
+// formatID returns a string that identifies how a topic is decoded. If the stored identifier of the format, f.Pin(),
+// names a schema registry subject, then the subject alone determines the format. The "format" and "schema" options are
+// then left out of the string.
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {

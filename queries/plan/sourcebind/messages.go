@@ -11,7 +11,8 @@ import (
 	"leat/queries/spec"
 )
 
-// History gives access to existing records and stored queries, from which the Protobuf message of a topic is inferred.
+// History gives access to existing records and stored queries. They are used to infer which message type of a Protobuf
+// schema a topic contains.
 type History interface {
 	// Newest returns the values of the last records of a topic, oldest first.
 	Newest(ctx context.Context, topic string) [][]byte
@@ -30,7 +31,7 @@ func (s *Source) Protobuf() codecs.ProtobufFacts {
 	return codecs.ProtobufFacts{}
 }
 
-// setMessage sets the fields of q that select the Protobuf message, and the handling of extensions and of Any.
+// setMessage sets the Protobuf options in q: which message type to decode, and how to treat extensions and Any values.
 func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Message = s.spec.Message
 	q.OmitExtensions = b.Records06 || b.PlainProtobuf || b.Request != nil && b.Request.OmitsExtensions
@@ -38,7 +39,9 @@ func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	q.Hints = b.hints(s.Topic)
 	switch {
 	case q.Hints == nil:
-	case s.Debezium: // the query names the fields of rows, not those of the envelope
+	case s.Debezium:
+		// Field names are no hint here: the query names the columns of the row, but the message type is the change data
+		// capture envelope around it.
 		q.Hints = nil
 	case s.SQLTable != nil:
 		q.Hints.Named = s.SQLTable.StoredPaths
@@ -52,7 +55,7 @@ func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	}
 }
 
-// hints returns the hints for inferring the message of a topic, or nil if it must not be inferred.
+// hints returns the hints for inferring the Protobuf message type of a topic, or nil if inference is turned off.
 func (b *Binding) hints(topic string) *codecs.MessageHints {
 	if b.History == nil || b.Pins != nil || b.Records06 {
 		return nil
@@ -80,8 +83,8 @@ func MessageNode(of *spec.Node, err error) *spec.Node {
 	return of.Member("message")
 }
 
-// MessageNotices warns if the Protobuf message that was inferred for the topic differs from the message that the stored
-// query reads. It also warns if no recent record confirms the inferred message.
+// MessageNotices warns if the Protobuf message type inferred for the topic differs from the type that the existing
+// version of the query reads. It also warns if no recent record confirms the inferred type.
 func (s *Source) MessageNotices() (notices []string) {
 	if s.replacedMessage != "" {
 		notices = append(notices, fmt.Sprintf(`topic %q is now read as %s instead of %s; the option "message" selects `+

@@ -23,8 +23,8 @@ func typeName(f codecs.Format) string {
 // codecs.MessageHints.Named. name may be "".
 func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
 
-// requiredType returns the record type that the query selects from the topic of s by filtering on record_type(). It
-// returns "" unless all sources that read the topic filter for the same type.
+// requiredType returns the Protobuf message type or Avro record type that the query requires of the topic of s, through
+// a filter on record_type(). It returns "" unless all sources that read the topic require the same type.
 func (b *Binding) requiredType(s *topicSource) string {
 	switch {
 	case s.SQLTable != nil:
@@ -54,8 +54,8 @@ func typeRequiredBy(f *spec.Filter) string {
 	return expr.RequiredType(f.Expr)
 }
 
-// replacedMessage returns the name of the Protobuf message that the stored version of the query reads, if a different
-// message has now been inferred for s. Otherwise it returns "". The format of s must have been resolved from q.
+// replacedMessage returns the name of the Protobuf message type that the existing version of the query reads, if a
+// different type has now been inferred for s. Otherwise it returns "". s.Format must have been resolved from q.
 func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
 		return ""
@@ -72,10 +72,12 @@ func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	return typeName(before)
 }
 
-// SinkHints returns the hints for choosing the Protobuf message or Avro record that a sink writes. row is the type of
-// the output rows. The record type of a source is a hint if the query selects that type explicitly. Otherwise it is a
-// hint only for a Protobuf sink, and only if the type was inferred or the query copies the records. An Avro sink gets
-// no such implicit hint, so that a union schema can take records of several types.
+// SinkHints returns hints for choosing which Protobuf message type or Avro record type a sink writes. row is the type
+// of the output rows.
+//
+// If the query explicitly selects a record type in a source, that type is a hint. A Protobuf sink also gets a source's
+// type as a hint if the type was inferred, or if the output rows have the same fields. An Avro sink does not, so that a
+// union schema can take records of several types.
 func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
 	hints := b.hints(format.Topic)
 	if hints == nil {

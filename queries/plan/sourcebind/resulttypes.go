@@ -7,9 +7,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// PassedTypes returns two variants of the row type of a SQL query. In the first, every column that is passed through
-// unchanged has its type from the source's schema. In the second, only jsonb columns have their type from the schema,
-// because SQL does not know their structure.
+// PassedTypes returns two variants of the row type of a SQL query. They concern the columns that the query copies
+// unchanged from a source. In the first result, all such columns have their type from the source's schema instead of
+// their SQL type. In the second, only the jsonb columns do, whose structure SQL does not know.
 func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 	all, nested = sqlRow(q), sqlRow(q)
 	for i, t := range q.PassedTypes(b.SchemaType) {
@@ -29,8 +29,8 @@ func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 	return all, nested
 }
 
-// AnnotatedResultType is like ResultType, but columns that a statement passes through keep the annotations of their
-// sources.
+// AnnotatedResultType returns the type of the output rows. Unlike in ResultType, a column that a SQL query copies
+// unchanged from a source keeps the type annotation (codecs.Annotation) from the source's schema.
 func (b *Binding) AnnotatedResultType() *codecs.Type {
 	row := b.ResultType()
 	if b.Query.Statement == nil {
@@ -60,8 +60,8 @@ func withTextTimes(t *codecs.Type) *codecs.Type {
 	return t
 }
 
-// SchemaType implements logical.SchemaTypes. It returns nil for a column whose declared type differs from the schema,
-// because its values are converted.
+// SchemaType implements logical.SchemaTypes. It returns the type that a column has in the schema of its topic. It
+// returns nil if the column was declared with a different SQL type, because the values are then converted.
 func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type {
 	d, path := b.Query.Statement.Tables.Definition(table), column.Path
 	if len(path.Steps()) == 0 {
@@ -70,7 +70,7 @@ func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type 
 	if d == nil {
 		return nil
 	}
-	var t *codecs.Type // nil after an error
+	var t *codecs.Type // stays nil if the schema lacks the column
 	for _, s := range b.sources {
 		if s.SQLTable == d && s.Format != nil && !s.Debezium {
 			t, _ = s.Format.TypeAt(path)
@@ -82,7 +82,7 @@ func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type 
 	return t
 }
 
-// sqlRow returns the result type of a statement. Sinks and readers derive their own types from it.
+// sqlRow returns the row type of a SQL query's results. Sinks and downstream queries derive their types from it.
 func sqlRow(q *sql.Query) *codecs.Type {
 	row := &codecs.Type{Kinds: codecs.Kinds(codecs.Object), Fields: []codecs.TypeField{}}
 	for _, c := range q.Columns {

@@ -18,15 +18,15 @@ type Source struct {
 	Topic     string
 	Index     int                  // its index in spec.Query.Topics
 	Info      bus.Topic            // zero if the topic has not been looked up, or does not exist
-	Writer    *spec.Writer         // the query whose results the topic has; nil for other topics
-	Described *spec.SourceTable    // the database table whose rows the topic has; nil for other topics
+	Writer    *spec.Writer         // the upstream query, if the topic holds a query's results; otherwise nil
+	Described *spec.SourceTable    // the database table, if the topic is a copy of one; otherwise nil
 	SQLTable  *sqltable.Definition // nil unless SQL reads the topic
 
 	Start    spec.Start
 	UntilEnd bool // reading stops at the end offsets that the partitions had when the query began
 	Table    bool // the topic is read as a table, without "ttl"
-	// Static means that all rows count as older than any event time, as for reference data that a join loads once. It
-	// implies UntilEnd.
+	// Static means that the topic is reference data, which a join loads once. Its rows count as older than any event
+	// time. Static implies UntilEnd.
 	Static       bool
 	ByPrimaryKey bool // the topic is read as a table, keyed by the database table's primary key
 	NamesKey     bool // the spec's "table" option has an explicit "key"
@@ -35,15 +35,15 @@ type Source struct {
 	FormatID   string            // sources of one topic with the same FormatID decode its records in the same way
 	KeyFormat  recordkey.Format  // nil = the record keys have no schemas
 	Debezium   bool              // the records have a change data capture envelope
-	Options    *debezium.Options // how the values in the envelope are converted; nil = as in release 0.3
+	Options    *debezium.Options // conversion of change data capture values; nil = as in release 0.3
 	Message    string            // the Protobuf message named by the option "message"
-	Details    bool              // the decoder attaches a codecs.Detail to values that need one
+	Details    bool              // decoded values keep extra precision (codecs.Detail), such as microseconds
 	UnpacksAny bool              // the schema has a Protobuf Any, and the decoder unpacks it
 	HasLines   bool              // the records are lines of text, and Format is a linerecord.Format
 
 	Instants          codecs.Instants // format of event times
-	ByTimestamp       bool            // the event times default to Kafka's timestamps
-	MaxDelay          int64           // the watermark trails the append time by this; 0 = it trails the event times
+	ByTimestamp       bool            // the topic is a mirror, and its Kafka timestamps are the event times
+	MaxDelay          int64           // if not 0, the watermark follows the append time with this delay
 	MaxOutOfOrderness int64
 	// MaxAhead is how far a record's event time may exceed its append time and still advance the watermark. 0 means no
 	// limit.
@@ -59,8 +59,8 @@ type Source struct {
 	Meta      []dataflow.MetaColumn // columns with record metadata, which follow the columns of Paths
 	EventTime int                   // the column with the event time, or operators.AppendTime
 
-	// replacedMessage is the Protobuf message that the stored version of the query reads, if a different one is now
-	// inferred.
+	// replacedMessage is the Protobuf message type that the existing version of the query reads. It is set only if a
+	// different type has now been inferred.
 	replacedMessage string
 	generatedFrom   []dataflow.MetaColumn // the record metadata that the generated columns of SQLTable read
 	columnZone      *time.Location        // the zone assumed for zoneless times in SQLTable's columns; nil = UTC
@@ -94,8 +94,8 @@ func (s *Source) Mirrored() bool { return s.Info.Mirrored }
 // operators.Decode can then decode the rows.
 func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
 
-// WatermarkDelay returns the distance from the highest event time to the watermark, in ms. With MaxDelay it is
-// the distance from the append time.
+// WatermarkDelay returns how far the watermark lags behind the highest event time, in ms. If MaxDelay is set, the lag
+// is measured from the append time instead.
 func (s *Source) WatermarkDelay() int64 {
 	return int64(dataflow.Time(max(s.MaxOutOfOrderness, s.MaxDelay)).Plus(s.AllowedLateness))
 }
@@ -105,8 +105,8 @@ func (s *Source) DecodesKeys() bool {
 	return slices.ContainsFunc(s.RecordParts(), dataflow.MetaColumn.DecodesKeys)
 }
 
-// FieldNames returns the fields in Paths as text. It omits the path of the whole record, and the envelope's own
-// metadata fields. The result is not nil.
+// FieldNames returns the names of the fields that the query reads. It omits the empty path, which stands for the whole
+// record, and the metadata fields of a change data capture envelope. The result is never nil.
 func (s *Source) FieldNames() []string {
 	names := make([]string, 0, len(s.Paths))
 	for _, path := range s.Paths {

@@ -28,7 +28,8 @@ type Formats interface {
 
 // Config is what Bind needs besides the query.
 type Config struct {
-	// These fields are documented in plan.Names.
+	// The environment in which topics, formats and tables are looked up. These fields are copied from plan.Names, which
+	// documents them.
 	Topics                 sample.Topics
 	Formats                Formats
 	Records                output.Reader
@@ -38,7 +39,8 @@ type Config struct {
 	Pins, SchemasOf        []string
 	PresentTypes, Existing bool
 
-	// These fields are documented in plan.Semantics.
+	// The compatibility settings that keep an existing query's behaviour across releases. These fields are copied from
+	// plan.Semantics, which documents them.
 	Settings                       expr.Settings
 	As03, Records06, PlainProtobuf bool
 	KeySchemas                     []string
@@ -51,18 +53,18 @@ type Config struct {
 	UnpackAny bool
 	// NamedFields returns the fields that the spec names, by topic. It is only called to infer a Protobuf message.
 	NamedFields func() map[string][]codecs.Path
-	// DescribesTable means that the query is compiled only to find the columns of a table.
+	// DescribesTable means that the query will not run: it is compiled only to find the columns of a SQL table.
 	DescribesTable bool
-	// Request applies with DescribesTable. It names the query that reads the table, and the columns that this query
-	// uses. It may be nil.
+	// Request is used only if DescribesTable is set. It names the SQL query for which the table is being described, and
+	// the columns that the SQL query uses. It may be nil.
 	Request *sqltable.Request
 }
 
 // DetailUse says what kind of destination the results are written to. That determines which extra information about
 // values (codecs.Detail) is worth decoding.
 type DetailUse struct {
-	Records bool // Avro or Protobuf records, which use all details
-	Columns bool // typed columns, which use the details of times and floats
+	Records bool // Avro or Protobuf records, which can store every codecs.Detail
+	Columns bool // typed columns, which can store the extra precision of times and floats
 }
 
 // Binding is a query whose sources have been bound. In its tree, each relation.Scan.From is a *Source.
@@ -78,8 +80,9 @@ type Binding struct {
 	topics  []*spec.Source       // the sources that read topics, in all stages
 	sources map[int]*topicSource // by index in topics
 
-	// If withoutRowTypes is set, binding treats the row types in the change data capture envelopes of the last stage as
-	// unknown. Binding sets hasRowTypes if at least one of those types is known. Both serve ResultTypeWithoutEnvelopes.
+	// These fields serve ResultTypeWithoutEnvelopes, and concern the column types that change data capture envelopes
+	// supply to the last stage. withoutRowTypes makes the binding ignore those types. hasRowTypes records whether the
+	// binding has used any.
 	withoutRowTypes, hasRowTypes bool
 }
 

@@ -39,9 +39,10 @@ func (s *Source) TableName() string {
 // to FormatID, so that sources which decode differently have different IDs.
 func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
 	s.Paths, s.Meta = paths, meta
-	if s.ConvertsColumns() { // which records are refused depends on the columns that are read
+	// A record is rejected only if a column that is read cannot be converted, so the ID must include the columns.
+	if s.ConvertsColumns() {
 		s.FormatID += " as " + s.SQLTable.Signature(paths)
-	} else if s.exactPaths() != nil { // a non-SQL query would round these numbers, so it needs a different ID
+	} else if s.exactPaths() != nil { // a non-SQL query would round jsonb numbers, so use another ID
 		s.FormatID += " with all digits"
 	}
 }

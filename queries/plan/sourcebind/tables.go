@@ -32,7 +32,9 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 	if b.PresentTypes && b.Tables != nil {
 		if now, err := b.Tables.SourceTable(table.Topic); err != nil {
 			b.AddFault(s.spec.At, err)
-		} else if now != nil && s.spec.Table != nil { // in table mode, all rows have the types of the plan
+		} else if now != nil && s.spec.Table != nil {
+			// The topic is read as a table, so its rows keep the column types from when the query was planned.
+			// Only the precision and scale of decimals follow the current definition.
 			present = tablechange.WithDigitsOf(table, now)
 		} else if now != nil {
 			present = now.Row

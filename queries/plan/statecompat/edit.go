@@ -11,12 +11,12 @@ import (
 )
 
 // Incompatible returns JSON pointers to the edited parts of a spec that prevent the query from keeping its state. It
-// returns nil if both plans have the same stages, and each stage has only edits that would be allowed in a single-stage
-// query. waiting is true if the state may hold rows that have not been emitted yet.
-func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
+// returns nil if both plans have the same stages, and every stage can keep its state. hasPendingRows is true if the
+// state may hold rows that have not been emitted yet.
+func Incompatible(old, next *Plan, hasPendingRows bool) (pointers []string) {
 	alike := slices.EqualFunc(old.Stages, next.Stages, func(a, b *Stage) bool {
 		return a.Name == b.Name && a.Implicit == b.Implicit && slices.EqualFunc(a.Sources, b.Sources, sameConversion) &&
-			(!waiting || sameOutputInputs(a, b))
+			(!hasPendingRows || sameOutputInputs(a, b))
 	})
 	var changed []string
 	for _, after := range next.Stages {
@@ -51,7 +51,8 @@ func Incompatible(old, next *Plan, waiting bool) (pointers []string) {
 	if changed == nil { // the only difference is in which stages share the scan of a topic
 		return []string{"/with"}
 	}
-	return changed // these edits make other stages store different fields
+	// No edit is incompatible by itself, but together they change what some stage stores.
+	return changed
 }
 
 // keepsState reports whether a stage can keep its state when one field of its spec is edited. member is the name of
@@ -75,7 +76,8 @@ func keepsState(member string, old, next *Stage, hasSchema bool) bool {
 	case "select":
 		return sameColumns(old, next) && (old.Ranking == nil || !old.Ranking.PerWindow) && !hasSchema
 	case "top":
-		// The top rows of a stream are stored with their ranks, and are never ranked again.
+		// A top-N over a stream stores its rows with their ranks and never ranks them again, so its order and
+		// partitioning must not change.
 		return old.Ranking != nil && next.Ranking != nil && !old.Ranking.PerWindow &&
 			old.Ranking.Plain && next.Ranking.Plain &&
 			(!old.Rows.RanksStream() || sameRanking(old.Ranking, next.Ranking))
@@ -111,8 +113,9 @@ func sameRanking(old, next *Ranking) bool {
 	return true
 }
 
-// sameOutputInputs reports whether the rows stored by the top-N operator of old have all the columns from which next
-// computes its output. This matters only for a top-N over a stream, and only for rows that have not been emitted yet.
+// sameOutputInputs reports whether the rows that the old stage's top-N operator has stored contain every column that
+// the new stage needs for its output. This matters only for a top-N over a stream, and only for rows that have not been
+// emitted yet.
 func sameOutputInputs(old, next *Stage) bool {
 	if !next.Rows.RanksStream() {
 		return true
@@ -122,7 +125,8 @@ func sameOutputInputs(old, next *Stage) bool {
 	return !slices.ContainsFunc(next.OutputInputs, differs)
 }
 
-// sameConversion reports whether two sources convert values in the same way. Otherwise stored keys would not match.
+// sameConversion reports whether two sources convert decoded values in the same way. If they do not, the keys in the
+// stored state would not match the keys of new rows.
 func sameConversion(a, b *sourcebind.Source) bool {
 	none := &debezium.Options{}
 	return cmp.Or(a.Options, none).Kept == cmp.Or(b.Options, none).Kept && a.UnpacksAny == b.UnpacksAny

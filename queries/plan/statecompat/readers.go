@@ -6,8 +6,8 @@ import (
 	"leat/queries/plan/sourcebind"
 )
 
-// SameInputs reports whether a query can keep its state after the queries that it reads were edited. old is the plan of
-// the same spec before those edits.
+// SameInputs reports whether a query can keep its state after its upstream queries were edited. old is the query's plan
+// from before those edits.
 func (p *Plan) SameInputs(old *Plan) bool {
 	if nodes, err := old.StatefulNodes(); err == nil && len(nodes) == 0 && !p.Changes {
 		return true

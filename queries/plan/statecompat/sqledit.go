@@ -108,8 +108,8 @@ func sameDecoding(a, b *sourcebind.Source) bool {
 		(a.SQLTable == nil || a.SQLTable.ReadsRecordsLike(b.SQLTable))
 }
 
-// SameIdleOptions reports whether the tables of two plans have the same options for idle partitions. It may be called
-// only if SameComputation is true.
+// SameIdleOptions reports whether the tables of two plans have the same options for idle partitions. It pairs the
+// tables by position, so it may be called only if p.SameComputation(old) is true.
 func (p *Plan) SameIdleOptions(old *Plan) bool {
 	return slices.EqualFunc(p.Sources, old.Sources, func(a, b *sourcebind.Source) bool {
 		return a.SQLTable == nil || a.SQLTable.HasPaceOf(b.SQLTable)

@@ -7,13 +7,14 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// StatefulNode describes a stateful operator. The catalogue stores a list of them with each query. The operator that
-// consolidates results is not listed, because its state number is fixed.
+// StatefulNode describes a stateful operator. A query's catalogue entry lists these nodes, so that each operator keeps
+// the Number under which its state is stored. The operator that consolidates results is not listed, because it always
+// has the same number.
 type StatefulNode struct {
 	// ID is the ID of the plan step that the operator belongs to. If a plan step has several stateful operators, the
 	// later ones get the suffixes "#2", "#3" and so on.
 	ID     string `json:"id"`
-	Number int    `json:"number"` // the state number, which identifies the operator in the state log
+	Number int    `json:"number"` // identifies the operator's records in the query's state log
 	// Columns names the input columns that the operator's state depends on.
 	Columns []string `json:"columns,omitempty"`
 	// Filters are the conditions that have been pushed below a join. Rows that fail them are not in the join's state.
@@ -30,7 +31,8 @@ func (n StatefulNode) fits(other StatefulNode) bool {
 	return n.sameStep(other) && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
 }
 
-// sameStep is like fits, but ignores the columns and the filters.
+// sameStep reports whether both operators belong to the same plan step and, if they are joins, are the same kind of
+// join.
 func (n StatefulNode) sameStep(other StatefulNode) bool {
 	return n.ID == other.ID && n.OnArrival == other.OnArrival && (n.Join == other.Join || n.Join == "" || other.Join == "")
 }
@@ -39,8 +41,8 @@ func (n StatefulNode) sameStep(other StatefulNode) bool {
 var sumName = regexp.MustCompile(`\b(numeric_)?sum(_\d+)*\b`)
 
 // Accepts reports whether operator n can continue with the state that operator other has stored. staticTypes is true if
-// column types select the aggregate functions (lower.Traits.StaticTypes). The two operators may then differ in whether
-// a sum is over integer or over bigint.
+// the planner chooses aggregate functions by column type, as it does for SQL. In that case, a sum over integer and a
+// sum over bigint count as the same.
 func (n StatefulNode) Accepts(other StatefulNode, staticTypes bool) bool {
 	sameName := func(a, b string) bool {
 		return sumName.ReplaceAllString(a, "sum") == sumName.ReplaceAllString(b, "sum")

@@ -12,9 +12,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// When a column gets a wider type, the same spec gets a new plan. If column types select the casts and aggregates
-// (lower.Traits.StaticTypes), the new plan may have different operators. The query can keep its state if the operators
-// stay the same.
+// When a column gets a wider type, the query is planned again from the same spec. In SQL, casts and aggregate functions
+// are chosen by column type (lower.Traits.StaticTypes), so the new plan may have different operators. The query can
+// keep its state if the operators stay the same.
 
 // SurvivesWidening reports whether a query can keep the state of old, which is the plan of the same spec before some
 // columns got wider types.
@@ -65,8 +65,8 @@ func (p *Plan) aggregateStates() (list []string) {
 	return list
 }
 
-// The result of a numeric division with up to 16 digits before the decimal point has at least 4 digits after it,
-// whatever the scale of the operands.
+// If a numeric quotient has at most quotientWhole digits before the decimal point, division computes at least
+// quotientScale digits after the point, whatever the scale of the operands.
 const quotientWhole, quotientScale = 16, 4
 
 // canRetract reports whether p computes exactly the same results from the stored rows as the old plan did. Otherwise p

@@ -30,7 +30,7 @@ type Config struct {
 	Runs      runner.Runs
 	// Status returns the status of a query version; see status.Reader.StatusOf.
 	Status func(q *catalogue.Query, withAges bool) (status.Status, error)
-	// Watch tells the job of a version that a client is waiting for its results.
+	// Watch tells the job of query version v that a client is waiting for results.
 	Watch func(ctx context.Context, v *catalogue.Query)
 }
 
@@ -106,7 +106,8 @@ func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, e
 		return nil, err
 	}
 	last := parts.Last()
-	// v was replaced by a rebuild. No new rows appear until its checkpoint records the final offsets of its logs.
+	// After a rebuild, the readable results may still end with those of a replaced version, v. The results of the next
+	// version become readable only when v's checkpoint records the end offsets of v's logs, so wait for that.
 	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard {
 		changed = f.config.Docs.DocsChanged(v.Shard)
 		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {
