@@ -61,7 +61,9 @@ func newNode(c *Config, lock io.Closer) *Node {
 	coordinated := coordinatorView{n.Forwarding.Documents}
 	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
 	n.Forwarding.Transactions = n.Transactions
-	n.Locks = sqlwritelock.NewManager(n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions)
+	n.Locks = sqlwritelock.NewManager(
+		n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions,
+	)
 
 	n.comparison = divergence.NewDetector(c.settings(), n.shards, n.peers, n.life, c.Logger)
 	n.maintenance = maintenance.New(maintenance.Config{
