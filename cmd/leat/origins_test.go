@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"leat/cmd/internal/cli"
-	"leat/cmd/server"
+	"leat/cmd/server/config"
 )
 
 // TestMessagesNameTheOrigin: for every setting, the message about a wrong value names the variable or the key of the
@@ -61,7 +61,7 @@ func TestMessagesNameTheOrigin(t *testing.T) {
 		for place, env := range placesOfSetting(t, f, value) {
 			env["HOME"] = t.TempDir()
 			if strings.HasPrefix(place, "RF_HA_") {
-				env[server.HAEnabled] = "1"
+				env[config.HAEnabled] = "1"
 			}
 			if f.Name != "port" {
 				env["LEAT_PORT"] = "0"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/cmd/server"
+	"leat/cmd/server/config"
 )
 
 // TestPrecedence: flag, environment, file, default, for every option of a node.
@@ -21,9 +21,9 @@ func TestPrecedence(t *testing.T) {
 		{nil, []string{"--config", file}, "file 1 file"},
 		{map[string]string{"LEAT_CONFIG": file}, nil, "file 1 file"},
 		{map[string]string{"LEAT_CONFIG": file, "LEAT_PORT": "2", "RF_HA_NODE_ID": "env"}, nil, "file 2 file"},
-		{map[string]string{"LEAT_CONFIG": file, server.HAEnabled: "1", "RF_HA_NODE_ID": "env"}, []string{"--host", "flag"}, "flag 1 env"},
+		{map[string]string{"LEAT_CONFIG": file, config.HAEnabled: "1", "RF_HA_NODE_ID": "env"}, []string{"--host", "flag"}, "flag 1 env"},
 		{map[string]string{"LEAT_CONFIG": "gone.yaml", "LEAT_PORT": "2"}, []string{"--config", file, "--port", "3"}, "file 3 file"},
-		{map[string]string{"LEAT_NODE_ID": "a", "RF_HA_NODE_ID": "b", server.HAEnabled: "1"}, nil, "differ"},
+		{map[string]string{"LEAT_NODE_ID": "a", "RF_HA_NODE_ID": "b", config.HAEnabled: "1"}, nil, "differ"},
 	} {
 		s := newSession(c.env, io.Discard)
 		serve, args, err := newRoot(s).Find(append([]string{"serve"}, c.args...))

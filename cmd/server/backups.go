@@ -8,6 +8,7 @@ import (
 
 	"leat/api"
 	"leat/cluster/backup"
+	"leat/cmd/server/config"
 	"leat/internal/objectstore"
 	"leat/queries/spec"
 )
@@ -26,23 +27,23 @@ type Backups struct {
 func (c *Settings) checkBackups(getenv func(string) string) (err error) {
 	c.getenv = getenv
 	if c.Restore != "" && c.Join != "" {
-		return wrongSetting("--restore makes a new cluster and --join enters another; give one of them")
+		return config.Errorf("--restore makes a new cluster and --join enters another; give one of them")
 	}
 	b := &c.Backups
 	ms, err := spec.ParseDuration(cmp.Or(b.Every, "24h"))
 	switch {
 	case err != nil:
-		return wrongSetting("--backup-every: %v", err)
+		return config.Errorf("--backup-every: %v", err)
 	case ms < 1000:
-		return wrongSetting("--backup-every has to be 1s or more")
+		return config.Errorf("--backup-every has to be 1s or more")
 	case b.Keep < 0 || b.Keep == 0 && b.To != "":
-		return wrongSetting("--backup-keep has to be 1 or more")
+		return config.Errorf("--backup-keep has to be 1 or more")
 	case b.To == "":
 		return nil
 	}
 	b.every = time.Duration(ms) * time.Millisecond
 	if b.store, err = objectstore.New(b.To, objectstore.Options{Getenv: getenv, Private: true}); err != nil {
-		return wrongSetting("--backup-to: %v", err)
+		return config.Errorf("--backup-to: %v", err)
 	}
 	return nil
 }

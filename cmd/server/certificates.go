@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"leat/cmd/server/config"
 	"leat/internal/usertext"
 )
 
@@ -35,12 +36,12 @@ func (c *certificates) load(now time.Time) (warnings []string, err error) {
 	case c.cert == "" && c.key == "":
 		return nil, nil
 	case c.key == "":
-		return nil, wrongSetting("--tls-cert names a certificate and --tls-key no key for it")
+		return nil, config.Errorf("--tls-cert names a certificate and --tls-key no key for it")
 	case c.cert == "":
-		return nil, wrongSetting("--tls-key names a key and --tls-cert no certificate")
+		return nil, config.Errorf("--tls-key names a key and --tls-cert no certificate")
 	}
 	if _, err := c.read(); err != nil {
-		return nil, wrongSetting("the files of --tls-cert and --tls-key: %v", err)
+		return nil, config.Errorf("the files of --tls-cert and --tls-key: %v", err)
 	}
 	if info, err := os.Stat(c.key); err == nil && info.Mode().Perm()&0o004 != 0 {
 		warnings = append(warnings, c.key+" is a private key and everybody on this machine can read it; chmod o-r it")

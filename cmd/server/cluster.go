@@ -11,11 +11,9 @@ import (
 
 	"leat/api/access"
 	"leat/cluster/membership"
+	"leat/cmd/server/config"
 	"leat/queries/spec"
 )
-
-// HAEnabled is the environment variable that enables the other variables with the prefix RF_HA_.
-const HAEnabled = "RF_HA_ENABLED"
 
 // Replication has the cluster settings of a node.
 type Replication struct {
@@ -67,22 +65,22 @@ func validNodeID(id string) bool {
 func (r *Replication) checkCopies() error {
 	switch {
 	case r.CatchUpBytes < 0:
-		return wrongSetting("--catch-up-bytes has to be 0 or above")
+		return config.Errorf("--catch-up-bytes has to be 0 or above")
 	case r.CopyRate != 0 && r.CopyRate < 1<<20:
-		return wrongSetting("--copy-rate has to be 1048576 (1MiB) or more")
+		return config.Errorf("--copy-rate has to be 1048576 (1MiB) or more")
 	}
 	return nil
 }
 
 // check returns an error for invalid settings, and warnings for those that have no effect.
 func (r *Replication) check(getenv func(string) string) (warnings []string, err error) {
-	enabled := SwitchedOn(getenv(HAEnabled))
+	enabled := config.SwitchedOn(getenv(config.HAEnabled))
 	members, err := ParseNodes(r.Nodes)
 	if err != nil {
-		return nil, wrongSetting("--nodes: %v", err)
+		return nil, config.Errorf("--nodes: %v", err)
 	}
 	if !slices.Contains([]int{0, 3, 5, 7}, r.Replicas) {
-		return nil, wrongSetting("--replicas is 3, 5 or 7, not %d", r.Replicas)
+		return nil, config.Errorf("--replicas is 3, 5 or 7, not %d", r.Replicas)
 	}
 	if err := r.checkCopies(); err != nil {
 		return nil, err
@@ -90,34 +88,34 @@ func (r *Replication) check(getenv func(string) string) (warnings []string, err 
 	if r.CompareEvery != "" {
 		ms, err := spec.ParseDuration(r.CompareEvery)
 		if err != nil || ms < 1000 {
-			return nil, wrongSetting("--compare-every is a duration of at least 1s, not %q", r.CompareEvery)
+			return nil, config.Errorf("--compare-every is a duration of at least 1s, not %q", r.CompareEvery)
 		}
 		r.compareEvery = time.Duration(ms) * time.Millisecond
 	}
 	if r.ReplaceAfter != "" && r.ReplaceAfter != "0" {
 		ms, err := spec.ParseDuration(r.ReplaceAfter)
 		if err != nil {
-			return nil, wrongSetting("--replace-after: %v", err)
+			return nil, config.Errorf("--replace-after: %v", err)
 		}
 		r.replaceAfter = time.Duration(ms) * time.Millisecond
 	}
 	switch {
 	case enabled && len(members) == 0:
-		return nil, wrongSetting("%s is on and RF_HA_NODES names no node; unset %s, or name this one node", HAEnabled,
-			HAEnabled)
+		return nil, config.Errorf("%s is on and RF_HA_NODES names no node; unset %s, or name this one node", config.HAEnabled,
+			config.HAEnabled)
 	case r.Invitation != nil:
 		return r.checkJoined(members)
 	case len(members) > maxMembers:
-		return nil, wrongSetting("--nodes names %d nodes; a cluster has at most %d", len(members), maxMembers)
+		return nil, config.Errorf("--nodes names %d nodes; a cluster has at most %d", len(members), maxMembers)
 	}
 	if r.NodeID == "" && len(members) == 1 {
 		r.NodeID = members[0].ID
 	}
 	if r.NodeID != "" && !validNodeID(r.NodeID) {
-		return nil, wrongSetting("--node-id has to be letters, digits, dot, underscore and dash, at most 63, not %q", r.NodeID)
+		return nil, config.Errorf("--node-id has to be letters, digits, dot, underscore and dash, at most 63, not %q", r.NodeID)
 	}
 	if len(members) == 1 && members[0].ID != r.NodeID {
-		return nil, wrongSetting("--node-id is %q, and the one node in --nodes is %q", r.NodeID, members[0].ID)
+		return nil, config.Errorf("--node-id is %q, and the one node in --nodes is %q", r.NodeID, members[0].ID)
 	}
 	if warnings, err = r.parseWriteConcern(max(1, len(members))); err != nil {
 		return nil, err
@@ -142,13 +140,13 @@ func (r *Replication) checkCluster() (warnings []string, err error) {
 	own := r.Own()
 	switch {
 	case r.NodeID == "":
-		return nil, wrongSetting("--nodes names %d nodes: say with --node-id which one this is", len(r.Members))
+		return nil, config.Errorf("--nodes names %d nodes: say with --node-id which one this is", len(r.Members))
 	case own == nil:
 		return nil, r.unnamed()
 	case r.RaftTLS.On && r.InsecureRaft:
-		return nil, wrongSetting("--raft-tls and --insecure-raft contradict each other; give one of them")
+		return nil, config.Errorf("--raft-tls and --insecure-raft contradict each other; give one of them")
 	case !access.Loopback(own.Host) && !r.InsecureRaft && !r.RaftTLS.On:
-		return nil, wrongSetting("the raft port of node %q is on %s, where others can reach it and nothing is encrypted: give --raft-tls with certificates, or --insecure-raft if only the nodes can reach that network", r.NodeID, own.Host)
+		return nil, config.Errorf("the raft port of node %q is on %s, where others can reach it and nothing is encrypted: give --raft-tls with certificates, or --insecure-raft if only the nodes can reach that network", r.NodeID, own.Host)
 	}
 	if warnings, err = r.RaftTLS.load(own, r.isMember, time.Now()); err != nil {
 		return nil, err
@@ -176,7 +174,7 @@ func (r *Replication) unnamed() error {
 	for i, m := range r.Members {
 		ids[i] = m.ID
 	}
-	return wrongSetting("this node is %q, and --nodes names %s: correct the list or --node-id", r.NodeID,
+	return config.Errorf("this node is %q, and --nodes names %s: correct the list or --node-id", r.NodeID,
 		strings.Join(ids, ", "))
 }
 
@@ -204,12 +202,12 @@ func (r *Replication) unused(getenv func(string) string, enabled bool) (warnings
 			}
 		}
 		if len(off) > 0 {
-			warnings = append(warnings, strings.Join(off, ", ")+" is set and "+HAEnabled+" is not on: not used")
+			warnings = append(warnings, strings.Join(off, ", ")+" is set and "+config.HAEnabled+" is not on: not used")
 		}
 		return warnings
 	}
-	warnings = append(warnings, HAEnabled+" is on with one node: it runs, opens no raft port, and nothing is replicated")
-	if leader := getenv("RF_HA_BOOTSTRAP_LEADER"); leader != "" && !SwitchedOn(leader) {
+	warnings = append(warnings, config.HAEnabled+" is on with one node: it runs, opens no raft port, and nothing is replicated")
+	if leader := getenv("RF_HA_BOOTSTRAP_LEADER"); leader != "" && !config.SwitchedOn(leader) {
 		warnings = append(warnings, "RF_HA_BOOTSTRAP_LEADER is off and this is the one node: it leads")
 	}
 	return warnings
@@ -232,12 +230,12 @@ func (r *Replication) parseWriteConcern(nodes int) (warnings []string, err error
 	n, err := strconv.Atoi(r.WriteConcern)
 	switch {
 	case err != nil || n < 1:
-		return nil, wrongSetting("--write-concern has to be async, sync-majority, sync-all or a number of nodes from 1 on, not %q", r.WriteConcern)
+		return nil, config.Errorf("--write-concern has to be async, sync-majority, sync-all or a number of nodes from 1 on, not %q", r.WriteConcern)
 	case nodes == 1:
 		return []string{fmt.Sprintf("write concern %d: there is one node, and every write waits until it is durable there",
 			n)}, nil
 	case n > nodes:
-		return nil, wrongSetting("--write-concern is %d, and there are %d nodes", n, nodes)
+		return nil, config.Errorf("--write-concern is %d, and there are %d nodes", n, nodes)
 	}
 	r.everywhere = n > nodes/2+1 || n == nodes
 	if r.everywhere && n < nodes {
@@ -296,13 +294,4 @@ func parseMember(entry string) (m ClusterNode, err error) {
 		}
 	}
 	return m, nil
-}
-
-// SwitchedOn reports whether the value of a boolean variable means true.
-func SwitchedOn(value string) bool {
-	switch strings.ToLower(value) {
-	case "", "0", "false", "no", "off":
-		return false
-	}
-	return true
 }

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"leat/cmd/server/config"
 	"strings"
 	"testing"
 )
@@ -35,9 +36,9 @@ func TestReplicationOnOneNode(t *testing.T) {
 		"nothing":        {ok: true},
 		"named":          {r: Replication{NodeID: "n1"}, nodeID: "n1", ok: true},
 		"bad name":       {r: Replication{NodeID: "n 1"}},
-		"alone":          {r: Replication{Nodes: "a:h:7000:1"}, env: map[string]string{HAEnabled: "1"}, nodeID: "a", warns: "nothing is replicated", ok: true},
+		"alone":          {r: Replication{Nodes: "a:h:7000:1"}, env: map[string]string{config.HAEnabled: "1"}, nodeID: "a", warns: "nothing is replicated", ok: true},
 		"not this":       {r: Replication{NodeID: "b", Nodes: "a:h:7000:1"}},
-		"enabled only":   {env: map[string]string{HAEnabled: "1"}},
+		"enabled only":   {env: map[string]string{config.HAEnabled: "1"}},
 		"three unnamed":  {r: Replication{Nodes: "a:::1:1,b:h:2:1,c:h:3:1"}},
 		"three":          {r: Replication{NodeID: "a", Nodes: "a:127.0.0.1:1:1,b:h:2:1,c:h:3:1"}, nodeID: "a", ok: true},
 		"none of three":  {r: Replication{NodeID: "d", Nodes: "a:127.0.0.1:1:1,b:h:2:1,c:h:3:1"}},
@@ -58,7 +59,7 @@ func TestReplicationOnOneNode(t *testing.T) {
 		"two of one":     {r: Replication{WriteConcern: "2"}, warns: "there is one node", ok: true},
 		"all":            {r: Replication{WriteConcern: "sync-all"}, ok: true},
 		"zero":           {r: Replication{WriteConcern: "0"}},
-		"off":            {env: map[string]string{"RF_HA_TLS": "1", HAEnabled: "false"}, warns: "RF_HA_TLS is set", ok: true},
+		"off":            {env: map[string]string{"RF_HA_TLS": "1", config.HAEnabled: "false"}, warns: "RF_HA_TLS is set", ok: true},
 		"off and worker": {env: map[string]string{"RF_HA_DEDICATED_WORKER": "1"}, warns: "RF_HA_DEDICATED_WORKER", ok: true},
 	} {
 		warnings, err := c.r.check(func(name string) string { return c.env[name] })

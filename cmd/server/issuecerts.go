@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"leat/cluster/peer"
+	"leat/cmd/server/config"
 	"leat/internal/usertext"
 )
 
@@ -54,18 +55,18 @@ func readAuthority(dir string, now time.Time) (*authority, error) {
 		return nil, nil
 	}
 	if err = errors.Join(err, keyErr); err != nil {
-		return nil, wrongSetting("a CA is both %s and %s: %v", authorityCert, authorityKey, err)
+		return nil, config.Errorf("a CA is both %s and %s: %v", authorityCert, authorityKey, err)
 	}
 	pair, err := usertext.ParseKeyPair(text, secret)
 	if err != nil {
-		return nil, wrongSetting("%s and %s: %v", at(authorityCert), at(authorityKey), err)
+		return nil, config.Errorf("%s and %s: %v", at(authorityCert), at(authorityKey), err)
 	}
 	key, signs := pair.PrivateKey.(crypto.Signer)
 	if !signs || !pair.Leaf.IsCA {
-		return nil, wrongSetting("%s is no certificate of a CA", at(authorityCert))
+		return nil, config.Errorf("%s is no certificate of a CA", at(authorityCert))
 	}
 	if ends := pair.Leaf.NotAfter; now.After(ends) {
-		return nil, wrongSetting("%s was valid until %s; make a new CA in another directory", at(authorityCert),
+		return nil, config.Errorf("%s was valid until %s; make a new CA in another directory", at(authorityCert),
 			ends.UTC().Format(time.RFC3339))
 	}
 	return &authority{cert: pair.Leaf, text: text, key: key}, nil
@@ -151,7 +152,7 @@ func WriteNewFiles(dir string, files []newFile) error {
 		return fmt.Errorf("make the directory: %w", err)
 	}
 	exists := func(path string) error {
-		return &Error{Code: "exists", text: path + " exists and is not replaced; move it away, or name another directory"}
+		return &config.Error{Code: "exists", Text: path + " exists and is not replaced; move it away, or name another directory"}
 	}
 	for _, f := range files {
 		if _, err := os.Lstat(filepath.Join(dir, f.Name)); err == nil {

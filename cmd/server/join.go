@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/cluster/membership"
+	"leat/cmd/server/config"
 	"leat/internal/fault"
 )
 
@@ -27,7 +28,7 @@ func (c *Settings) FindMembership(ctx context.Context, getenv func(string) strin
 		return advised(err, c.Nodes != "" || c.Join != "")
 	}
 	if invitation != nil && c.NodeID != "" && node != "" && node != c.NodeID {
-		return &Error{Code: "other_node", text: fmt.Sprintf(
+		return &config.Error{Code: "other_node", Text: fmt.Sprintf(
 			"%s belongs to node %q, not to %q: correct --node-id or --data-dir", c.DataDir, node, c.NodeID)}
 	}
 	if c.NodeID == "" && invitation != nil {
@@ -35,7 +36,7 @@ func (c *Settings) FindMembership(ctx context.Context, getenv func(string) strin
 	}
 	if invitation == nil && c.Join != "" && node == "" {
 		if c.NodeID == "" {
-			return wrongSetting("--join is given: say with --node-id which node this is")
+			return config.Errorf("--join is given: say with --node-id which node this is")
 		}
 		if invitation, err = ask(ctx, c.Join); err != nil {
 			return fmt.Errorf("ask the cluster that this node joins: %w", err)

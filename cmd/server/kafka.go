@@ -11,6 +11,7 @@ import (
 	"leat/api/kafka"
 	"leat/cluster"
 	"leat/cluster/retention"
+	"leat/cmd/server/config"
 	"leat/log/bus"
 )
 
@@ -30,15 +31,15 @@ func (c *Settings) checkKafka() error {
 	k := &c.Kafka
 	switch {
 	case k.Port < 0 || k.Port > 65535:
-		return wrongSetting("--kafka-port has to be from 0 to 65535, not %d", k.Port)
+		return config.Errorf("--kafka-port has to be from 0 to 65535, not %d", k.Port)
 	case k.Session != 0 && (k.Session < time.Second || k.Session > time.Hour):
-		return wrongSetting("--kafka-session-timeout has to be from 1s to 1h, not %s", k.Session)
+		return config.Errorf("--kafka-session-timeout has to be from 1s to 1h, not %s", k.Session)
 	case k.Port == 0 && k.Address != "":
-		return wrongSetting("--kafka-address needs --kafka-port")
+		return config.Errorf("--kafka-address needs --kafka-port")
 	case k.Port == 0:
 		return nil
 	case k.Port == c.Port:
-		return wrongSetting("--kafka-port and --port are both %d", k.Port)
+		return config.Errorf("--kafka-port and --port are both %d", k.Port)
 	}
 	if k.Address == "" {
 		host := reachableHost(c.Host)
@@ -52,7 +53,7 @@ func (c *Settings) checkKafka() error {
 	}
 	host, port, err := net.SplitHostPort(k.Address)
 	if number, wrong := strconv.Atoi(port); err != nil || wrong != nil || host == "" || number < 1 || number > 65535 {
-		return wrongSetting("--kafka-address has to be like leat.example:9092, not %q", k.Address)
+		return config.Errorf("--kafka-address has to be like leat.example:9092, not %q", k.Address)
 	}
 	return nil
 }

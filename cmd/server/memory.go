@@ -5,6 +5,7 @@ import (
 	"context"
 	"io/fs"
 
+	"leat/cmd/server/config"
 	"leat/internal/headroom"
 	"leat/internal/memory"
 )
@@ -24,10 +25,10 @@ func FileRunStateBytes() int64 {
 // checkMemory completes the limits on memory. root is the file system of the machine.
 func (c *Settings) checkMemory(root fs.FS) error {
 	if c.MemoryBytes != 0 && c.MemoryBytes < minMemory {
-		return wrongSetting("--max-memory-bytes has to be 134217728 (128MiB) or more")
+		return config.Errorf("--max-memory-bytes has to be 134217728 (128MiB) or more")
 	}
 	if c.StateBytes != 0 && c.StateBytes < 1<<20 {
-		return wrongSetting("--max-state-bytes has to be 1048576 (1MiB) or more")
+		return config.Errorf("--max-state-bytes has to be 1048576 (1MiB) or more")
 	}
 	available := cmp.Or(headroom.Available(root), c.MemoryBytes)
 	c.memory = min(available, cmp.Or(c.MemoryBytes, available))

@@ -16,6 +16,7 @@ import (
 	"leat/cluster"
 	"leat/cluster/backup"
 	"leat/cluster/membership"
+	"leat/cmd/server/config"
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
 	"leat/log"
@@ -68,7 +69,7 @@ func Listen(c Settings) (net.Listener, error) {
 	c.Machine = c.Machine.withDefaults()
 	listener, err := c.Machine.Network.Listen(c.Address())
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return nil, &Error{Code: "address_in_use", text: fmt.Sprintf(
+		return nil, &config.Error{Code: "address_in_use", Text: fmt.Sprintf(
 			"%s is in use, perhaps by another leat; choose another --port, 0 for any free one", c.Address())}
 	}
 	if err != nil {
@@ -102,7 +103,7 @@ func (c *Settings) listenFor(system, flag string, port int) (net.Listener, error
 		address := net.JoinHostPort(host, strconv.Itoa(port))
 		l, err := c.Machine.Network.Listen(address)
 		if errors.Is(err, syscall.EADDRINUSE) {
-			err = &Error{Code: "address_in_use", text: fmt.Sprintf(
+			err = &config.Error{Code: "address_in_use", Text: fmt.Sprintf(
 				"%s is in use, perhaps by %s itself; choose another %s", address, system, flag)}
 		}
 		if err != nil {
@@ -180,10 +181,10 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 	if own == nil {
 		return cluster.Config{}, nil
 	}
-	config := cluster.Config{NodeID: c.NodeID, URL: c.URL, Credentials: c.RaftTLS.credentials, Invitation: c.Invitation,
+	out := cluster.Config{NodeID: c.NodeID, URL: c.URL, Credentials: c.RaftTLS.credentials, Invitation: c.Invitation,
 		ReplaceAfter: c.replaceAfter, CompareEvery: c.compareEvery, Replicas: c.Replicas, CatchUpBytes: c.CatchUpBytes,
 		CopyRate: c.CopyRate, RaftLogBytes: c.RaftLogBytes}
-	if config.URL == "" {
+	if out.URL == "" {
 		host := c.Host
 		if ip := net.ParseIP(host); ip != nil && ip.IsUnspecified() {
 			host = own.Host
@@ -191,14 +192,14 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 		if c.alsoOn != "" {
 			host = c.alsoOn
 		}
-		config.URL = c.TLS.Scheme() + net.JoinHostPort(host, httpPort)
+		out.URL = c.TLS.Scheme() + net.JoinHostPort(host, httpPort)
 	}
 	for _, m := range c.Members {
 		port := m.HTTPPort
 		if port == 0 {
 			port = m.RaftPort + 1 // the default in Ayder; used until the node announces its URL
 		}
-		config.Members = append(config.Members, membership.Node{
+		out.Members = append(out.Members, membership.Node{
 			ID: m.ID, RaftAddress: net.JoinHostPort(m.Host, strconv.Itoa(m.RaftPort)), Priority: m.priority,
 			URL: c.TLS.Scheme() + net.JoinHostPort(m.Host, strconv.Itoa(port)),
 		})
@@ -206,14 +207,14 @@ func (c *Settings) cluster(httpPort string) (cluster.Config, error) {
 	address := net.JoinHostPort(own.Host, strconv.Itoa(own.RaftPort))
 	listener, err := c.Machine.Network.Listen(address)
 	if errors.Is(err, syscall.EADDRINUSE) {
-		return config, &Error{Code: "address_in_use", text: fmt.Sprintf("the raft port %s of node %q is in use", address,
+		return out, &config.Error{Code: "address_in_use", Text: fmt.Sprintf("the raft port %s of node %q is in use", address,
 			c.NodeID)}
 	}
 	if err != nil {
-		return config, fmt.Errorf("listen for the other nodes on %s: %w", address, err)
+		return out, fmt.Errorf("listen for the other nodes on %s: %w", address, err)
 	}
-	config.RaftListener = listener
-	return config, nil
+	out.RaftListener = listener
+	return out, nil
 }
 
 // closeNode closes a node that has not run. It calls Run with a cancelled context, which closes the node.

@@ -4,6 +4,7 @@ import (
 	"log/slog"
 
 	"leat/api/postgres"
+	"leat/cmd/server/config"
 	"leat/internal/memory"
 	"leat/queries/adhoc/statements"
 )
@@ -11,9 +12,9 @@ import (
 func (c *Settings) checkSQLPort() error {
 	switch {
 	case c.SQLPort < 0 || c.SQLPort > 65535:
-		return wrongSetting("--sql-port has to be from 0 to 65535, not %d", c.SQLPort)
+		return config.Errorf("--sql-port has to be from 0 to 65535, not %d", c.SQLPort)
 	case c.SQLPort != 0 && (c.SQLPort == c.Port || c.SQLPort == c.Kafka.Port):
-		return wrongSetting("--sql-port %d is also the --port or the --kafka-port", c.SQLPort)
+		return config.Errorf("--sql-port %d is also the --port or the --kafka-port", c.SQLPort)
 	}
 	return nil
 }

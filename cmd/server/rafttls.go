@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/cluster/peer"
+	"leat/cmd/server/config"
 	"leat/internal/usertext"
 )
 
@@ -32,17 +33,17 @@ func (r *raftTLS) load(own *ClusterNode, member func(string) bool, now time.Time
 	for i, from := range []struct{ flag, name string }{{"--raft-tls-ca", r.CA}, {"--raft-tls-cert", r.Cert},
 		{"--raft-tls-key", r.Key}} {
 		if from.name == "" {
-			return nil, wrongSetting("--raft-tls is on and %s names no file", from.flag)
+			return nil, config.Errorf("--raft-tls is on and %s names no file", from.flag)
 		}
 		if contents[i], err = usertext.ReadPEM(from.name); err != nil {
-			return nil, wrongSetting("%s: %v", from.flag, err)
+			return nil, config.Errorf("%s: %v", from.flag, err)
 		}
 	}
 	if r.credentials, err = peer.NewCredentials(contents[0], contents[1], contents[2], now); err != nil {
-		return nil, wrongSetting("the files of --raft-tls-ca, --raft-tls-cert and --raft-tls-key: %v", err)
+		return nil, config.Errorf("the files of --raft-tls-ca, --raft-tls-cert and --raft-tls-key: %v", err)
 	}
 	if !r.credentials.IsOf(own.ID, own.Host, member) {
-		return nil, wrongSetting("%s is the certificate of neither node %q nor its host %s: it has to have one of them as an alternative name, and to name no other node", r.Cert, own.ID, own.Host)
+		return nil, config.Errorf("%s is the certificate of neither node %q nor its host %s: it has to have one of them as an alternative name, and to name no other node", r.Cert, own.ID, own.Host)
 	}
 	warnings = append(warnings, r.expiring(now)...)
 	if info, err := os.Stat(r.Key); err == nil && info.Mode().Perm()&0o004 != 0 {

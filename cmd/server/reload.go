@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"leat/api/access"
+	"leat/cmd/server/config"
 )
 
 // reload replaces the tokens and the HTTPS certificate of a running node. Other settings take effect
@@ -67,7 +68,7 @@ func (r *reload) run(ctx context.Context, hangups <-chan os.Signal, end func()) 
 			certificates.refresh(r.logger)
 		}
 		switch {
-		case r.settings.File.name != "":
+		case r.settings.File.Name != "":
 			if err := r.read(); err != nil {
 				r.logger.Error("the tokens were not reloaded", "error", err)
 			}
@@ -92,7 +93,7 @@ func (c *Settings) expiring(now time.Time) (warnings []string) {
 // read reads the configuration file and applies all of its tokens, or none after an error.
 func (r *reload) read() error {
 	before := r.settings.File
-	file, err := ReadConfig(before.name, r.known)
+	file, err := config.Read(before.Name, r.known)
 	if err != nil {
 		return err
 	}
@@ -106,7 +107,7 @@ func (r *reload) read() error {
 		return err
 	}
 	if err := r.set(fresh.tokens); err != nil {
-		return fmt.Errorf("replace the tokens by those of %s: %w", file.name, err)
+		return fmt.Errorf("replace the tokens by those of %s: %w", file.Name, err)
 	}
 	r.settings = fresh
 	for _, w := range warnings {
@@ -115,16 +116,16 @@ func (r *reload) read() error {
 	if changed := changedKeys(&before, &file); len(changed) > 0 {
 		r.logger.Warn("these settings have changed as well and take effect at the next start: " + strings.Join(changed, ", "))
 	}
-	r.logger.Info("the tokens were reloaded", "file", file.name)
+	r.logger.Info("the tokens were reloaded", "file", file.Name)
 	return nil
 }
 
 // changedKeys returns the keys whose values differ between two versions of a file, sorted and without the tokens.
-func changedKeys(a, b *ConfigFile) []string {
+func changedKeys(a, b *config.File) []string {
 	var keys []string
-	for _, pair := range [][2]*ConfigFile{{a, b}, {b, a}} {
-		for _, s := range pair[0].settings {
-			if other, found := pair[1].Find(s.Key); s.Key != TokensKey && (!found || other.Value != s.Value) {
+	for _, pair := range [][2]*config.File{{a, b}, {b, a}} {
+		for _, s := range pair[0].Settings {
+			if other, found := pair[1].Find(s.Key); s.Key != config.TokensKey && (!found || other.Value != s.Value) {
 				keys = append(keys, s.Key)
 			}
 		}

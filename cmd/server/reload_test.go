@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"leat/api/access"
+	"leat/cmd/server/config"
 )
 
 // TestReloadRefused: tokens of the environment go before the file, and a refusal of
@@ -28,7 +29,7 @@ func TestReloadRefused(t *testing.T) {
 	var set []access.Tokens
 	var logged bytes.Buffer
 	r := &reload{
-		settings: Settings{Host: "127.0.0.1", File: ConfigFile{name: file}}, known: []string{TokensKey, "host"},
+		settings: Settings{Host: "127.0.0.1", File: config.File{Name: file}}, known: []string{config.TokensKey, "host"},
 		getenv: func(name string) string { return environment[name] },
 		set:    func(tokens access.Tokens) error { set = append(set, tokens); return nil },
 		logger: slog.New(slog.NewTextHandler(&logged, nil)),

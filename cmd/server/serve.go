@@ -82,7 +82,7 @@ func Serve(ctx context.Context, c Settings, o Environment, ready func(url string
 	r := &reload{settings: c, known: o.Known, getenv: o.Getenv, set: n.server.SetTokens, logger: o.Logger}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	hangups, ignore := notifyHangup(c.File.name != "" || c.TLS.on())
+	hangups, ignore := notifyHangup(c.File.Name != "" || c.TLS.on())
 	defer ignore()
 	err = n.Run(ctx, func() error {
 		started()

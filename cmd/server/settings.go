@@ -16,6 +16,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/node"
+	"leat/cmd/server/config"
 	"leat/codecs"
 	"leat/connectors"
 	"leat/connectors/kafkaconn"
@@ -78,7 +79,7 @@ type Settings struct {
 	Replication
 	Kafka   Kafka
 	SQLPort int // for Postgres's protocol; 0 = it is not served
-	File    ConfigFile
+	File    config.File
 	// LogLevel is the configured text. Check sets Level from it.
 	LogLevel string
 	Level    slog.Level
@@ -95,13 +96,13 @@ func (c *Settings) Address() string { return net.JoinHostPort(c.Host, strconv.It
 // Check completes the settings and returns an error if they are invalid or contradictory. The warnings are for the log.
 func (c *Settings) Check(getenv func(string) string) (warnings []string, err error) {
 	if c.Port < 0 || c.Port > 65535 {
-		return nil, wrongSetting("--port has to be from 0 to 65535, not %d", c.Port)
+		return nil, config.Errorf("--port has to be from 0 to 65535, not %d", c.Port)
 	}
 	if strings.TrimSpace(c.Host) == "" {
-		return nil, wrongSetting("--host is empty")
+		return nil, config.Errorf("--host is empty")
 	}
 	if err := c.Level.UnmarshalText([]byte(cmp.Or(c.LogLevel, "info"))); err != nil {
-		return nil, wrongSetting("--log-level has to be debug, info, warn or error, not %q", c.LogLevel)
+		return nil, config.Errorf("--log-level has to be debug, info, warn or error, not %q", c.LogLevel)
 	}
 	if err := checkLimits(c.Limits); err != nil {
 		return nil, err
@@ -114,7 +115,7 @@ func (c *Settings) Check(getenv func(string) string) (warnings []string, err err
 	}
 	if c.Zoneinfo != "" {
 		if err := codecs.UseZones(c.Zoneinfo); err != nil {
-			return nil, wrongSetting("--zoneinfo: %v", err)
+			return nil, config.Errorf("--zoneinfo: %v", err)
 		}
 	}
 	if err := c.readOutside(getenv); err != nil {
@@ -161,13 +162,13 @@ func (c *Settings) checkQueries() (err error) {
 		return err
 	}
 	if c.Results.TTLMs, err = spec.ParseDuration(cmp.Or(c.ResultsTTL, "0s")); err != nil {
-		return wrongSetting("--results-ttl: %v", err)
+		return config.Errorf("--results-ttl: %v", err)
 	}
 	switch {
 	case c.Results.MaxBytes < 0:
-		return wrongSetting("--results-max-bytes has to be 0 or above")
+		return config.Errorf("--results-max-bytes has to be 0 or above")
 	case c.CommitRate < 0:
-		return wrongSetting("--commit-rate has to be 0 or above")
+		return config.Errorf("--commit-rate has to be 0 or above")
 	}
 	return nil
 }
@@ -175,7 +176,7 @@ func (c *Settings) checkQueries() (err error) {
 // readOutside reads where queries may write outside of the cluster.
 func (c *Settings) readOutside(getenv func(string) string) (err error) {
 	if c.outside.Webhooks, err = webhook.ParseReceivers(c.WebhookAllow, c.WebhookEnv, getenv); err != nil {
-		return wrongSetting("--webhook-allow: %v", err)
+		return config.Errorf("--webhook-allow: %v", err)
 	}
 	var dial kafkaconn.Dialer
 	if c.Machine.Network != nil {
@@ -183,13 +184,13 @@ func (c *Settings) readOutside(getenv func(string) string) (err error) {
 		c.outside.Webhooks.SetDialer(c.Machine.Network.DialContext)
 	}
 	if c.outside.Kafka, err = kafkaconn.Parse(c.KafkaClusters, c.KafkaRegistries, dial); err != nil {
-		return wrongSetting("%v", err)
+		return config.Errorf("%v", err)
 	}
 	if c.outside.Files, err = files.ParsePlaces(c.Files, getenv); err != nil {
-		return wrongSetting("--files: %v", err)
+		return config.Errorf("--files: %v", err)
 	}
 	if c.outside.Postgres, err = postgres.ParseDatabases(c.Postgres); err != nil {
-		return wrongSetting("--postgres: %v", err)
+		return config.Errorf("--postgres: %v", err)
 	}
 	return nil
 }
@@ -265,20 +266,20 @@ func (c *Settings) readTokens(getenv func(string) string) (warnings []string, er
 	if getenv(place) == "" {
 		place = "RF_BEARER_TOKENS"
 	}
-	if set, inFile := c.File.Find(TokensKey); inFile && text == "" {
-		text, exposed, place = set.Value, c.File.exposed, c.File.Place(set)
+	if set, inFile := c.File.Find(config.TokensKey); inFile && text == "" {
+		text, exposed, place = set.Value, c.File.Exposed, c.File.Place(set)
 	}
 	if c.tokens, warnings, err = access.Parse(tidyTokens(text)); err != nil {
-		return nil, wrongSetting("%s: %v", place, err)
+		return nil, config.Errorf("%s: %v", place, err)
 	}
 	for i := range warnings {
 		warnings[i] = place + ": " + warnings[i]
 	}
 	if exposed {
-		warnings = append(warnings, c.File.name+" holds tokens and everybody on this machine can read it; chmod o-r it")
+		warnings = append(warnings, c.File.Name+" holds tokens and everybody on this machine can read it; chmod o-r it")
 	}
 	if err := access.CheckBind(c.Address(), c.tokens, c.Dev); err != nil {
-		return nil, wrongSetting("--host: %v", err)
+		return nil, config.Errorf("--host: %v", err)
 	}
 	return warnings, nil
 }
@@ -286,10 +287,10 @@ func (c *Settings) readTokens(getenv func(string) string) (warnings []string, er
 // readOrigins reads the origins of web pages. They need a token if all of them may call the node.
 func (c *Settings) readOrigins() (err error) {
 	if c.origins, err = access.ParseOrigins(c.CORSOrigin); err != nil {
-		return wrongSetting("--cors-origin: %v", err)
+		return config.Errorf("--cors-origin: %v", err)
 	}
 	if slices.Contains(c.origins, "*") && (c.tokens.Empty() || c.Dev) {
-		return wrongSetting("--cors-origin: \"*\" would let every web page use this node; name the origins, or set LEAT_TOKENS")
+		return config.Errorf("--cors-origin: \"*\" would let every web page use this node; name the origins, or set LEAT_TOKENS")
 	}
 	return nil
 }
@@ -306,7 +307,7 @@ func tidyTokens(text string) string {
 // checkHost returns an error if host contains more than a host name or address, such as a port.
 func checkHost(host string) error {
 	if _, _, err := net.SplitHostPort(host); err == nil || strings.Contains(host, "/") {
-		return wrongSetting("--host has to be an address like 127.0.0.1, without http:// and a port, not %q; the port is --port", host)
+		return config.Errorf("--host has to be an address like 127.0.0.1, without http:// and a port, not %q; the port is --port", host)
 	}
 	return nil
 }
@@ -318,7 +319,7 @@ func checkURL(address string) error {
 	}
 	u, err := url.Parse(address)
 	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.RawQuery != "" || u.Fragment != "" {
-		return wrongSetting("--url has to be like http://leat.example:1109, not %q", address)
+		return config.Errorf("--url has to be like http://leat.example:1109, not %q", address)
 	}
 	return nil
 }
@@ -327,7 +328,7 @@ func checkURL(address string) error {
 func tokenText(getenv func(string) string) (string, error) {
 	own, known := getenv("LEAT_TOKENS"), getenv("RF_BEARER_TOKENS")
 	if own != "" && known != "" && own != known {
-		return "", wrongSetting("LEAT_TOKENS and RF_BEARER_TOKENS are both set and differ; unset one")
+		return "", config.Errorf("LEAT_TOKENS and RF_BEARER_TOKENS are both set and differ; unset one")
 	}
 	return cmp.Or(own, known), nil
 }
@@ -335,11 +336,11 @@ func tokenText(getenv func(string) string) (string, error) {
 func checkLimits(l node.Limits) error {
 	switch {
 	case l.BodyBytes < 1<<10 || l.BodyBytes > 64<<20:
-		return wrongSetting("--max-body-bytes has to be from 1024 to 67108864")
+		return config.Errorf("--max-body-bytes has to be from 1024 to 67108864")
 	case l.RecordBytes < 1<<10 || l.RecordBytes > l.BodyBytes:
-		return wrongSetting("--max-record-bytes has to be from 1024 to --max-body-bytes")
+		return config.Errorf("--max-record-bytes has to be from 1024 to --max-body-bytes")
 	case l.Partitions < 1 || l.Partitions > 4096:
-		return wrongSetting("--max-partitions has to be from 1 to 4096")
+		return config.Errorf("--max-partitions has to be from 1 to 4096")
 	}
 	return nil
 }
@@ -352,7 +353,7 @@ func DefaultDataDir(getenv func(string) string) (string, error) {
 	}
 	home := getenv("HOME")
 	if !filepath.IsAbs(home) {
-		return "", wrongSetting("there is no home directory to keep data in: name a place with --data-dir")
+		return "", config.Errorf("there is no home directory to keep data in: name a place with --data-dir")
 	}
 	return filepath.Join(home, ".local", "state", "leat"), nil
 }

@@ -8,6 +8,7 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/api/transport"
+	"leat/cmd/server/config"
 )
 
 func TestStateDir(t *testing.T) {
@@ -123,6 +124,6 @@ func TestClusterListensOnItsOwnAddress(t *testing.T) {
 
 // refusedSetting tells whether an error is about a setting that is wrong.
 func refusedSetting(err error) bool {
-	var e *Error
+	var e *config.Error
 	return errors.As(err, &e) && e.Code == "usage"
 }

@@ -10,7 +10,7 @@ import (
 
 	"leat/client"
 	"leat/cmd/internal/output"
-	"leat/cmd/server"
+	"leat/cmd/server/config"
 	"leat/internal/fault"
 	"leat/internal/howto"
 )
@@ -76,7 +76,7 @@ func Classify(err error) *Error {
 		}
 		return out
 	}
-	if setting, ok := errors.AsType[*server.Error](err); ok {
+	if setting, ok := errors.AsType[*config.Error](err); ok {
 		out.Code, out.Exit = setting.Code, ExitConflict
 		if setting.Code == "usage" {
 			out.Exit = ExitUsage

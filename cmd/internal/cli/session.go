@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"leat/cmd/internal/output"
-	"leat/cmd/server"
+	"leat/cmd/server/config"
 	"leat/internal/objectstore"
 	"leat/internal/usertext"
 )
@@ -32,7 +32,7 @@ type Session struct {
 	Server string // addresses, separated by commas
 	Token  string
 	CA     string // PEM file from --ca; "" = trust only the system's CAs
-	Config server.ConfigFile
+	Config config.File
 	// Endless is set by commands that run until they are interrupted, so that an interrupt does not count as a failure.
 	Endless bool
 

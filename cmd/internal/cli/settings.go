@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"leat/cmd/server"
+	"leat/cmd/server/config"
 	"leat/internal/usertext"
 )
 
@@ -43,7 +43,7 @@ func ConfigKey(flag string) string { return strings.ReplaceAll(flag, "-", "_") }
 
 // ConfigKeys returns all keys that a configuration file can have for any command, sorted.
 func ConfigKeys(root *cobra.Command) []string {
-	keys := []string{server.TokensKey}
+	keys := []string{config.TokensKey}
 	visitOptions(root, func(_ *cobra.Command, f *pflag.Flag) {
 		if f.Name != configFlag {
 			keys = append(keys, ConfigKey(f.Name))
@@ -79,7 +79,7 @@ func (s *Session) Configure(c *cobra.Command) error {
 		return err
 	}
 	if name := s.ExpandPath(usertext.Setting(named.Value.String())); name != "" {
-		file, err := server.ReadConfig(name, ConfigKeys(c.Root()))
+		file, err := config.Read(name, ConfigKeys(c.Root()))
 		if err != nil {
 			return err
 		}
@@ -162,7 +162,7 @@ func setFromEnvironment(s *Session, f *pflag.Flag) error {
 	var from, value string
 	for _, variable := range f.Annotations[envAnnotation] {
 		text := s.Getenv(variable)
-		if text == "" || strings.HasPrefix(variable, haPrefix) && !server.SwitchedOn(s.Getenv(server.HAEnabled)) {
+		if text == "" || strings.HasPrefix(variable, haPrefix) && !config.SwitchedOn(s.Getenv(config.HAEnabled)) {
 			continue
 		}
 		if from != "" && text != value {

@@ -15,6 +15,7 @@ import (
 	"leat/client"
 	"leat/cluster/disk"
 	"leat/cmd/server"
+	"leat/cmd/server/config"
 	"leat/internal/usertext"
 )
 
@@ -160,7 +161,7 @@ func (d *Doctor) checkPort(ctx context.Context) Finding {
 			return healthy("port", "%s is free", address)
 		}
 	}
-	var inUse *server.Error
+	var inUse *config.Error
 	if !errors.As(err, &inUse) {
 		fix := "choose an address of this machine with --host"
 		if errors.Is(err, syscall.EACCES) {

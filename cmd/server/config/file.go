@@ -1,4 +1,6 @@
-package server
+// Package config reads the configuration file of the program, and defines the error for an invalid setting. All
+// commands use it, so it does not import the node.
+package config
 
 import (
 	"bytes"
@@ -22,19 +24,19 @@ import (
 // TokensKey is the only option without a flag, because a command line is visible to other users.
 const TokensKey = "tokens"
 
-// maxConfigBytes is the maximum size of a configuration file.
-const maxConfigBytes = 1 << 20
+// maxFileBytes is the maximum size of a configuration file.
+const maxFileBytes = 1 << 20
 
-// ConfigFile holds the settings of a configuration file. The zero ConfigFile has none.
-type ConfigFile struct {
-	name     string
-	settings []setting
-	exposed  bool // all users of the machine can read it
+// File holds the settings of a configuration file. The zero File has none.
+type File struct {
+	Name     string
+	Settings []Setting
+	Exposed  bool // all users of the machine can read it
 }
 
-// setting is one key of a file with its value as text. The elements of a list are joined in the same way as in the
+// Setting is one key of a file with its value as text. The elements of a list are joined in the same way as in the
 // environment variable.
-type setting struct {
+type Setting struct {
 	Key, Value string
 	line       int // 0 = not known
 }
@@ -49,74 +51,74 @@ func separators() map[string]string {
 }
 
 // Find returns the setting of a key.
-func (f *ConfigFile) Find(key string) (setting, bool) {
-	for _, s := range f.settings {
+func (f *File) Find(key string) (Setting, bool) {
+	for _, s := range f.Settings {
 		if s.Key == key {
 			return s, true
 		}
 	}
-	return setting{}, false
+	return Setting{}, false
 }
 
 // Position returns the file and line of a setting, for messages.
-func (f *ConfigFile) Position(s setting) string {
+func (f *File) Position(s Setting) string {
 	if s.line == 0 {
-		return f.name
+		return f.Name
 	}
-	return fmt.Sprintf("%s:%d", f.name, s.line)
+	return fmt.Sprintf("%s:%d", f.Name, s.line)
 }
 
 // Place returns the key of a setting with its position, as the subject of a sentence.
-func (f *ConfigFile) Place(s setting) string { return fmt.Sprintf("%q in %s", s.Key, f.Position(s)) }
+func (f *File) Place(s Setting) string { return fmt.Sprintf("%q in %s", s.Key, f.Position(s)) }
 
-// ReadConfig reads a file with one level of keys. The extension of its name determines the format. The error for an
+// Read reads a file with one level of keys. The extension of its name determines the format. The error for an
 // unknown key suggests a similar one.
-func ReadConfig(name string, known []string) (ConfigFile, error) {
-	file := ConfigFile{name: name}
+func Read(name string, known []string) (File, error) {
+	file := File{Name: name}
 	in, err := os.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
-		return file, wrongSetting("--config: %v", err)
+		return file, Errorf("--config: %v", err)
 	}
 	if err != nil {
 		return file, fmt.Errorf("--config: %w", err)
 	}
 	defer in.Close()
-	text, err := io.ReadAll(io.LimitReader(in, maxConfigBytes+1))
+	text, err := io.ReadAll(io.LimitReader(in, maxFileBytes+1))
 	if err != nil {
 		return file, fmt.Errorf("--config: %w", err)
 	}
-	if len(text) > maxConfigBytes {
-		return file, wrongSetting("%s is over %d bytes", name, maxConfigBytes)
+	if len(text) > maxFileBytes {
+		return file, Errorf("%s is over %d bytes", name, maxFileBytes)
 	}
 	if text, err = usertext.Decode(text); err != nil {
-		return file, wrongSetting("%s: %v", name, err)
+		return file, Errorf("%s: %v", name, err)
 	}
 	if info, err := in.Stat(); err == nil {
-		file.exposed = info.Mode().Perm()&0o004 != 0
+		file.Exposed = info.Mode().Perm()&0o004 != 0
 	}
-	read := map[string]func([]byte) ([]setting, error){
+	read := map[string]func([]byte) ([]Setting, error){
 		".yaml": yamlSettings, ".yml": yamlSettings, ".json": jsonSettings, ".toml": tomlSettings,
 	}[strings.ToLower(filepath.Ext(name))]
 	if read == nil {
-		return file, wrongSetting("--config: %s: the name of a configuration file ends with .yaml, .yml, .json or .toml", name)
+		return file, Errorf("--config: %s: the name of a configuration file ends with .yaml, .yml, .json or .toml", name)
 	}
-	if file.settings, err = read(text); err != nil {
-		return file, wrongSetting("%s: %v", name, err)
+	if file.Settings, err = read(text); err != nil {
+		return file, Errorf("%s: %v", name, err)
 	}
 	seen := make(map[string]bool)
-	for _, s := range file.settings {
+	for _, s := range file.Settings {
 		if !slices.Contains(known, s.Key) {
-			return file, wrongSetting("%s: unknown key %q%s", file.Position(s), s.Key, suggest.OneOf(s.Key, known))
+			return file, Errorf("%s: unknown key %q%s", file.Position(s), s.Key, suggest.OneOf(s.Key, known))
 		}
 		if seen[s.Key] {
-			return file, wrongSetting("%s: %q is set twice", file.Position(s), s.Key)
+			return file, Errorf("%s: %q is set twice", file.Position(s), s.Key)
 		}
 		seen[s.Key] = true
 	}
 	return file, nil
 }
 
-func yamlSettings(text []byte) ([]setting, error) {
+func yamlSettings(text []byte) ([]Setting, error) {
 	var document yaml.Node
 	if err := yaml.Unmarshal(text, &document); err != nil {
 		return nil, err
@@ -128,7 +130,7 @@ func yamlSettings(text []byte) ([]setting, error) {
 	if root.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("line %d: expected keys with values", root.Line)
 	}
-	var out []setting
+	var out []Setting
 	for i := 0; i+1 < len(root.Content); i += 2 {
 		key, value := root.Content[i], root.Content[i+1]
 		var parts []string
@@ -152,7 +154,7 @@ func yamlSettings(text []byte) ([]setting, error) {
 }
 
 // jsonSettings parses JSON as YAML, because that preserves line numbers and duplicate keys.
-func jsonSettings(text []byte) ([]setting, error) {
+func jsonSettings(text []byte) ([]Setting, error) {
 	text = usertext.PlainJSON(text)
 	var object map[string]json.RawMessage
 	err := json.Unmarshal(text, &object)
@@ -165,7 +167,7 @@ func jsonSettings(text []byte) ([]setting, error) {
 	return yamlSettings(bytes.ReplaceAll(text, []byte{'\t'}, []byte{' '})) // all tabs are between tokens
 }
 
-func tomlSettings(text []byte) ([]setting, error) {
+func tomlSettings(text []byte) ([]Setting, error) {
 	var fields map[string]any
 	if err := toml.Unmarshal(text, &fields); err != nil {
 		if at, ok := errors.AsType[*toml.DecodeError](err); ok {
@@ -174,7 +176,7 @@ func tomlSettings(text []byte) ([]setting, error) {
 		}
 		return nil, err
 	}
-	var out []setting
+	var out []Setting
 	for _, key := range slices.Sorted(maps.Keys(fields)) {
 		elements, list := fields[key].([]any)
 		if !list {
@@ -198,19 +200,19 @@ func tomlSettings(text []byte) ([]setting, error) {
 	return out, nil
 }
 
-func newSetting(key string, parts []string, list bool, line int) (setting, error) {
+func newSetting(key string, parts []string, list bool, line int) (Setting, error) {
 	separator, lists := separators()[key]
 	if list && !lists {
-		return setting{}, notPlain(key, line)
+		return Setting{}, notPlain(key, line)
 	}
 	for i := range parts {
 		parts[i] = usertext.Setting(parts[i])
 		if list && key == TokensKey && strings.Contains(parts[i], separator) { // its parts would be tokens, with other scopes
-			return setting{}, fmt.Errorf("token %d has a colon in it, which separates tokens: "+
+			return Setting{}, fmt.Errorf("token %d has a colon in it, which separates tokens: "+
 				"write each as an element of the list", i+1)
 		}
 	}
-	return setting{Key: key, Value: strings.Join(parts, separator), line: line}, nil
+	return Setting{Key: key, Value: strings.Join(parts, separator), line: line}, nil
 }
 
 func notPlain(key string, line int) error {

@@ -1,6 +1,7 @@
-package server
+package config
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -17,7 +18,7 @@ func TestConfigFormats(t *testing.T) {
 		"a.json": "{\n\t// a node\n\t\"port\": 1200, \"dev\": true, \"host\": \"::1\", \"tokens\": [\"a@consume\", \"b\"], \"nodes\": \"a:h:1:1\",}",
 		"a.toml": "port = 1200\ndev = true\nhost = '::1'\ntokens = ['a@consume', 'b']\nnodes = 'a:h:1:1'\n",
 	} {
-		file, err := ReadConfig(saved(t, name, text), known)
+		file, err := Read(saved(t, name, text), known)
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 			continue
@@ -27,7 +28,7 @@ func TestConfigFormats(t *testing.T) {
 				t.Errorf("%s: %s is %q, not %q", name, key, got.Value, want)
 			}
 		}
-		if !file.exposed {
+		if !file.Exposed {
 			t.Errorf("%s: everybody can read it", name)
 		}
 	}
@@ -52,12 +53,13 @@ func TestConfigFormats(t *testing.T) {
 		"a.ini|port = 1":                    `.yaml, .yml, .json or .toml`,
 	} {
 		name, content, _ := strings.Cut(text, "|")
-		_, err := ReadConfig(saved(t, name, content), known)
-		if err == nil || !refusedSetting(err) || !strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "set twice") {
+		_, err := Read(saved(t, name, content), known)
+		refusal, ok := errors.AsType[*Error](err)
+		if !ok || refusal.Code != "usage" || !strings.Contains(err.Error(), want) && !strings.Contains(err.Error(), "set twice") {
 			t.Errorf("%s: %v", text, err)
 		}
 	}
-	if file, err := ReadConfig(saved(t, "empty.yaml", ""), known); err != nil || len(file.settings) != 0 {
+	if file, err := Read(saved(t, "empty.yaml", ""), known); err != nil || len(file.Settings) != 0 {
 		t.Errorf("%+v, %v", file, err)
 	}
 }
