@@ -16,8 +16,8 @@ import (
 // metadata of a file has the columns of Options.Without under this key, as JSON.
 const withoutKey = "leat.partition_columns"
 
-// Without returns the columns whose values are stored elsewhere. It is nil if the file does not say.
-func (r *Reader) Without() []Column { return r.without }
+// Without implements Reader.
+func (r *reader) Without() []Column { return r.without }
 
 // DescribeWithout returns the text for Writer.SetWithout. values has the JSON of each column, or nil if it is missing.
 // A column for which the schema has no type, or another one than that of its value, gets the type of the value.
@@ -120,14 +120,13 @@ func (c *Column) FromFolder(text string) (value []byte, of *codecs.Type) {
 	return codecs.AppendJSONString(nil, text), codecs.UnknownType()
 }
 
-// RestMembers returns the names of the members that rows have in the column Rest. It reads only that column, and must
-// be called before Next.
-func (r *Reader) RestMembers() (names []string, err error) {
+// RestMembers implements Reader.
+func (r *reader) RestMembers() (names []string, err error) {
 	at := slices.IndexFunc(r.root.fields, func(f *field) bool { return f.name == Rest && f.of == JSON && !f.isRepeated })
 	if at < 0 {
 		return nil, nil
 	}
-	only := &Reader{root: r.root.fields[at], groups: r.groups, cursors: make([]cursor, len(r.cursors))}
+	only := &reader{root: r.root.fields[at], groups: r.groups, cursors: make([]cursor, len(r.cursors))}
 	for seen := map[string]bool{}; ; {
 		value, err := only.Next()
 		if errors.Is(err, io.EOF) {

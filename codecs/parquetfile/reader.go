@@ -20,7 +20,27 @@ const maxRowBytes = 64 << 20
 
 // Reader reads the rows of a Parquet file as JSON objects. Times are text in ISO 8601, decimals have all their digits,
 // and bytes are in base64. It keeps one page of each column in memory. Not safe for concurrent use.
-type Reader struct {
+//
+// It is an interface because the compiler instantiates the library's generic types again in each package that can reach
+// them through a field or a method.
+type Reader interface {
+	// Next returns the next row, which is valid until the following call. The error is io.EOF after the last row.
+	Next() ([]byte, error)
+	// Number returns the number of the last row, from 1.
+	Number() int
+	// Type returns the type of the rows.
+	Type() *codecs.Type
+	// Notes returns a sentence for each way in which the rows so far differ from the file.
+	Notes() []string
+	// Without returns the columns whose values are stored elsewhere. It is nil if the file does not say.
+	Without() []Column
+	// RestMembers returns the names of the members that rows have in the column Rest. It reads only that column, and must
+	// be called before Next.
+	RestMembers() (names []string, err error)
+}
+
+// reader implements Reader.
+type reader struct {
 	root    *field
 	groups  []parquet.RowGroup // that have not been begun
 	left    int64              // rows of the current group
@@ -51,7 +71,7 @@ func damaged(err *error) {
 }
 
 // NewReader opens a file.
-func NewReader(in io.ReaderAt, size int64) (r *Reader, err error) {
+func NewReader(in io.ReaderAt, size int64) (_ Reader, err error) {
 	defer damaged(&err)
 	if err := checkEnd(in, size); err != nil {
 		return nil, err
@@ -62,7 +82,7 @@ func NewReader(in io.ReaderAt, size int64) (r *Reader, err error) {
 		return nil, fmt.Errorf("the Parquet file is damaged or not supported: %v", err) // never io.EOF
 	}
 	tree := fieldTree{elements: file.Metadata().Schema}
-	r = &Reader{groups: file.RowGroups()}
+	r := &reader{groups: file.RowGroups()}
 	if r.root, err = tree.read(nil, 0); err != nil {
 		return nil, fmt.Errorf("the schema of the Parquet file is damaged: %w", err)
 	}
@@ -103,14 +123,14 @@ func checkEnd(in io.ReaderAt, size int64) error {
 	return nil
 }
 
-// Type returns the type of the rows.
-func (r *Reader) Type() *codecs.Type { return r.root.contentType() }
+// Type implements Reader.
+func (r *reader) Type() *codecs.Type { return r.root.contentType() }
 
-// Number returns the number of the last row, from 1.
-func (r *Reader) Number() int { return r.number }
+// Number implements Reader.
+func (r *reader) Number() int { return r.number }
 
-// Notes returns a sentence for each way in which the rows so far differ from the file.
-func (r *Reader) Notes() []string {
+// Notes implements Reader.
+func (r *reader) Notes() []string {
 	if r.nonFinite == "" {
 		return r.notes
 	}
@@ -118,8 +138,8 @@ func (r *Reader) Notes() []string {
 		fmt.Sprintf("column %q has NaN or an infinity, which JSON lacks: they are read as null", r.nonFinite))
 }
 
-// Next returns the next row, which is valid until the following call. The error is io.EOF after the last row.
-func (r *Reader) Next() ([]byte, error) {
+// Next implements Reader.
+func (r *reader) Next() ([]byte, error) {
 	if r.err == nil {
 		if err := r.next(); err != nil {
 			r.err = err
@@ -131,7 +151,7 @@ func (r *Reader) Next() ([]byte, error) {
 	return r.row, nil
 }
 
-func (r *Reader) next() (err error) {
+func (r *reader) next() (err error) {
 	defer damaged(&err)
 	for r.left <= 0 {
 		if len(r.groups) == 0 || len(r.cursors) == 0 {
@@ -152,14 +172,14 @@ func (r *Reader) next() (err error) {
 }
 
 // fail ends the reading. Afterwards all values are null.
-func (r *Reader) fail(err error) {
+func (r *reader) fail(err error) {
 	if r.err == nil {
 		r.err = fmt.Errorf("the Parquet file is damaged or not supported, at row %d: %w", r.number, err)
 	}
 }
 
 // peek returns the next value of a leaf. At the end it is a null with the levels 0, and found is false.
-func (r *Reader) peek(leaf int) (v parquet.Value, found bool) {
+func (r *reader) peek(leaf int) (v parquet.Value, found bool) {
 	c := &r.cursors[leaf]
 	if len(c.ahead) == 0 && r.err == nil {
 		if c.buffer == nil {
@@ -178,7 +198,7 @@ func (r *Reader) peek(leaf int) (v parquet.Value, found bool) {
 }
 
 // take returns the next value of a leaf, which is valid until the following one is looked at.
-func (r *Reader) take(leaf int) parquet.Value {
+func (r *reader) take(leaf int) parquet.Value {
 	v, found := r.peek(leaf)
 	if !found {
 		r.fail(errShortColumn)
@@ -189,7 +209,7 @@ func (r *Reader) take(leaf int) parquet.Value {
 }
 
 // absent reports whether a field is null or has no elements, and then skips it.
-func (r *Reader) absent(f *field) bool {
+func (r *reader) absent(f *field) bool {
 	if v, _ := r.peek(f.from); v.DefinitionLevel() >= f.defined {
 		return false
 	}
@@ -200,7 +220,7 @@ func (r *Reader) absent(f *field) bool {
 }
 
 // value appends the value of a field.
-func (r *Reader) value(f *field) {
+func (r *reader) value(f *field) {
 	switch {
 	case f.isRepeated:
 		r.repeat(f, "[]", r.content)
@@ -212,7 +232,7 @@ func (r *Reader) value(f *field) {
 }
 
 // repeat appends each occurrence of a repeated field, between brackets.
-func (r *Reader) repeat(f *field, brackets string, each func(*field)) {
+func (r *reader) repeat(f *field, brackets string, each func(*field)) {
 	r.row = append(r.row, brackets[0])
 	for more := !r.absent(f); more; {
 		each(f)
@@ -225,7 +245,7 @@ func (r *Reader) repeat(f *field, brackets string, each func(*field)) {
 }
 
 // content appends one occurrence of a field that is not null.
-func (r *Reader) content(f *field) {
+func (r *reader) content(f *field) {
 	switch f.shape {
 	case asScalar:
 		r.scalar(f, r.take(f.from))
@@ -252,7 +272,7 @@ func (r *Reader) content(f *field) {
 }
 
 // entry appends an entry of a map. A key that is not text becomes its JSON text.
-func (r *Reader) entry(f *field) {
+func (r *reader) entry(f *field) {
 	from := len(r.row)
 	r.value(f.fields[0])
 	if r.row[from] != '"' {

@@ -154,7 +154,7 @@ func (t *scalarType) asType() *codecs.Type {
 }
 
 // scalar appends the value of a leaf.
-func (r *Reader) scalar(f *field, v parquet.Value) {
+func (r *reader) scalar(f *field, v parquet.Value) {
 	if v.IsNull() {
 		r.row = append(r.row, "null"...)
 		return
@@ -213,7 +213,7 @@ func floatOf(v parquet.Value) float64 {
 	return sign * math.Ldexp(1024+fraction, exponent-25)
 }
 
-func (r *Reader) decimal(v parquet.Value, scale int) {
+func (r *reader) decimal(v parquet.Value, scale int) {
 	var buffer [48]byte
 	var digits []byte
 	switch {

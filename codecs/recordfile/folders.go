@@ -90,7 +90,7 @@ type folderValue struct {
 // valuesOf returns the values that the folders of a file add to its rows, and notes on those that are left out. parquet
 // is nil for other formats.
 func (all folderTypes) valuesOf(
-	f *placedFile, parquet *parquetfile.Reader, o *Options,
+	f *placedFile, parquet parquetfile.Reader, o *Options,
 ) (_ []folderValue, notes []string) {
 	var declared []parquetfile.Column
 	var own *codecs.Type

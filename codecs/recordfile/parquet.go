@@ -19,7 +19,7 @@ type seekable interface {
 
 // parquetRecords reads the rows of a Parquet file as JSON.
 type parquetRecords struct {
-	file *parquetfile.Reader
+	file parquetfile.Reader
 	copy *os.File // of an input that is not a regular file, until it has been read
 }
 

@@ -47,7 +47,7 @@ type completion struct {
 // complete makes a Reader complete the rows of a file. alone says that the file is read by its own name. Then only
 // Parquet files of a sink get the columns of their folders, because other files may lie in such folders by chance.
 func (r *Reader) complete(f *placedFile, types folderTypes, o *Options, alone bool) {
-	var parquet *parquetfile.Reader
+	var parquet parquetfile.Reader
 	if p, ok := r.records.(*parquetRecords); ok {
 		parquet = p.file
 	}
