@@ -20,6 +20,7 @@ import (
 	"leat/cmd/server"
 	"leat/internal/simnet"
 	"leat/internal/testenv"
+	"leat/tests/sim/child"
 )
 
 // Cluster is a set of nodes with their clients. Only the goroutine of the test may change it, or use Rand.
@@ -161,7 +162,7 @@ func logf(format string, args ...any) {
 
 // Debugf is Logf if LEAT_SIM_LOG is set.
 func (c *Cluster) Debugf(format string, args ...any) {
-	if os.Getenv(logVariable) != "" {
+	if os.Getenv(child.LogVariable) != "" {
 		c.Logf(format, args...)
 	}
 }

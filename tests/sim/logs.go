@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"os"
 	"sync/atomic"
+
+	"leat/tests/sim/child"
 )
 
 // logHandler prints logs as LEAT_SIM_LOG selects them, and fails the simulation if one reports a recovered panic.
@@ -17,7 +19,7 @@ type logHandler struct {
 
 func newLogger(crashed *atomic.Bool) *slog.Logger {
 	var level slog.Level
-	if level.UnmarshalText([]byte(os.Getenv(logVariable))) != nil {
+	if level.UnmarshalText([]byte(os.Getenv(child.LogVariable))) != nil {
 		level = slog.LevelError + 1
 	}
 	return slog.New(logHandler{slog.NewTextHandler(os.Stdout, &slog.HandlerOptions{Level: level}), crashed})

@@ -25,8 +25,6 @@ const (
 )
 
 const (
-	// logVariable names the lowest level at which the nodes log. If it is set, requests are logged too.
-	logVariable = "LEAT_SIM_LOG"
 	// exitLimit is how long the goroutines of a node may take to end.
 	exitLimit = time.Minute
 )
@@ -80,6 +78,9 @@ func (n *Node) Address(port int) string { return net.JoinHostPort(n.IP, strconv.
 func (n *Node) URL() string { return "http://" + n.Address(HTTPPort) }
 
 func (n *Node) String() string { return n.ID }
+
+// Logger returns the logger of the node's current process. The node has to be running.
+func (n *Node) Logger() *slog.Logger { return n.process.logger }
 
 // Running reports whether the node has been started, and not been ended since.
 func (n *Node) Running() bool { return n.process != nil }
