@@ -13,8 +13,8 @@ import (
 
 	"github.com/spf13/pflag"
 
+	"leat/cmd/config"
 	"leat/cmd/internal/cli"
-	"leat/cmd/server/config"
 )
 
 // TestMessagesNameTheOrigin: for every setting, the message about a wrong value names the variable or the key of the

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 )
 
 // TestPrecedence: flag, environment, file, default, for every option of a node.

@@ -8,7 +8,7 @@ import (
 
 	"leat/api"
 	"leat/cluster/backup"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/objectstore"
 	"leat/queries/spec"
 )

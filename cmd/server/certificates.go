@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/usertext"
 )
 

@@ -11,7 +11,7 @@ import (
 
 	"leat/api/access"
 	"leat/cluster/membership"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/queries/spec"
 )
 

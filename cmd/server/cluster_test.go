@@ -1,7 +1,7 @@
 package server
 
 import (
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"strings"
 	"testing"
 )

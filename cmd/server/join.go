@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"leat/cluster/membership"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/fault"
 )
 

@@ -11,7 +11,7 @@ import (
 	"leat/api/kafka"
 	"leat/cluster"
 	"leat/cluster/retention"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/log/bus"
 )
 

@@ -5,7 +5,7 @@ import (
 	"context"
 	"io/fs"
 
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/headroom"
 	"leat/internal/memory"
 )

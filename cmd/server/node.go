@@ -16,7 +16,7 @@ import (
 	"leat/cluster"
 	"leat/cluster/backup"
 	"leat/cluster/membership"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
 	"leat/log"

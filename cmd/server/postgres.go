@@ -4,7 +4,7 @@ import (
 	"log/slog"
 
 	"leat/api/postgres"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/memory"
 	"leat/queries/adhoc/statements"
 )

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"leat/cluster/peer"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/usertext"
 )
 

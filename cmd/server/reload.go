@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"leat/api/access"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 )
 
 // reload replaces the tokens and the HTTPS certificate of a running node. Other settings take effect

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"leat/api/access"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 )
 
 // TestReloadRefused: tokens of the environment go before the file, and a refusal of

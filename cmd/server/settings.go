@@ -16,7 +16,7 @@ import (
 
 	"leat/api/access"
 	"leat/api/node"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/codecs"
 	"leat/connectors"
 	"leat/connectors/kafkaconn"

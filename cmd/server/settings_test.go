@@ -8,7 +8,7 @@ import (
 	"leat/api/access"
 	"leat/api/node"
 	"leat/api/transport"
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 )
 
 func TestStateDir(t *testing.T) {

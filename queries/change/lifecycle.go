@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/sweep"
 	"leat/queries/runner"
-	"leat/queries/runner/failuredoc"
+	"leat/queries/runner/failurestatus"
 	"leat/queries/spec"
 )
 
@@ -105,7 +105,7 @@ func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 		return false
 	}
 	// Safe to ignore: if the failure cannot be read, the query is not reported as failed, so it is not retried.
-	failed, _ := failuredoc.Load(lc.docs, v, saved.Generation)
+	failed, _ := failurestatus.Load(lc.docs, v, saved.Generation)
 	return failed.Deleted && failed.Resumes == v.Resumes
 }
 

@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
-	"leat/queries/runner/failuredoc"
+	"leat/queries/runner/failurestatus"
 )
 
 // While a job works through a backlog, it defers saving its state, so its checkpoint may be a few seconds ahead of the
@@ -103,7 +103,7 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 	}
 	// Do not start a job if the query failed because unread records were deleted. A new job would invalidate the stored
 	// failure, which tells the next resume to skip those records.
-	if failed, err := failuredoc.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
+	if failed, err := failurestatus.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
 		return err
 	}
 	p, err := u.catalogue.Compile(ctx, q)

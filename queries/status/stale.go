@@ -19,7 +19,7 @@ import (
 	"leat/queries/plan/tablechange"
 	"leat/queries/results/output"
 	"leat/queries/runner"
-	"leat/queries/runner/failuredoc"
+	"leat/queries/runner/failurestatus"
 	"leat/queries/source"
 	"leat/queries/source/store"
 	"leat/queries/spec"
@@ -166,7 +166,7 @@ func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoin
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
-	if f, _ := failuredoc.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
+	if f, _ := failurestatus.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
 	}
 	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // safe to ignore: Reader.StatusOf reports this error
@@ -349,7 +349,7 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 			return 0, err
 		}
 		a.tracked, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
-		if problem := failuredoc.Reason(g.docs, in.query.Rebuild); problem != "" {
+		if problem := failurestatus.Reason(g.docs, in.query.Rebuild); problem != "" {
 			a.addCause(failedRebuildCause(g.topics, g.docs, in.query, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")

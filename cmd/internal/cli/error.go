@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"leat/client"
+	"leat/cmd/config"
 	"leat/cmd/internal/output"
-	"leat/cmd/server/config"
 	"leat/internal/fault"
 	"leat/internal/howto"
 )

@@ -11,8 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"leat/cmd/config"
 	"leat/cmd/internal/output"
-	"leat/cmd/server/config"
 	"leat/internal/objectstore"
 	"leat/internal/usertext"
 )

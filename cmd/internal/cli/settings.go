@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"leat/cmd/server/config"
+	"leat/cmd/config"
 	"leat/internal/usertext"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"leat/client"
 	"leat/cluster/disk"
+	"leat/cmd/config"
 	"leat/cmd/server"
-	"leat/cmd/server/config"
 	"leat/internal/usertext"
 )
 

@@ -1,5 +1,5 @@
-// Package failuredoc reads the document that tells all nodes why a query has failed. Package runner writes it.
-package failuredoc
+// Package failurestatus reads the document that tells all nodes why a query has failed. Package runner writes it.
+package failurestatus
 
 import (
 	"leat/log/bus"
