@@ -66,7 +66,8 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 	return nil
 }
 
-// checkPeerDisk returns a DiskFull error if the node other has no disk space for cost more bytes of a shard.
+// checkPeerDisk returns a DiskFull error if a peer lacks the disk space for a write to a shard. cost is the space that
+// the write needs, in bytes.
 //
 // It relies on the free space that the node reported at the last poll. All shards on the node write to the same disk,
 // so the leader of each may use only an equal share of that space. When this shard's share is used up, checkPeerDisk

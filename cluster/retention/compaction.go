@@ -149,9 +149,9 @@ func (s *Storage) compactPartition(
 	if err := compactFiles(ctx, shard, id, rules, cut.End, tombstoneHorizons, isReplayed); err != nil || !shard.Leads() {
 		return err
 	}
-	// Decide whether the replicas may now remove the tombstone records below the compaction target, c.Through.
-	// Consumers first get a grace period of rules.tombstoneRetention to read them. The period begins once compaction
-	// has removed the values that the tombstones delete, which is rules.minLag after the target was set.
+	// Decide whether the replicas may now remove the tombstone records below the compaction target, c.Through. Two periods
+	// must have passed since the target was set. First, rules.minLag lets compaction remove the old values of deleted
+	// keys. Then, rules.tombstoneRetention gives consumers time to read the tombstone records.
 	c, _, settled, m := shard.Store.Compaction(id)
 	visible := shard.Store.Visibility(id, p)
 	age, end := shard.Clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
@@ -177,9 +177,9 @@ type cutCache struct {
 	cut    bus.Cut
 }
 
-// of returns topic t's part of the cut of its source, as stored in the given replica. The cut's End offset bounds
-// compaction: records from End on are neither removed, nor do they supersede earlier records. For a topic that no
-// source owns, End is math.MaxInt64.
+// of returns topic t's position in its source's cut, read from the given replica. Compaction must ignore records at or
+// after the result's End offset: it neither removes them nor lets them supersede earlier records. If t does not belong
+// to a source, End is math.MaxInt64.
 func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
@@ -292,9 +292,9 @@ func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young
 	return young, overdue, err
 }
 
-// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. It stops
-// at the offset cut or at the first open transaction, whichever is earlier. It removes nothing while isReplayed reports
-// that a query needs the records for crash recovery.
+// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. The
+// parameter cut is the offset at which compaction stops, unless an open transaction begins earlier. Nothing is removed
+// while isReplayed reports that a query needs the records for crash recovery.
 //
 // tombstoneHorizons remembers, by partition, the offset below which the previous call could remove tombstone records.
 // If that offset has advanced since, the partition is compacted even without new records.
@@ -314,9 +314,9 @@ func compactFiles(
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(minCompactBytes, sealed.CompactBytes/2)
-	// Seal the active segment if that brings the uncompacted bytes up to the threshold. If the sealed segments reach
-	// the threshold on their own, do not count them: they do not need the active segment, and while the minimum lag or
-	// the cut delays their compaction, every pass would seal another small file.
+	// Seal the active segment if it is needed to reach the size threshold for compaction. Uncompacted sealed segments
+	// count toward that threshold only while they total less than it. Otherwise every pass would seal another small
+	// segment while the minimum lag or the cut delays compaction.
 	newBytes := end.SizeBytes
 	if fresh := sealed.Bytes - sealed.CompactBytes; fresh < worth {
 		newBytes += fresh
@@ -331,7 +331,7 @@ func compactFiles(
 		}
 		_, _, until, m = s.Store.Compaction(id)
 	}
-	until = min(until, young, cut) // leave out records that are too recent, or that follow the source's cut
+	until = min(until, young, cut) // skip records within the minimum lag, or beyond the source's cut
 	sealed = p.Sealed(until, m)
 	last, known := tombstoneHorizons[id]
 	fresh := sealed.Bytes - sealed.CompactBytes

@@ -83,7 +83,7 @@ func (s *Storage) tryChange(
 	if _, err := s.config.Documents.Transact(ctx, txn); err != nil {
 		return fmt.Errorf("change %s: %w", key, err)
 	}
-	// Every node validates appends against the Kafka-style settings in Named, so wait until the nodes have the change.
+	// Wait for the change to reach all nodes, because each validates appends against the topic's Kafka-style settings.
 	if !maps.Equal(changed.Named, old.Named) {
 		s.config.Router.AwaitMetadata(ctx)
 	}

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// The timing of raft. A follower starts an election after one to two times electionTicks without a heartbeat: 0.75–1.5
-// s in a cluster. Shorter timeouts would cause spurious elections on a busy machine. A node without a cluster campaigns
-// as soon as it starts. Ticks have a cost: each wakes all shards, even on an idle node.
+// Raft timing. A follower starts an election after a randomized timeout of electionTicks to 2*electionTicks, which is
+// 0.75–1.5 s in a cluster. Shorter timeouts would cause spurious elections on a busy machine. A standalone node
+// campaigns as soon as it starts. Ticks have a cost: each wakes all shards, even on an idle node.
 const (
 	TickMs         = 50
 	heartbeatTicks = 2
@@ -29,9 +29,9 @@ func RaftTicks(isLone bool) (heartbeat, election uint64) {
 const electionTimeout = 2 * electionTicks * TickMs * time.Millisecond
 
 const (
-	// ExpireEvery is the interval at which package maintenance expires documents. maxExpiryDelay is how long an expired
-	// document may still be read at the leader, by the leader's clock.
-	ExpireEvery    = 50 * time.Millisecond
+	// ExpireEvery is the interval at which package maintenance deletes expired documents.
+	ExpireEvery = 50 * time.Millisecond
+	// maxExpiryDelay is how long a document may stay readable on the leader after it expires, by the leader's clock.
 	maxExpiryDelay = 4 * ExpireEvery
 	// ProposeTimeout is how long raft waits for the result of a proposal before it gives up. Callers usually stop
 	// waiting earlier, because their context ends.

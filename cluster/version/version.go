@@ -71,7 +71,7 @@ func NewTracker(
 type Metadata interface {
 	// IsFounded reports whether the cluster has stored its ID and its first version.
 	IsFounded() bool
-	// ListVersion returns the version of the document with the member list, after a linearizable read.
+	// ListVersion returns the version of the document that stores the member list. The read is linearizable.
 	ListVersion(ctx context.Context) (uint64, error)
 	// Transact commits a transaction, even if a disk is full.
 	Transact(ctx context.Context, t bus.Txn) error
@@ -117,8 +117,7 @@ func (v *Tracker) learn(committed feature.Version) {
 	}
 }
 
-// Await waits until this node has learned the version of the cluster. Right after the start of the node or the cluster,
-// Active may be too low.
+// Await waits until this node has learned the cluster version. Until then, Active may return a stale, lower version.
 func (v *Tracker) Await(ctx context.Context) error {
 	if v.Active() >= v.Supported {
 		return nil
@@ -132,9 +131,9 @@ func (v *Tracker) Await(ctx context.Context) error {
 	return raftfault.NoQuorum(errors.New("the node does not know the version of the cluster yet"))
 }
 
-// Confirmed returns the cluster version, for a caller that needs the feature f. If the locally known version lacks f,
-// it may be outdated, so Confirmed first catches up with the metadata shard. The result therefore never lacks a feature
-// f that was enabled before the call.
+// Confirmed returns the cluster version, for a caller that needs the feature f. If the cached version lacks f, it may
+// be stale, so Confirmed first catches up with the metadata shard. If f was enabled before the call, the result is
+// guaranteed to include it.
 func (v *Tracker) Confirmed(ctx context.Context, f feature.Feature) (feature.Version, error) {
 	if active := v.Active(); active.Has(f) {
 		return active, nil

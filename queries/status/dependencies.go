@@ -58,7 +58,7 @@ func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
 	for pending := []*catalogue.Query{writer}; len(pending) > 0; pending = pending[1:] {
 		q := pending[0]
 		saved, _, err := checkpoint.Load(sr.docs, q.Shard, q.ID)
-		// A query without Checkpoint.Whole does not read its inputs from cut to cut, so it never waits for a source.
+		// Checkpoint.Whole is nil if the query does not read its inputs in rounds. Such a query never waits for a source.
 		if err != nil || saved.Whole == nil || q.Paused {
 			continue
 		}

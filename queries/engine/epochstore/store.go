@@ -28,11 +28,11 @@ type Store struct {
 	// KeyedEnd and KeyedNext are offsets in the log that stores keyed state. KeyedEnd is the end of the last complete
 	// epoch, and KeyedNext is the end of the log.
 	KeyedEnd, KeyedNext log.Offset
-	pending             []*pendingCommit // the oldest first
+	pending             []*pendingCommit // epoch commits in flight, oldest first
 	entry               uint64           // raft index of the transaction that wrote Saved; 0 if unknown
 	serial              int              // number of upcoming epoch commits to send without pipelining
 	chunks              chunkQueue
-	confirmed           atomic.Uint64 // the latest checkpoint version that CheckOwner found to be this job's
+	confirmed           atomic.Uint64 // CheckOwner's cache: the last checkpoint version known to belong to this job
 }
 
 // Config identifies a query and the job that runs it, and says where the query is stored.

@@ -9,8 +9,8 @@ import (
 	"leat/queries/plan"
 )
 
-// watermarkTime computes the watermark of an input that follows the log time: the time up to which the input is
-// complete, minus its watermark delay. It implements timeSource and watermarkSource.
+// watermarkTime computes an input's watermark from log time. The watermark is the time up to which the input is
+// complete, minus the input's watermark delay. watermarkTime implements timeSource and watermarkSource.
 type watermarkTime struct {
 	of      timeSource
 	delayMs int64
@@ -66,9 +66,9 @@ func (w watermarkTime) watermarkBounds(
 	return list, clock, nil
 }
 
-// watermarkAt returns the watermark that the upstream query's results would have if that query advanced to the current
-// log time without reading beyond the positions in f. The job has to compute this, because the upstream query advances
-// its own watermark only when that lets it emit a row.
+// watermarkAt extrapolates the watermark of the upstream query's results to the current log time. It assumes that the
+// upstream query reads nothing beyond the positions in f. The stored watermark may be stale, because the upstream query
+// advances it only to emit a row.
 func (q *queryTime) watermarkAt(
 	ctx context.Context, f *checkpoint.Frontier, wanted dataflow.Time,
 ) (completeness, error) {

@@ -13,7 +13,7 @@ import (
 	"leat/log/bus"
 )
 
-// Topics is the part of the replicated log that readers need, see engine.Topics.
+// Topics is the part of the replicated log that partition readers need. See engine.Topics.
 type Topics interface {
 	Topic(name string) (bus.Topic, bool)
 	Partition(topic string, p int32) (bus.Partition, error)

@@ -20,9 +20,9 @@ type table interface {
 	EndReadAgain(source int, until int64)
 }
 
-// PlanRereads rewinds, in checkpoint c, the partitions of input tables that must be read again from the start. That is
-// necessary if compaction may have removed tombstone records that the query has not read, or if the previous job did
-// not finish a reread. For each partition, it returns the offset below which tombstone records may be gone.
+// PlanRereads finds the partitions of input tables that must be reread from the start, and rewinds their offsets in c.
+// A reread is necessary if compaction may have removed unread tombstone records, or if the previous job left a reread
+// unfinished. The result holds, for each partition, the offset below which tombstone records may be missing.
 func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
 	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
@@ -49,7 +49,8 @@ func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deleti
 	return deletions, nil
 }
 
-// ResumeTables tells the table operators where their readers continue. deletions is the result of PlanRereads.
+// ResumeTables tells each table operator the offset at which its partition reader resumes. deletions is the result of
+// PlanRereads.
 func (s *Sources) ResumeTables(built *plan.Pipeline, deletions []log.Offset) {
 	for source, t := range built.Tables {
 		r := s.Readers[source]
@@ -80,8 +81,8 @@ func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
 	return nil
 }
 
-// EndReread ends the reread of a partition if its reader is back at the offset from which it was rewound, and reports
-// whether it did. The table then drops the rows that were not read again.
+// EndReread ends the reread of a partition if the partition reader has regained the offset that it had before the
+// rewind. The table operator then drops the rows that did not reappear. EndReread reports whether the reread ended.
 func (s *Sources) EndReread(source int) (ended bool, err error) {
 	r := s.Readers[source]
 	if r.RereadUntil == 0 || r.Next < r.RereadUntil {

@@ -18,8 +18,8 @@ import (
 // has left. State that cannot spill also counts against the node's budget, but may overdraw it. Such state is refused
 // only when its total exceeds the field max, or when the process really runs out of memory.
 //
-// Invariant: the field reserved is the sum of all reservations, and lent is the sum of those of preemptible jobs.
-// reserved - lent never grows beyond max.
+// Invariants: b.reserved is the sum of all reservations, and b.lent is the part that preemptible jobs hold. The
+// non-preemptible part, b.reserved - b.lent, never grows beyond b.max.
 type Budget struct {
 	max               int64
 	pinned, spillable *memory.Pool
@@ -27,7 +27,7 @@ type Budget struct {
 	mu             sync.Mutex
 	reserved, lent int64
 	requests       []*shareRequest // memory requests for keyed state; not included in reserved
-	wanted         int64           // the sum of shareRequest.wanted over all requests
+	wanted         int64           // total bytes requested for keyed state
 	ahead          int             // the number of jobs that are prefetching input batches
 }
 
@@ -42,7 +42,7 @@ func New(max int64, node *memory.Budget) *Budget {
 	return b
 }
 
-// isOverdrawn reports whether the state that cannot spill takes more than the node has left for it.
+// isOverdrawn reports whether the state that cannot spill to disk exceeds its share of the node's memory budget.
 func (b *Budget) isOverdrawn() bool { return b != nil && b.pinned.Used() > b.pinned.Limit() }
 
 // admitAhead registers one more job as prefetching input batches, or returns false if the given maximum has been
@@ -74,7 +74,7 @@ func (b *Budget) releaseAhead() {
 type reservation struct {
 	budget      *Budget
 	bytes       int64
-	lent        int64         // equal to bytes if other jobs may take this memory, and otherwise 0
+	lent        int64         // the preemptible part of the reservation: either all of it or 0
 	preemptible func() bool   // reports whether other jobs may take this memory; nil means never
 	request     *shareRequest // the job's request for memory for keyed state; nil until Share is called
 }

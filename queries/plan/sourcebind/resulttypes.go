@@ -7,9 +7,9 @@ import (
 	"leat/queries/sql/sqltype"
 )
 
-// PassedTypes returns two variants of the row type of a SQL query. They concern the columns that the query copies
-// unchanged from a source. In the first result, all such columns have their type from the source's schema instead of
-// their SQL type. In the second, only the jsonb columns do, whose structure SQL does not know.
+// PassedTypes returns two variants of a SQL query's row type. They differ in the pass-through columns, which the query
+// copies unchanged from an input. The first variant gives every pass-through column its type from the input's schema.
+// The second does so only for jsonb columns, whose structure SQL does not know, and keeps the other SQL types.
 func (b *Binding) PassedTypes(q *sql.Query) (all, nested *codecs.Type) {
 	all, nested = sqlRow(q), sqlRow(q)
 	for i, t := range q.PassedTypes(b.SchemaType) {
@@ -46,7 +46,8 @@ func (b *Binding) AnnotatedResultType() *codecs.Type {
 	return row
 }
 
-// withTextTimes converts the type of a time, or of an array of times, to the text form that SQL writes.
+// withTextTimes converts a temporal type, or an array of one, to the string representation that SQL queries output. It
+// returns other types unchanged.
 func withTextTimes(t *codecs.Type) *codecs.Type {
 	text := *t
 	text.Branches = nil
@@ -101,8 +102,8 @@ func (b *Binding) ResultType() *codecs.Type {
 	return b.Query.Rows.RowType()
 }
 
-// ResultTypeWithoutEnvelopes returns the type that the output rows would have without the column types that come from
-// change data capture envelopes. It returns nil if no envelope supplies such types.
+// ResultTypeWithoutEnvelopes returns the type of the output rows, ignoring the column types that change data capture
+// envelopes declare. It returns nil if no envelope declares any, or if the query is invalid without them.
 func (b *Binding) ResultTypeWithoutEnvelopes() *codecs.Type {
 	if !b.hasRowTypes {
 		return nil

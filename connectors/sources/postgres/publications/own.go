@@ -96,8 +96,8 @@ func (p *Set) createPublication(ctx context.Context) error {
 }
 
 // yieldToRestore drops the source's publications if the database seems to have been emptied for a restore: all
-// published tables are gone, together with their schemas. A dump without DROP statements creates the publications
-// again, and would fail if they still existed. members lists the tables that are in the publications now.
+// published tables are gone, together with their schemas. Otherwise, restoring a dump without DROP statements would
+// fail to recreate the publications. members lists the tables that are currently published.
 func (p *Set) yieldToRestore(ctx context.Context, members []member) (dropped bool, err error) {
 	former := p.former
 	p.former = members
