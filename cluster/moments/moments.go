@@ -27,8 +27,8 @@ import (
 const (
 	// undecidedPause is the interval at which a shard is polled while a read waits for the outcome of a transaction.
 	undecidedPause = 2 * time.Millisecond
-	// maxAdvancePause limits how long Advance sleeps for a shard's clock to reach a moment, because this node's
-	// estimate of that clock may be wrong.
+	// maxAdvancePause caps each sleep in Advance. The sleep is based on this node's estimate of the shard's clock, which
+	// may be wrong.
 	maxAdvancePause = 2 * bus.MomentMs * time.Millisecond
 )
 
@@ -91,8 +91,8 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
 		}
 	}
-	// A read of the current offsets must not see a transaction in one shard and miss it in another. So every shard that
-	// clients write to must know the outcome of all transactions up to the latest commit time in any of these shards.
+	// A read of the current offsets must see a cross-shard transaction in all of its shards or in none. So each
+	// client-writable shard must have resolved all transactions up to commitMs, the latest commit time in these shards.
 	ends.AwaitedMs = atMs
 	if atMs == bus.Present && sharing > 1 {
 		ends.AwaitedMs = commitMs
@@ -154,7 +154,8 @@ func (m *Service) groupByShard(ctx context.Context, topics []string, ends *bus.E
 	return parts, nil
 }
 
-// explainNotOpen returns the error for a shard that lacks a partition. It names the topic of that partition.
+// explainNotOpen returns an unknown-topic error for a requested partition that its shard lacks. The error names the
+// partition's topic.
 func (m *Service) explainNotOpen(topics []string, part *shardEnds) error {
 	for _, id := range part.read.IDs {
 		if t := m.shards.Meta().Store.TopicByID(id.Topic); t != nil && !part.in.Store.HasPartition(id) {
@@ -202,8 +203,8 @@ func (m *Service) AllShards(ctx context.Context, atMs int64) (bus.Ends, error) {
 	return ends, nil
 }
 
-// ClockMs returns the log time that a write would get now in a data shard that this node leads. It returns 0 if the
-// node leads none, because the clock of a follower may be far off.
+// ClockMs returns the current log time, according to the clock of a data shard that this node leads. It returns 0 if
+// the node leads no data shard, because a follower's clock may be far off.
 func (m *Service) ClockMs() int64 {
 	for _, s := range m.shards.Data() {
 		if s.Leads() {

@@ -22,7 +22,7 @@ type resend uint8
 const (
 	resendCreate  resend = iota // a Create call: the query stays as it is
 	resendEdit                  // an Edit call: stores the spec's comments and layout, and cancels any rebuild
-	resendRebuild               // a Rebuild call: like resendEdit, but a rebuild with the same spec continues
+	resendRebuild               // a Rebuild call: stores comments and layout; cancels only a rebuild to another spec
 )
 
 // handleResend finishes a Create, Edit or Rebuild whose spec failed to compile; refusal is the compile error. If the
@@ -37,7 +37,7 @@ func (ed *editor) handleResend(
 		return "", nil, false, refusal
 	}
 	name = root.Member("name").Value.Str
-	// outcome is the warning that tells a caller of Rebuild why no rebuild is in progress; "" if one is.
+	// outcome is a warning for the caller of Rebuild that explains why no rebuild is running. It is empty otherwise.
 	var outcome string
 	err = ed.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := ed.catalogue.Find(name)

@@ -67,9 +67,8 @@ func (o queryResolver) Names() (names []string) {
 	return names
 }
 
-// pinnedResolver implements spec.Others, the lookup of upstream queries, for an existing query. If that query already
-// reads the named upstream query, it gets the spec.Writer that it has stored. Other names are looked up in the
-// catalogue.
+// pinnedResolver implements spec.Others for an existing query. For an upstream query that is already an input, it
+// returns the stored spec.Writer, so that the input keeps its version. It looks up other names in the catalogue.
 type pinnedResolver struct {
 	pinned spec.Pinned
 	queryResolver

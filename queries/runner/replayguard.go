@@ -27,7 +27,7 @@ type ReplayGuard struct {
 	startedAt time.Time // when this node started
 }
 
-// NewReplayGuard returns the guard of a node that starts now.
+// NewReplayGuard returns a node's ReplayGuard. It takes the current time as the node's start time.
 func NewReplayGuard(
 	clock engine.Clock, topics engine.Topics, docs catalogue.Documents, queries *catalogue.Catalogue,
 ) *ReplayGuard {
@@ -40,9 +40,9 @@ const maxCommitGap = 3 * time.Second
 // Replayed returns the offset ranges in the given topics that queries would have to reread after a crash, in order to
 // recompute their unsaved state.
 //
-// If a query with unsaved state is not currently committing epochs, its ranges also include all records after its
-// checkpoint, because it could not save its state if they were deleted. If a query's checkpoint cannot be read, its
-// ranges include all records.
+// A query that has stopped committing epochs needs the records after its checkpoint to save its state. So if it has
+// unsaved state, its ranges include those records too. If a query's checkpoint cannot be read, its ranges include all
+// records.
 func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
 	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
@@ -57,7 +57,7 @@ func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.Top
 	if readers == nil {
 		return nil
 	}
-	_ = g.topics.Barrier(ctx, bus.MetaShard) // if it fails, an older checkpoint is better than none
+	_ = g.topics.Barrier(ctx, bus.MetaShard) // best effort: a stale checkpoint is better than none
 	ranges := map[bus.TopicPartition][]bus.OffsetRange{}
 	for _, v := range readers {
 		saved, _, err := checkpoint.Load(g.docs, v.Shard, v.ID)

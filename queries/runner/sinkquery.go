@@ -39,7 +39,7 @@ func (f sinkQuery) Base() (log.Offset, error) {
 func (f sinkQuery) Earlier() (list []sink.Version) {
 	q, err := f.runner.catalogue.Find(f.Version.Name)
 	if err != nil || !q.Has(f.Version.ID) {
-		return nil // the run is about to be stopped
+		return nil // this version no longer exists, so its pump is about to be stopped
 	}
 	for _, v := range q.WithDiscarded() {
 		if v.ID == f.Version.ID {

@@ -13,7 +13,7 @@ import (
 	"leat/queries/monitor"
 )
 
-// These are the times for which the age (staleness) of a query's result is cached. Computing an age costs several times
+// These TTLs limit how long the age (staleness) of a query's result stays cached. Computing an age costs several times
 // as much as reading a row by key. A stale result is rechecked sooner, so that it is reported as fresh soon after the
 // query catches up.
 const (

@@ -20,15 +20,15 @@ import (
 // have when the job starts. New records arrive meanwhile, so a partition with a short backlog gets ahead again. The job
 // therefore starts another pass to the new end offsets, until nothing is left or the backlog stops shrinking.
 //
-// If the job follows cuts, each pass ends at a cut, which is chosen when the pass begins. Passes repeat until all
-// tables are complete at that cut. If the cut covers all partitions, the job needs no extra passes to shrink the
-// backlog. After the catch-up, each new cut gets a pass too. A job whose result is a stream also reads in passes, but
-// never counts as catching up.
+// Some jobs read their inputs only up to a cut. Each pass of such a job ends at a cut, which is chosen when the pass
+// begins. Passes repeat until all tables are complete at that cut. If the cut covers all partitions, the job needs no
+// extra passes to shrink the backlog. After the catch-up, each new cut gets a pass too. A job whose result is a stream
+// also reads in passes, but never counts as catching up.
 //
 // Invariants:
 //
 //  1. A job is consistent only between passes. It has then read all records that existed when it started, which include
-//     all that an earlier job has read. All partitions that follow cuts are then at complete cuts.
+//     all that an earlier job has read. Each partition that a cut covers has then been read up to a complete cut.
 //  2. The end offsets of a pass do not move until the job has reached them, so a steady load cannot prolong a pass.
 //  3. The reported progress, CatchUp.Records - CatchUp.Left, never decreases, not even across restarts.
 //  4. Checkpoint.CatchUp is set until the changes of the backlog have been emitted, not merely read.
@@ -38,7 +38,7 @@ import (
 type CatchUp struct {
 	topics  input.Topics
 	readers []*input.Reader // one reader for each source partition
-	cuts    *Follower       // nil if the job follows no cuts
+	cuts    *Follower       // chooses the cuts at which the job stops reading; nil if the job does not use cuts
 
 	checkpoint.CatchUp
 	active    bool         // the job has yet to emit the changes of its initial backlog
@@ -57,8 +57,8 @@ func (c *CatchUp) IsConsistent() bool { return !c.reading }
 // job may have done so.
 func (c *CatchUp) IsBetweenCuts() bool { return c.unaligned }
 
-// BeginCatchUp returns the CatchUp of a job that starts from the checkpoint from. A job that follows cuts has to catch
-// up even without a backlog, because its tables may be incomplete.
+// BeginCatchUp returns the CatchUp for a job that starts at the given checkpoint. A job that uses cuts has to catch up
+// even without a backlog, because its input tables may be incomplete.
 func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint, scope Scope) (c CatchUp, err error) {
 	c.topics = topics
 	if (!p.Tables || !p.Changes) && !scope.Some {
@@ -90,8 +90,8 @@ func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint
 // SetReaders gives c the readers of all source partitions. The job calls it after it has created them.
 func (c *CatchUp) SetReaders(readers []*input.Reader) { c.readers = readers }
 
-// Follow makes the job stop reading at the cuts that the given Follower chooses, and chooses the first cut. hasRound
-// says whether the query has ever finished a round.
+// Follow limits the job's reads to the cuts that the given Follower chooses, and chooses the first cut. hasRound says
+// whether the query has ever finished a round.
 func (c *CatchUp) Follow(ctx context.Context, cuts *Follower, hasRound bool) error {
 	c.cuts = cuts
 	for _, r := range c.readers {
@@ -173,8 +173,8 @@ func (c *CatchUp) takeEnds() (shrinks bool, err error) {
 	return c.backlog > 0 && c.backlog < before, nil
 }
 
-// beginPass chooses the offsets that the job reads up to next, and updates the progress counters. Partitions that
-// follow cuts are read to the next cut, and the others to their offset in c.ends.
+// beginPass chooses the job's next target offsets, and updates the progress counters. If a cut covers a partition, the
+// target is the next cut. Other partitions keep their target in c.ends.
 func (c *CatchUp) beginPass(ctx context.Context) error {
 	if err := c.cuts.take(ctx, c.ends); err != nil {
 		return err
@@ -207,8 +207,9 @@ func (c *CatchUp) HoldsBack(reader int) bool {
 	return m != nil && m.Next >= m.Limit && (c.inPass() || c.cuts.holdsBack(m))
 }
 
-// CutChanges tells a job with nothing to read how to wait for the next cut: until a channel in list is closed, or the
-// timeout expires. A timeout of 0 means none. If outdated is true, there may be a newer cut already.
+// CutChanges returns the channels and the timeout with which an idle job waits for the next cut. The job should wake
+// when any channel is closed or the timeout expires. A timeout of 0 means none. If outdated is true, a newer cut may
+// already exist.
 func (c *CatchUp) CutChanges(
 	ctx context.Context,
 ) (list []<-chan struct{}, timeout time.Duration, outdated bool, _ error) {
@@ -218,7 +219,7 @@ func (c *CatchUp) CutChanges(
 	return c.cuts.changes(ctx)
 }
 
-// NoteRead records that the job has read records, and so has left the last cut.
+// NoteRead notes that the job has read more input, and is therefore past the last cut.
 func (c *CatchUp) NoteRead() { c.unaligned = c.cuts != nil }
 
 // NoteEmitted records that the job has emitted all changes, which ends the catch-up.

@@ -10,8 +10,8 @@ import (
 	"leat/queries/engine/feeds"
 )
 
-// Queries share decoded records only if enough of them read the same part of a partition. That threshold grows with the
-// number of workers, and maxMinReaders caps it.
+// maxMinReaders caps the number of queries that must read the same part of a partition before they share decoded
+// records. Below the cap, that threshold grows with the number of workers.
 const maxMinReaders = 4
 
 // ReadShared is like Read, but takes records that the partition's feed has already decoded for several queries. It
@@ -62,10 +62,12 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 // isShared reports whether other queries need the same records, so that it is cheaper to decode them once in the feed.
 func (r *Reader) isShared() bool { return r.feed != nil && r.feed.Shared() }
 
-// UsesFeed reports whether r holds decoded records of the partition's feed, or other queries need the same records.
+// UsesFeed reports whether r should read through the partition's feed. It should if it still holds records from the
+// feed, or if other queries need the same records.
 func (r *Reader) UsesFeed() bool { return r.chunk != nil || r.isShared() }
 
-// ReportPosition tells the feed, if there is one, the offset that the reader has reached without using the feed.
+// ReportPosition reports r's next offset to the partition's feed, if there is one. Call it when a read bypasses the
+// feed.
 func (r *Reader) ReportPosition() {
 	if r.feed != nil {
 		r.feed.SetPosition(r.Next)
@@ -82,7 +84,7 @@ func (r *Reader) InSlot(ctx context.Context, process func() error) error {
 	return process()
 }
 
-// releaseReadChunk returns the current chunk of decoded records to the feed, if r has read all of it or has finished.
+// releaseReadChunk releases the decoded records that r holds from the feed, if r has read them all or has finished.
 func (r *Reader) releaseReadChunk() {
 	if c := r.chunk; c != nil && (r.Finished() || r.Next > c.Offsets[len(c.Offsets)-1]) {
 		r.releaseChunk()
@@ -96,7 +98,7 @@ func (r *Reader) releaseChunk() {
 	}
 }
 
-// Sharing says how readers share decoded records with other queries.
+// Sharing configures how partition readers share decoded records with other queries.
 type Sharing struct {
 	Feeds      *feeds.Cache // nil if nothing is shared
 	MinBacklog int          // a partition is shared only while it has at least this many unread records
@@ -105,8 +107,8 @@ type Sharing struct {
 	Logger     *slog.Logger
 }
 
-// JoinFeeds lets the readers share decoded chunks with other queries. saved is the checkpoint from which the readers
-// were created.
+// JoinFeeds lets the partition readers share decoded records with other queries. saved is the checkpoint from which the
+// partition readers were created.
 func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Sharing) {
 	if o.Feeds == nil {
 		return
@@ -132,7 +134,7 @@ func (s *Sources) JoinFeeds(topics Topics, saved *checkpoint.Checkpoint, o Shari
 	}
 }
 
-// LeaveFeeds undoes JoinFeeds. The readers must not be used afterwards. s may be nil.
+// LeaveFeeds undoes JoinFeeds. The partition readers must not be used afterwards. s may be nil.
 func (s *Sources) LeaveFeeds() {
 	if s == nil {
 		return

@@ -44,9 +44,8 @@ func (r *reservation) Share(wanted, held int64) int64 {
 // shared returns the memory that is available for the keyed state of all jobs together.
 func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
-// divide returns the max-min fair share: the most memory that one job's keyed state may use when the jobs together want
-// more than is available. It signals every job that uses more than that share, other than the job whose request is
-// passed as except.
+// divide returns the max-min fair share, which limits each job's keyed state when demand exceeds the available memory.
+// It signals memory pressure to every other job that holds more than this share. except is the calling job's request.
 func (b *Budget) divide(except *shareRequest) (share int64) {
 	wanted := make([]int64, len(b.requests))
 	for i, c := range b.requests {

@@ -58,8 +58,8 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 	return list
 }
 
-// CheckNewQuery warns where a new query does not seem to match the records of its topics. If l.Records is nil, it reads
-// no records, and only warns if a table's change events are combined as if they were the table's rows.
+// CheckNewQuery warns about likely mismatches between a new query and the records of its topics. It also warns if the
+// query treats a table's change events as the table's rows. If l.Records is nil, only this second check runs.
 func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
@@ -130,8 +130,8 @@ func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, s
 	return l.checkValueKinds(ctx, l.reader().Last, false)
 }
 
-// checkValueKinds warns if the given records have values of other types than the query expects. If isNew is set, it
-// also returns the warnings for a new query that do not depend on records.
+// checkValueKinds warns if values in the given records do not have the types that the query expects. If isNew is set,
+// the query is new, and checkValueKinds also runs the static checks, which need no records.
 func (l *Linter) checkValueKinds(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {

@@ -48,9 +48,9 @@ type Config struct {
 	Go     func(work func() error) // runs work in a goroutine; an error from work stops the source
 }
 
-// Table says which rows to read.
+// Table describes a Postgres table and which of its rows to copy.
 type Table struct {
-	Name    string // for messages
+	Name    string // the table's name in error messages
 	OID     uint32
 	Columns []introspect.Column
 	From    string         // the table's SQL name for a FROM clause, possibly with ONLY
@@ -58,7 +58,7 @@ type Table struct {
 	Order   KeyOrder       // empty if the table has no key
 	After   [][]byte       // the key after which to continue, in text format; nil to start over
 	Filter  uint32         // OID of the pg_publication_rel row with the row filter, or 0
-	Layout  *pgtext.Layout // converts rows to records; if nil, Read only waits for open writes to the table
+	Layout  *pgtext.Layout // converts rows to records; if nil, Read only waits for in-flight writes to the table
 
 	AwaitsAll bool // before copying, Read also waits for open write transactions on all other tables
 }
@@ -116,8 +116,8 @@ func Read(ctx context.Context, config Config, t Table, batches chan<- *RowBatch)
 	return nil
 }
 
-// readChunks reads the rest of the table. If a migration locks the table or waits for it, readChunks lets it finish,
-// and then continues with the next row.
+// readChunks reads the rest of the table. If a migration holds or requests a lock on the table, readChunks waits for
+// the migration to finish, and then resumes at the next row.
 func (c *reader) readChunks() error {
 	for attempt := 0; ; attempt++ {
 		yielded, err := c.readOnConnection()
@@ -128,7 +128,7 @@ func (c *reader) readChunks() error {
 			c.send(&RowBatch{Rewind: true})
 			return nil
 		}
-		// Send the partly filled batch, because the next attempt resumes at c.After, which is past its rows.
+		// Send the partial batch now. The retry resumes at c.After, so it will not read these rows again.
 		if c.batch != nil {
 			if err := c.sendBatch(); err != nil {
 				return err
@@ -311,7 +311,7 @@ func (c *reader) split(line []byte) bool {
 	return len(c.texts) == c.Layout.Columns()
 }
 
-// unescape returns the value of a field with backslashes, or nil for NULL.
+// unescape decodes the backslash escapes in a COPY field. It returns nil for NULL.
 func (c *reader) unescape(field []byte) []byte {
 	if string(field) == `\N` {
 		return nil
