@@ -65,8 +65,8 @@ func (set *Set) ConfirmUnlessDown(ctx context.Context, id uint64) error {
 	})
 }
 
-// Confirm is a read barrier like ConfirmShard. If partitions have moved out of the shard, it also covers the metadata
-// shard and the shards to which they may have moved, because the caller may not have known of the move.
+// Confirm is a read barrier like ConfirmShard, for callers whose routing may be stale. If partitions have moved out of
+// the shard, the barrier also covers the metadata shard and every possible destination shard.
 func (set *Set) Confirm(ctx context.Context, id uint64) error {
 	ctx = set.withMoveTargets(ctx, id)
 	err := set.ConfirmShard(ctx, id)
@@ -90,9 +90,9 @@ func (set *Set) Confirm(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// withMoveTargets returns a context in which Confirm runs its read barriers in parallel. The barriers cover the given
-// shard, the metadata shard, and the shards to which partitions of the given shard can move. If no partition has left
-// the shard or is about to, ctx is returned unchanged.
+// withMoveTargets returns a context in which Confirm runs its read barriers in parallel. The barriers cover shard id,
+// the metadata shard, and the shards returned by moveTargets. It returns ctx unchanged unless a partition has moved out
+// of shard id or is about to.
 func (set *Set) withMoveTargets(ctx context.Context, id uint64) context.Context {
 	if set.IsLone() || !set.Get(id).Reader.HasFenced() {
 		return ctx

@@ -64,7 +64,7 @@ func (s *Shard) executeRead(ctx context.Context, r *reads.Request) (a reads.Resu
 	return a, err
 }
 
-// ReadReply is the answer to a read from another node: its result, or the reason why it was refused.
+// ReadReply is the reply to another node's read request. It holds the result, or the reason for refusing the request.
 type ReadReply struct {
 	Result  reads.Result
 	Refusal raftfault.Refusal

@@ -52,7 +52,7 @@ type Shard struct {
 
 	Reader   *reads.Reader
 	CaughtUp atomic.Bool   // the local replica has caught up with the leader since it was started
-	Replaced chan struct{} // closed when Set.Put replaces this value
+	Replaced chan struct{} // closed when Set.Put replaces this Shard
 	health   shardHealth
 	// AddedLive is true for a replica that was added while the node was running. Until such a replica has caught up,
 	// reads go to the leader.
@@ -71,7 +71,7 @@ type Leadership struct {
 // most 1.5 s, and for the status poll by which a node without a replica learns the result.
 const DownAfter = 3 * time.Second
 
-// newShard returns a shard without a leader. earlier is the Reader of the shard that it replaces, or nil.
+// newShard returns a shard without a leader. earlier is the Reader of the Shard value being replaced, or nil.
 func (set *Set) newShard(
 	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, earlier *reads.Reader,
 ) *Shard {
@@ -242,7 +242,7 @@ func (s *Shard) Call(ctx context.Context, size int, encode func([]byte) []byte) 
 	return s.CallInTerm(ctx, s.Leader().Term, size, encode)
 }
 
-// CallInTerm is like Call, for a command that must not be proposed in any other term.
+// CallInTerm is like Call, but proposes the command only in the given raft term.
 func (s *Shard) CallInTerm(
 	ctx context.Context, term uint64, size int, encode func([]byte) []byte,
 ) (batch.Result, error) {
@@ -259,8 +259,7 @@ func (s *Shard) CallInTerm(
 	return r, err
 }
 
-// confirmOnce makes one attempt to wait until reads on this node include everything that was acknowledged in the shard
-// before the call.
+// confirmOnce makes one attempt at the shard's read barrier; see Set.ConfirmShard.
 func (s *Shard) confirmOnce(ctx context.Context) error {
 	if s.IsBehind() {
 		if err := s.Reader.Confirm(ctx); err == nil || s.Reader.IsLacking() {
@@ -269,14 +268,15 @@ func (s *Shard) confirmOnce(ctx context.Context) error {
 	}
 	err := s.ReadGate.Wait(ctx)
 	if err == nil {
-		// Make later reads include this raft index, even if the local replica is removed and another node serves them.
+		// Keep reads monotonic: later reads must reflect this raft index, even if the local replica is removed and
+		// another node serves them.
 		s.Reader.Promise(s.Store.Applied())
 	}
 	return err
 }
 
-// IsBehind reports whether the replica of this node may lack many entries, so that reads go to other nodes. The
-// metadata is always read locally.
+// IsBehind reports whether the local replica may lag far behind the leader. Reads then go to other nodes. It is always
+// false for the metadata shard, which is read locally.
 func (s *Shard) IsBehind() bool {
 	return s.ID != bus.MetaShard && (!s.CaughtUp.Load() || s.Store.Restoring() || s.Reader.IsLacking())
 }

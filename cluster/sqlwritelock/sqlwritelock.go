@@ -30,15 +30,15 @@ import (
 
 const (
 	// lockTimeout is how long a lock survives after its last renewal. If the node that holds the lock fails, the
-	// statement's uncommitted records block readers for that long.
+	// statement's uncommitted records block consumers for that long.
 	lockTimeout = 5 * time.Second
 	// lockWait is how long Lock waits for other statements to release their locks. This limit also breaks deadlocks
 	// that arise when a partition moves to another shard.
 	lockWait = 2 * time.Second
-	// unorderedAttempts is how many times a statement tries to lock a shard out of order, that is, while it holds locks
-	// on a shard with a lower ID and on one with a higher ID. The retries give a competing statement time to abort.
+	// unorderedAttempts limits the attempts to lock a shard out of order. A shard is out of order if its ID lies between
+	// the IDs of two shards that the statement has already locked. The retries give a competing statement time to abort.
 	unorderedAttempts = 5
-	// maxLockPause limits the random pause between two attempts to lock a shard.
+	// maxLockPause caps the randomized backoff between attempts to lock a shard.
 	maxLockPause = 16 * time.Millisecond
 	// stepTimeout limits each operation on a lock (acquire, append, prepare, commit) that waits for a raft majority. It
 	// is long enough for several elections.
@@ -140,8 +140,8 @@ func (l *Manager) shardOf(id state.PartitionID) uint64 {
 
 var errLockOrder = errors.New("waiting for the lock could cause a deadlock")
 
-// open locks the partitions ids for a transaction, and returns their end offsets. It locks the first few shards one at
-// a time, in ascending order of ID; the argument serial says how many. It locks the remaining shards in parallel.
+// open locks the given partitions for a transaction, and returns their end offsets. serial is the number of shards to
+// lock one at a time, in ascending order of ID. The remaining shards are locked in parallel.
 //
 // To avoid deadlocks, a statement may wait for a shard only while it holds no lock on a shard with a higher ID.
 // Otherwise open fails with errLockOrder, and the caller has to abort. So of two competing statements, the one that
@@ -157,7 +157,7 @@ func (l *Manager) open(
 			return ends, nil
 		}
 		if down := slices.IndexFunc(parts, l.lacksLeader); down >= 0 {
-			// Try only the shard without a leader, so as not to block other shards while waiting for an election.
+			// Try only the leaderless shard, to avoid taking more locks and holding them during its election.
 			parts = parts[down : down+1]
 		} else if len(held) < serial {
 			parts = parts[:1]
@@ -263,8 +263,8 @@ func (l *Manager) openIn(ctx context.Context, shard uint64, c proposal.Lock, end
 	return r.Err
 }
 
-// asLockLost converts a timeout or a fencing error that occurred before the commit to bus.CodeLockLost. That is safe
-// even if the failed operation may have taken effect, because the transaction will be aborted.
+// asLockLost converts a timeout or a fencing error to bus.CodeLockLost. It is for errors before the transaction
+// commits. The failed operation may have taken effect, but that is harmless: the transaction will be aborted.
 func asLockLost(err error) error {
 	code := fault.CodeOf(err)
 	if fault.KindOf(err) == fault.Timeout || code == bus.CodeProducerFenced ||

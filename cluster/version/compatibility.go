@@ -12,8 +12,8 @@ import (
 )
 
 // A node skips raft commands that it does not know, so its replicas would diverge if its release were older than the
-// cluster version. The other nodes therefore refuse all connections from such a node. That includes the connection with
-// which it checks, before it starts raft, whether the cluster accepts it.
+// cluster version. The other nodes therefore refuse all connections from such a node. They also refuse its startup
+// handshake, so the node learns that it is too old before it starts raft.
 
 // Note implements peer.Versions.
 func (v *Tracker) Note(hello peer.Hello) { v.learn(hello.ClusterVersion) }
@@ -51,7 +51,8 @@ func (v *Tracker) CheckStatus(other *members.Remote, status *members.Status) err
 		v.obstacles.Report(taskWorkWith(other.ID), 0, nil)
 		return nil
 	}
-	// Vet let the member connect because it had reported release 0.5. It is too old now, so disconnect it.
+	// Vet accepted this member because its earlier status reported release 0.5. The new status shows a release older
+	// than the cluster version, so disconnect the member.
 	if before == feature.V05 {
 		v.peers.Network.Drop(other.ID, other.ReplicaID)
 	}

@@ -15,9 +15,9 @@ import (
 // errStateMismatch says that a query cannot keep its state after a change of its source tables.
 var errStateMismatch = fault.New(fault.Unprocessable, codeIncompatible, "its state or its sink does not fit the change")
 
-// adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. The
-// parameter old is that version's plan. Both q and its downstream queries keep their state. If any of them cannot, the
-// error is permanent (see isRefusal).
+// adoptTables updates the newest version of q to the current definitions of its source tables, without a rebuild. old
+// is the plan of that version before the update. Both q and its downstream queries must be able to keep their state.
+// Otherwise adoptTables returns a permanent error (see isRefusal).
 func (tf *tableFollower) adoptTables(
 	ctx context.Context, q *catalogue.Query, old *plan.Plan, present spec.PinnedTables,
 ) error {
@@ -41,7 +41,7 @@ func (tf *tableFollower) adoptTables(
 	return tf.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		now, err := tf.catalogue.Find(q.Name)
 		if err != nil || now.Revision != q.Revision {
-			// Another change of q came first. Store nothing: the rebuilder sees that change and examines q again.
+			// q was modified concurrently. Store nothing: the rebuilder will notice the modification and examine q again.
 			return true, nil
 		}
 		e := now.Entry

@@ -39,9 +39,9 @@ type compiler struct {
 	planned   plannedTables // simulated changes of source tables; nil outside a DryRun
 }
 
-// names returns the base environment for name resolution, which callers extend. pins lists the record formats, with
-// their schema versions, that are stored with the query; nil selects the current formats. The query may use only the
-// schemas of topics that start with a prefix in schemasOf; nil allows all schemas.
+// names returns the base environment for name resolution, which callers extend. pins lists the record formats and
+// schema versions stored with the query; nil selects the current formats. schemasOf is an allowlist of topic name
+// prefixes: the query may use only the schemas of matching topics. A nil list allows all schemas.
 func (c *compiler) names(ctx context.Context, pins, schemasOf []string) plan.Names {
 	return plan.Names{
 		Topics: c.topics, Formats: c.formats, SinkKinds: c.kinds, Pins: pins, SchemasOf: schemasOf,
@@ -123,8 +123,8 @@ func (c *compiler) editedTables(
 }
 
 // compileLatest compiles the spec in body, after waiting until this node sees all topics, schemas and records that were
-// acknowledged before the call. A stale read would have a lasting effect, because a query permanently stores inputs of
-// its planning, such as schema versions.
+// acknowledged before the call. A query stores the schema versions and other facts used to plan it, so a stale read
+// would have a lasting effect.
 func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, []byte, spec.Warnings, error) {
 	if err := c.topics.Barrier(ctx, bus.MetaShard); err != nil {
 		return nil, nil, nil, fmt.Errorf("wait for the log to catch up: %w", err)
@@ -171,9 +171,10 @@ func (c *compiler) versionOf(ctx context.Context, p *plan.Plan, text []byte) (v 
 	return v, err
 }
 
-// revalidate recompiles the spec in body inside a catalogue transaction, so that the transaction conflicts with any
-// concurrent change of the queries and SQL declarations that the spec reads. p is the plan made before the transaction,
-// and is returned as is if it cannot be stale. sequence is the catalogue's change counter, read before p was made.
+// revalidate recompiles the spec in body inside a catalogue transaction. The transaction then conflicts with concurrent
+// changes to the spec's upstream queries and SQL declarations. p is the plan compiled before the transaction;
+// revalidate returns it unchanged if it cannot be stale. sequence is the catalogue's change counter, read before p was
+// compiled.
 func (c *compiler) revalidate(ctx context.Context, p *plan.Plan, body []byte, sequence uint64) (*plan.Plan, error) {
 	if p.Reads() == nil && (p.SQLPins() == nil || sequence == c.catalogue.Sequence()) {
 		return p, nil

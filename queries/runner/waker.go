@@ -9,10 +9,10 @@ import (
 )
 
 const (
-	// watchDuration is how long a call of Watch gives a query priority under the node's limit on epoch commits per
-	// second. A subscription renews the priority by calling Watch at least once per heartbeat.
+	// watchDuration is how long Watch gives a query priority in the node's rate limiter for epoch commits. A
+	// subscription renews the priority by calling Watch at least once per heartbeat.
 	watchDuration = 30 * time.Second
-	// watchRenewInterval throttles Watch, which notifies each job at most once in each such interval.
+	// watchRenewInterval throttles Watch, which notifies a job at most once per interval.
 	watchRenewInterval = 2 * time.Second
 	// wakeTimeout limits how long a node waits for the reply when it asks another node to wake a job. The request is
 	// still delivered after a timeout.
@@ -26,7 +26,7 @@ type Nodes interface {
 }
 
 // waker tells the job of a query, on whichever node it runs, that a client is waiting for its results. That gives the
-// job priority under its node's limit on epoch commits per second; see package turns. It is safe for concurrent use.
+// job priority in its node's rate limiter for epoch commits; see package turns. It is safe for concurrent use.
 type waker struct {
 	findRun   func(id string) *Run // returns nil if the version does not run on this node
 	nodes     Nodes                // nil if there are no other nodes

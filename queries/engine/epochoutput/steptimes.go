@@ -17,7 +17,7 @@ type stepWork struct {
 
 type passedRows struct {
 	In, Out   int64
-	unmatched [2]int64 // the change in rows without a match, for each side of a join; may be negative
+	unmatched [2]int64 // the net change in the number of unmatched rows on each side of a join; may be negative
 }
 
 func (p *passedRows) add(other passedRows) {
@@ -79,7 +79,8 @@ func (e *Output) AddCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)
 func (e *Output) ResetSteps() { e.steps.reset() }
 
 // RewindSteps keeps rows from being counted twice when a job replays input to recover its state. The state was last
-// saved some epochs before checkpoint c. RewindSteps subtracts the rows that each plan step counted in between.
+// saved some epochs before checkpoint c. RewindSteps subtracts the rows that each plan step counted between
+// that save and c.
 func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 	for i, step := range steps {
 		e.steps.passed[i] = passedBetween(c.Steps[step.Name], c.Deferred.Steps[step.Name])

@@ -22,8 +22,8 @@ type confirmedIdle struct {
 	gate mirrors.Gate
 }
 
-// reconfirm makes an idle mirror partition active again if the Kafka broker has stopped confirming that it is idle, or
-// if it has records that this node has not seen yet.
+// reconfirm checks that an idle mirror partition is still idle. It marks the partition active if the Kafka broker's
+// confirmations have stopped, or if the partition has records that this node has not seen yet.
 func (d *idleDetector) reconfirm(r *timedPartition) {
 	if r.idleAt == r.Next {
 		c, needed := d.mirrors.Confirmed(r.Topic, r.Partition)
@@ -37,8 +37,8 @@ func (d *idleDetector) reconfirm(r *timedPartition) {
 	r.confirmed = confirmedIdle{}
 }
 
-// limit caps the watermark w of an idle marker until the Kafka broker has confirmed that the partition was still idle
-// after asOfMs. asOfMs is the time by which the records that produced w had been appended.
+// limit holds back w, the watermark of an idle marker, until the Kafka broker confirms that the partition was still
+// idle after asOfMs. asOfMs is an upper bound on the append times of the records that produced w.
 func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	if c.atMs == 0 {
 		return w

@@ -18,8 +18,8 @@ type History interface {
 	Newest(ctx context.Context, topic string) [][]byte
 	// Outer returns a sample of records from the beginning and the end of a topic.
 	Outer(topic string) []log.Record
-	// Pin returns the stored identifier of the format (codecs.Format.Pin) with which an existing query reads or writes
-	// the topic. It ignores sources that name their Protobuf message explicitly.
+	// Pin returns the identifier (see codecs.Format.Pin) of the record format that an existing query has stored for a
+	// topic that it reads or writes. Pin ignores inputs of the query that name their Protobuf message type explicitly.
 	Pin(query, topic string) (pin string, found bool)
 }
 
@@ -40,8 +40,8 @@ func (b *Binding) setMessage(q *codecs.FormatSpec, s *topicSource) {
 	switch {
 	case q.Hints == nil:
 	case s.Debezium:
-		// Field names are no hint here: the query names the columns of the row, but the message type is the change data
-		// capture envelope around it.
+		// Field names cannot identify the message type here. The query refers to columns of the row, but the message is
+		// the Debezium envelope that wraps the row.
 		q.Hints = nil
 	case s.SQLTable != nil:
 		q.Hints.Named = s.SQLTable.StoredPaths

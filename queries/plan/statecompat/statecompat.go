@@ -18,7 +18,7 @@ type Plan struct {
 	Row        *codecs.Type // the type of the output rows
 	Sinks      []sink.Sink
 	Changes    bool                 // the query emits rows that it may later update or withdraw
-	Sources    []*sourcebind.Source // the topics of all stages
+	Sources    []*sourcebind.Source // the input topics of all stages
 	Stages     []*Stage             // in dependency order
 	Aggregates []*expr.Aggregate    // the aggregates of all groupings and window functions
 	// StatefulNodes returns the stateful operators in graph order. It fails if the plan cannot be built.
@@ -30,7 +30,7 @@ type Stage struct {
 	relation.Stage
 	Rows    *relation.Node       // the root of the stage's operator tree
 	Spec    *lower.Query         // nil for a stage that the planner has added
-	Sources []*sourcebind.Source // a source that reads another stage has an empty Topic
+	Sources []*sourcebind.Source // the stage's inputs; Topic is empty for an input that is another stage
 	Steps   []explain.Node
 	Columns []string // the names of the columns before grouping, by position
 	Stored  []string // equal to Columns if an operator keeps whole rows in its state; otherwise nil
@@ -38,15 +38,15 @@ type Stage struct {
 	OutputInputs      []int
 	Ranking           *Ranking // nil unless the stage has a top-N operator
 	HasJoin           bool
-	AsksForEarlyPairs bool // a join is asked to emit matches on arrival, without waiting for the watermark
+	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
 	Joins06           bool // stream joins use the state format of release 0.6
 }
 
 // Ranking describes the top-N operator of a stage.
 type Ranking struct {
 	relation.TopN
-	ByExprs, PerExprs []string // the expressions of By and Per, as text
-	Plain             bool     // keeps a small, fixed number of rows, without an offset or ties
+	ByExprs, PerExprs []string // the text of the sort (TopN.By) and partition (TopN.Per) expressions
+	Plain             bool     // the operator keeps a small, fixed number of rows, without OFFSET or WITH TIES
 	// PerWindow means that the stage ranks the input rows of each window, without aggregating them. The state then has
 	// only the top rows of each open window, so an edit cannot change the ranking.
 	PerWindow bool

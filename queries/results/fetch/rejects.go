@@ -11,9 +11,9 @@ import (
 	"leat/queries/results/output"
 )
 
-// NewestRejects calls visit for the newest late rows or dead letters of q, oldest first, and at most limit times. kind
-// is output.Late or output.Dead. Only the log of version q is read, as the counters in the query's status also leave
-// out earlier versions. NewestRejects does not check permissions.
+// NewestRejects calls visit for the newest late rows or dead letters of query version q, oldest first, and at most
+// limit times. kind is output.Late or output.Dead. Rows rejected by earlier versions are omitted, to match the counters
+// in the query's status. NewestRejects does not check permissions.
 func (f *Fetcher) NewestRejects(
 	q *catalogue.Query, kind output.Log, limit int, visit func(*output.Reject) error,
 ) error {
