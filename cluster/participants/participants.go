@@ -55,9 +55,9 @@ func (p *Partitions) Open(ctx context.Context, txn state.TxnRef, partitions []st
 	return cmp.Or(p.run(ctx, step)...)
 }
 
-// StoreOffsets adds consumer group offsets to a transaction; they take effect when it commits. offsets[i] belongs to
-// the partition in[i], in which the transaction is opened if necessary. StoreOffsets returns one result for each
-// offset: nil, one of the errors of Open, or Conflict "fenced".
+// StoreOffsets adds consumer group offsets to a transaction; they take effect when it commits. Each offsets[i] belongs
+// to the partition at the same index of the slice in. StoreOffsets opens the transaction in that partition if
+// necessary. It returns one result for each offset: nil, one of the errors of Open, or Conflict "fenced".
 func (p *Partitions) StoreOffsets(
 	ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit,
 ) []error {
@@ -97,10 +97,10 @@ func (p *Partitions) admitOffset(
 	return t, p.host.AdmitGroup(ctx, s, t.ID)
 }
 
-// Prepare runs the prepare phase of a transaction with records in the given partitions. It returns the commit time,
-// which is later than the log time of all shards involved. Until a shard learns the transaction's outcome, it blocks
-// reads of these partitions at later moments. Prepare does nothing and returns 0 if the partitions cannot span shards
-// (see MaySpanShards), or if the cluster version does not support moments.
+// Prepare runs the prepare phase of a transaction with records in the given partitions. It returns the transaction's
+// commit time, which is later than the log time of all shards involved. A prepared shard blocks reads of these
+// partitions at later moments until it learns the transaction's outcome. Prepare is a no-op and returns 0 if the
+// partitions cannot span shards (see MaySpanShards), or if the cluster version does not support moments.
 //
 // If skipsDown is true, shards that are down are left out, so that they do not keep the others from committing.
 func (p *Partitions) Prepare(
@@ -149,9 +149,9 @@ func (p *Partitions) MaySpanShards(partitions []state.PartitionID) bool {
 		})
 }
 
-// End commits or aborts a transaction in the given partitions: those in which it may have records or offsets. From then
-// on, these partitions refuse producer epochs below txn.Epoch. commitMs is the commit time that Prepare returned. End
-// succeeds even on a full disk, and for topics that have been deleted.
+// End commits or aborts a transaction. The caller passes every partition in which the transaction may have records or
+// offsets. Afterwards, these partitions fence off producer epochs below txn.Epoch. commitMs is the commit time that
+// Prepare returned. End succeeds even on a full disk, and for topics that have been deleted.
 func (p *Partitions) End(
 	ctx context.Context, txn state.TxnRef, commit bool, commitMs int64, partitions []state.PartitionID,
 ) error {
@@ -248,9 +248,9 @@ func (p *Partitions) send(ctx context.Context, shard uint64, step *proposal.TxnS
 	return r.Body, nil
 }
 
-// ExplainNotOpen returns the result of a transaction step whose partition was missing from the shard that the step was
-// sent to. The partition has moved, has been deleted, or has not been created yet. Telling these cases apart needs
-// current topic metadata, so call Set.Confirm for the metadata shard after the step has failed, and before this method.
+// ExplainNotOpen returns the error, if any, for a transaction step that did not find its partition in the shard it was
+// sent to. The partition has moved, has been deleted, or has not been created yet. Telling these cases apart requires
+// current topic metadata. After the step fails, the caller must therefore first call Set.Confirm on the metadata shard.
 func (p *Partitions) ExplainNotOpen(
 	ctx context.Context, action proposal.TxnAction, id state.PartitionID, in uint64,
 ) error {

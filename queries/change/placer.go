@@ -48,14 +48,14 @@ type placer struct {
 	nodeOf     func(shard uint64) string // the node that runs the queries of a shard, or ""
 	stateBytes int64                     // a node's memory for query state; assumed equal on all nodes
 
-	mu       iolock.Mutex       // held while the checkpoints of other nodes are read
-	loads    map[string]jobLoad // by the ID of a version
+	mu       iolock.Mutex       // guards the load cache; held during remote checkpoint reads
+	loads    map[string]jobLoad // cached job loads, keyed by query version ID
 	measured time.Time
 }
 
-// jobLoad is the load of a job, according to its checkpoint.
+// jobLoad is the resource usage of a job, according to its checkpoint.
 type jobLoad struct {
-	busy, memory float64 // the share of time that the job works, and its share of the node's state memory
+	busy, memory float64 // fraction of time spent working; fraction of the node's state memory in use
 	completed    bool
 }
 
@@ -144,7 +144,7 @@ func (p *placer) loadsAt(now time.Time) map[string]jobLoad {
 	}
 	p.loads, p.measured = map[string]jobLoad{}, now
 	for _, shard := range p.docs.UsableShards() {
-		docs, _ := p.docs.Docs(shard, checkpoint.Key("")) // after an error, the shard's jobs count as unmeasured
+		docs, _ := p.docs.Docs(shard, checkpoint.Key("")) // on error, the load of the shard's jobs is treated as unknown
 		for _, doc := range docs {
 			if c, err := bus.DecodeDoc[checkpoint.Checkpoint](doc); err == nil {
 				p.loads[strings.TrimPrefix(doc.Key, checkpoint.Key(""))] = p.loadOf(&c, now)

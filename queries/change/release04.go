@@ -19,14 +19,14 @@ func dependsOn04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool 
 		next.DiffersFrom04(ctx) != plan.Difference04{})
 }
 
-// corrects04 reports whether rebuilding version v with plan next would correct results that v computes by the rules of
-// release 0.4.
+// corrects04 reports whether version v has results that depend on the semantics of release 0.4, and a rebuild with the
+// plan next would correct them.
 func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
 	return next.ExactKeys && dependsOn04(ctx, next, v)
 }
 
-// retypedSince04 returns a warning for each result field that has no logical type under the rules of release 0.4, but
-// gets a date or time type when q is rebuilt. Consumers may not expect the type of an unchanged expression to change.
+// retypedSince04 returns a warning for each result field that gains a date or time type when q is rebuilt. Such fields
+// had no logical type in release 0.4. Their expressions are unchanged, so consumers may not expect the new type.
 func retypedSince04(
 	ctx context.Context, queries *catalogue.Catalogue, q *catalogue.Query, next *plan.Plan,
 ) (warnings spec.Warnings) {

@@ -15,7 +15,7 @@ type Health interface {
 	Outages() map[uint64]bus.Serving
 	// ServingChanged returns a channel that is closed soon after Outages has changed.
 	ServingChanged() <-chan struct{}
-	// Age returns how long an outage has lasted. It uses a monotonic clock, unlike the clock of the node.
+	// Age returns how long an outage has lasted. It uses a monotonic clock, not the node's wall clock.
 	Age(since time.Time) time.Duration
 	Locate(topic string, partition int32) (bus.Location, bool)
 }

@@ -34,8 +34,8 @@ type Status struct {
 	Rows       checkpoint.RowCounts `json:"rows"`
 	Partitions []PartitionStatus    `json:"partitions"`
 	Joins      []JoinStatus         `json:"joins,omitempty"`
-	// CatchingUp is present while a query over tables holds back its output to work through a backlog, and while it then
-	// emits the resulting rows.
+	// CatchingUp is present while a query over tables is catching up. The query first processes its backlog without
+	// emitting results, and then emits the accumulated rows.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
 	Draining   bool                `json:"-"`                   // rows released by the watermark are still to be emitted
 	Restoring  bool                `json:"restoring,omitempty"` // the job is loading its state, e.g. after a restart
@@ -69,11 +69,11 @@ type Status struct {
 	// Table is true if the results are a changelog of a table: a result may replace or delete an earlier row, and the
 	// query's view holds the current rows.
 	Table bool `json:"table,omitempty"`
-	// Changes is true if a result may replace or delete an earlier one, as when Table is true or the spec has "emit":
-	// "changes".
+	// Changes is true if a result may replace or delete an earlier one. For example, it is true if Table is set, or if the
+	// spec has "emit": "changes".
 	Changes bool `json:"changes,omitempty"`
-	// Text is the spec as the user wrote it. It is absent if the spec had neither comments nor line breaks, and in the
-	// results of List.
+	// Text is the spec as the user wrote it. It is absent if the spec had neither comments nor line breaks. List always
+	// omits it.
 	Text string `json:"text,omitempty"`
 	// ResultsFrom is the offset of the first result of the current version, if a rebuild has replaced an earlier
 	// version.
@@ -84,8 +84,8 @@ type Status struct {
 	Touched authz.Touched `json:"-"`
 }
 
-// NowStatus holds the value of now() in a query. An idle query commits no epochs, so the value is the time at which the
-// query last changed.
+// NowStatus holds the value of now() in a query, as of its last epoch commit. An idle query commits no epochs, so the
+// value may lag behind the clock.
 type NowStatus struct {
 	TimeMs int64 `json:"time_ms"`
 	// DueMs is the next value of now() at which a row enters or leaves the result. It is absent if no row will.
@@ -97,7 +97,7 @@ type StateSize struct {
 	StateBytes int64 `json:"state_bytes"` // memory that the state would take if none of it were on disk
 	// StateMemoryBytes is the memory that the state takes now. It is 0 if the query is not running.
 	StateMemoryBytes int64 `json:"state_memory_bytes"`
-	// StateDiskBytes is the size of the keys and values that can be read from disk, which "max_disk_bytes" limits.
+	// StateDiskBytes is the size of the keys and values stored on disk. The option "max_disk_bytes" limits it.
 	StateDiskBytes int64 `json:"state_disk_bytes"`
 	StateMisses    int64 `json:"state_misses"`            // reads from disk, since the query was created
 	StateSpilled   bool  `json:"state_spilled,omitempty"` // part of the state is on disk only
@@ -109,8 +109,8 @@ type StateSize struct {
 // CopyStatus describes this node's on-disk store of a query's keyed state. The values may be a few seconds old.
 type CopyStatus struct {
 	DiskBytes int64 `json:"bytes"`    // size of the store's files
-	Lag       int64 `json:"lag"`      // state changelog records that a starting job would have to replay
-	Rebuilds  int64 `json:"rebuilds"` // times the store was discarded since the node started
+	Lag       int64 `json:"lag"`      // records of the keyed log that a starting job would have to replay
+	Rebuilds  int64 `json:"rebuilds"` // times the store has been discarded since node startup
 }
 
 // PartitionStatus is the progress of a query in one input partition.
@@ -119,9 +119,10 @@ type CopyStatus struct {
 // age of the first unread record, by append time. Holds is true if the partition holds back the query's watermark. Idle
 // is true if the partition's watermark is ignored, because no record has arrived within the idle timeout.
 type PartitionStatus struct {
-	Topic     string `json:"topic"`
-	Query     string `json:"query,omitempty"`  // the upstream query whose results the topic holds, if any
-	Source    string `json:"source,omitempty"` // the source that owns the topic, see package source
+	Topic string `json:"topic"`
+	Query string `json:"query,omitempty"` // the upstream query whose results the topic holds, if any
+	// Source is the name of the source connector that writes the topic, if any.
+	Source    string `json:"source,omitempty"`
 	Partition int32  `json:"partition"`
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"`
@@ -129,8 +130,8 @@ type PartitionStatus struct {
 	Watermark *int64 `json:"watermark"` // null before the first event time
 	Holds     bool   `json:"holds"`
 	Idle      bool   `json:"idle"`
-	// FollowsLogTime is true if the watermark can advance without new records: it follows log time whenever a row is
-	// waiting for the watermark.
+	// FollowsLogTime is true if the watermark can advance without new records. While any row is pending, the watermark
+	// then advances with log time.
 	FollowsLogTime bool `json:"follows_log_time,omitempty"`
 	// HeldBy is the open producer transaction that blocks reading further records. Lag excludes the blocked records.
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
@@ -152,8 +153,8 @@ type CheckpointStatus struct {
 
 // SinkStatus is the progress of one sink in copying a log of the query to its target.
 type SinkStatus struct {
-	Log        output.Log // results, late, dead
-	Kind, Name string     // the target's kind and name; one JSON field, such as "kv": "latest"
+	Log        output.Log // the log that the sink copies: results, late rows or dead letters
+	Kind, Name string     // identify the target; encoded as one JSON field, such as "kv": "latest"
 	SinkProgress
 	warnings []string // shown among the warnings of the query
 }
@@ -379,8 +380,9 @@ func (sr *Reader) addWaits(s *Status, q *catalogue.Query, r *runner.Run, saved *
 	return err
 }
 
-// isJustClaimed reports whether a job may have just started on q, judging by a recent write of q's checkpoint. A job
-// writes the checkpoint to claim the query, before it restores the state and possibly before it reports any progress.
+// isJustClaimed reports whether q's checkpoint was written recently, which suggests that a job has just started. A job
+// claims its query by writing the checkpoint. It then restores the state, and may report no progress until that is
+// done.
 func (sr *Reader) isJustClaimed(q *catalogue.Query) bool {
 	doc, err := sr.docs.Doc(q.Shard, checkpoint.Key(q.ID))
 	return err == nil && sr.node.Clock.Now().UnixMilli()-doc.UpdatedMs < monitor.StallReportedAfter.Milliseconds()
@@ -394,7 +396,7 @@ func (sr *Reader) addVersions(s *Status, q *catalogue.Query, withAges bool) erro
 	}
 	s.ResultsFrom = parts.Last().Base
 	replacing := q.Rebuild
-	// The previous version is still writing results, so show q's version as a rebuild in progress.
+	// If the previous version is still writing results, report the current version as a rebuild in progress.
 	if parts.Last().Topic != output.Results.Topic(q.ID) {
 		replacing = q.WithVersion(q.Version, catalogue.Building)
 	}
@@ -426,7 +428,7 @@ func (sr *Reader) sinkStatus(q *catalogue.Query, errors map[string]string) ([]Si
 			continue
 		}
 		last := parts.Last()
-		if own, err := sr.topics.Partition(last.Topic, 0); err == nil { // otherwise the log does not exist yet
+		if own, err := sr.topics.Partition(last.Topic, 0); err == nil { // an error means that the log does not exist yet
 			one.Lag = max(0, int64(last.Base+own.Next-p.Done))
 		}
 		list = append(list, one)

@@ -15,8 +15,8 @@ import (
 
 // Limits measures the state between the steps of the job's loop, and compares it with the limits.
 //
-// Invariant: restored state never counts as larger than its checkpoint says, so a restart cannot push a query over its
-// limits.
+// Invariant: the size reported right after a restore never exceeds the size recorded in the checkpoint. So a restart
+// cannot push a query over its limits.
 type Limits struct {
 	*env
 	keyed *Keyed
@@ -60,8 +60,8 @@ func (l *Limits) memoryLimit() statebudget.Limit {
 	return a
 }
 
-// noteRestored is called after a restore. Whatever was restored beyond the size recorded in the checkpoint must have
-// expired before that checkpoint, and is counted in l.expired.
+// noteRestored sets l.expired after a restore. The restored state may be larger than the size recorded in the
+// checkpoint. The excess is state that had expired before that checkpoint.
 func (l *Limits) noteRestored() {
 	l.expired = max(0, l.graph.StateBytes()-l.Logs.Saved.SavedEpoch().StateBytes)
 }
@@ -69,8 +69,8 @@ func (l *Limits) noteRestored() {
 // NoteWatermark records that the operators have processed a watermark, which has removed the expired state.
 func (l *Limits) NoteWatermark() { l.expired = 0 }
 
-// StateBytes returns the size of the state, in memory and on disk. It excludes expired entries that a restore has
-// brought back. Such entries reappear because expiry is not logged, and the first watermark removes them again.
+// StateBytes returns the size of the state, in memory and on disk, excluding expired state. Expiry is not logged, so a
+// restore brings expired state back until the first watermark removes it again.
 func (l *Limits) StateBytes() int64 {
 	held := l.graph.StateBytes()
 	return max(held-l.expired, min(held, l.Logs.Saved.SavedEpoch().StateBytes))
@@ -94,9 +94,9 @@ func (l *Limits) diskUse() (held, most int64) {
 	return l.keyed.store.Usage().Encoded, l.Plan.MaxDiskBytes
 }
 
-// HasRoom reports whether the state is far enough from all limits that the job may process more input before it
-// advances the watermark. Doing so makes the state grow, which near a limit could fail this query or another one on the
-// node, or fill the disk.
+// HasRoom reports whether the state has enough headroom for the job to process more input before advancing the
+// watermark. Delaying the watermark makes the state grow. Near a limit, that growth could fill the disk, or fail this
+// query or another one on the node.
 func (l *Limits) HasRoom() bool {
 	a := l.Account
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
@@ -114,8 +114,8 @@ func (l *Limits) Check() error {
 	return l.Account.Settle(l.ResidentBytes())
 }
 
-// CheckDisk returns an error if the keyed state exceeds "max_disk_bytes". Entries that operators have cached but not
-// flushed are not counted.
+// CheckDisk returns an error if the keyed state exceeds "max_disk_bytes". Unflushed state in the operators' caches is
+// not counted.
 func (l *Limits) CheckDisk() error {
 	held, most := l.diskUse()
 	if held <= most {
@@ -161,8 +161,8 @@ func (l *Limits) Warnings() (all []string) {
 	return all
 }
 
-// raise returns the advice to raise a limit, for the end of a warning. The parameter setting names the limit's query
-// option or node flag; if it is "", there is no advice.
+// raise returns a suffix for a warning that advises the user to raise a limit. The argument is the name of the query
+// option or node flag to raise. If it is empty, raise returns "".
 func (l *Limits) raise(setting string) string {
 	if setting == "" {
 		return ""

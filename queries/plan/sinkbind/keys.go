@@ -31,8 +31,8 @@ func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 	}
 	scan, identifies := q.Rows.IdentifiedByRecordKey()
 	identifies = identifies && (q.Rows.Grouped || q.Rows.OverTables())
-	// With "group_by": ["key()"], the output has a field named "key()". The sink key may then mean that field instead
-	// of the source record's key, as it always did in release 0.6.
+	// With "group_by": ["key()"], the output has a field named "key()", so the sink key is ambiguous. Release 0.6 always
+	// chose the field. Newer queries may use the source record's key where that key identifies the row.
 	if slices.Contains(s.Members, key.Text) && (c.Records06 || !identifies || q.Outputs() != nil) {
 		return false
 	}
@@ -100,7 +100,7 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 		}
 		if err != nil {
 			r.Invalid(key.At, "%v", err)
-			continue // the query has a problem, so the sink is never used
+			continue // the query is invalid, so the sink is never used
 		}
 		part := sink.KeyPart{Expr: e.Value(), Text: e.String()}
 		for _, column := range e.Columns() {

@@ -39,10 +39,11 @@ func (s *Source) TableName() string {
 // to FormatID, so that sources which decode differently have different IDs.
 func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
 	s.Paths, s.Meta = paths, meta
-	// A record is rejected only if a column that is read cannot be converted, so the ID must include the columns.
+	// The decoder converts only the selected columns, and rejects a record if a conversion fails. So FormatID must include
+	// those columns.
 	if s.ConvertsColumns() {
 		s.FormatID += " as " + s.SQLTable.Signature(paths)
-	} else if s.exactPaths() != nil { // a non-SQL query would round jsonb numbers, so use another ID
+	} else if s.exactPaths() != nil { // non-SQL queries round jsonb numbers, so they need a different FormatID
 		s.FormatID += " with all digits"
 	}
 }
@@ -55,13 +56,13 @@ func (s *Source) FormatIDOf(paths []codecs.Path) string {
 	return strings.TrimSuffix(s.FormatID, s.SQLTable.Signature(s.Paths)) + s.SQLTable.Signature(paths)
 }
 
-// typeColumns sets the field types that expressions see to the SQL column types of s.SQLTable. The decoder converts the
+// typeColumns makes expressions use the column types of s.SQLTable as their field types. The decoder converts the
 // values to these types.
 func (s *topicSource) typeColumns() {
 	d, fields := s.SQLTable, &s.fields
 	s.generatedFrom = d.RecordParts()
 	s.columnZone, fields.Zone = s.spec.Instants.Zone, cmp.Or(fields.Zone, time.UTC)
-	if c := d.TimeColumn(); c != nil && c.Type.IsTime() { // the decoder has applied the unit and the zone
+	if c := d.TimeColumn(); c != nil && c.Type.IsTime() { // the decoder has already normalized the time unit and zone
 		s.Instants = codecs.Instants{Zone: time.UTC}
 	}
 	if s.Options != nil {

@@ -15,8 +15,9 @@ type Record struct {
 	Error      string `json:"error"` // may be truncated
 	// Deleted is true if the query failed because input records were deleted before it read them. When the query is
 	// resumed, it skips the missing records.
-	Deleted bool   `json:"deleted,omitempty"`
-	Resumes uint64 `json:"resumes,omitempty"` // the query's count of resumes and edits when it failed
+	Deleted bool `json:"deleted,omitempty"`
+	// Resumes is the number of times that the query had been resumed or edited before the failure.
+	Resumes uint64 `json:"resumes,omitempty"`
 }
 
 func Key(id string) string { return "failed/" + id }

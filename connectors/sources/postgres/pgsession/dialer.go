@@ -23,7 +23,7 @@ const transactionTimeoutVersion = 17
 
 // Dialer opens the connections of all sources on a node. It is safe for concurrent use.
 type Dialer struct {
-	// Lookup returns a copy of the configuration of a named connection, which the caller may change.
+	// Lookup returns a copy of a named connection's configuration. The caller may modify the copy.
 	Lookup func(connection string) (*pgx.ConnConfig, bool)
 	// Timeout limits each attempt to connect, and each use of a Control.
 	Timeout time.Duration
@@ -34,9 +34,9 @@ type Dialer struct {
 // spare is an open connection that may be closed to make room for another one.
 type spare struct{ close func() }
 
-// AddSpare registers an open connection that its owner can do without. If the database reaches its connection limit,
-// Connect calls closeConn to make room. The owner calls release when it is done, which also calls closeConn. Either
-// way, closeConn runs only once.
+// AddSpare registers an open connection that may be evicted. If the database reaches its connection limit, Connect
+// evicts the connection by calling closeConn. The caller calls release when it is done, which also calls closeConn.
+// Either way, closeConn runs only once.
 func (d *Dialer) AddSpare(connection string, closeConn func()) (release func()) {
 	s := &spare{closeConn}
 	d.spares.Store(s, connection)
@@ -134,7 +134,7 @@ func (d *Dialer) Dial(ctx context.Context, connection string, adjust func(*pgcon
 	return conn, nil
 }
 
-// Disconnect closes a connection, and waits at most a second for that.
+// Disconnect closes a connection, with a timeout of one second.
 func Disconnect(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()

@@ -7,8 +7,8 @@ import (
 )
 
 // Snapshot is a Postgres MVCC snapshot: it says which transactions were visible to a statement. A transaction may still
-// be invisible after its commit has arrived in the replication stream, even indefinitely while it waits for a
-// synchronous standby. The zero value sees no transaction.
+// be invisible after its commit has arrived in the replication stream. This can last indefinitely if the transaction is
+// waiting for a synchronous standby. The zero value sees no transaction.
 //
 // Transaction IDs have 32 bits, as in the replication stream. They wrap around, so only recent ones can be compared.
 type Snapshot struct {
