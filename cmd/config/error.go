@@ -2,9 +2,9 @@ package config
 
 import "fmt"
 
-// Error is an error that the user can correct, with a code for programs.
+// Error is an error that the user can correct. It has a machine-readable code.
 type Error struct {
-	Code string // "usage" for an invalid setting; other codes name a conflict with what exists, such as a port in use
+	Code string // "usage" for an invalid setting; other codes identify resource conflicts, such as a port in use
 	Text string
 }
 

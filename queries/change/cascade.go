@@ -195,16 +195,16 @@ func (c *cascade) follow(q *catalogue.Query) error {
 	return err
 }
 
-// retries reports whether the change should restart the failed rebuild of q, even though q's plan stays the same. It
-// should if q is the changed query itself. If q is a dependent, it should only if the user is repeating an earlier
-// change, and the failed rebuild has the same spec as q's current version.
+// retries reports whether the change restarts the failed rebuild of q even if q's plan is unchanged. The changed query
+// itself is always retried. A dependent query is retried only if the user repeats an earlier change, and the failed
+// rebuild has the same spec as q's current version.
 func (c *cascade) retries(q *catalogue.Query) bool {
 	return q == c.root || c.repeated && spec.Differences(q.Spec, q.Rebuild.Spec) == nil
 }
 
-// keep handles a query q for which the change starts no rebuild; e is its catalogue entry. It makes q's newest version
-// current in the simulated catalogue, and marks any rebuild already in progress as one to wait for. If that rebuild has
-// failed, keep does nothing.
+// keep handles a query q that needs no new rebuild; e is q's catalogue entry. It makes q's newest version current in
+// the simulated catalogue. If q is already being rebuilt, keep adds q to c.rebuilding, so that downstream queries wait
+// for the rebuild. If that rebuild has failed, keep is a no-op.
 func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error {
 	if failed {
 		return nil
@@ -360,8 +360,9 @@ func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 	return authz.CheckQuery(c.ctx, q) == nil
 }
 
-// skip excludes the named query from the change, so that it keeps running with the old definition. It also excludes any
-// of its upstream queries that the change would rebuild, because that would force a rebuild of the named query too.
+// skip excludes the named query from the change, so that the query keeps running with the old definition. Rebuilding an
+// upstream query would force the named query to be rebuilt too, so skip also excludes the upstream queries that the
+// change would rebuild.
 func (c *cascade) skip(affected []*catalogue.Query, name string) {
 	at := slices.IndexFunc(affected, func(q *catalogue.Query) bool { return q.Name == name })
 	c.skipped[name] = true

@@ -110,7 +110,7 @@ func New(c Config) *Service {
 	return s
 }
 
-// RunRebuilds advances the rebuilds of this node until ctx ends.
+// RunRebuilds drives this node's rebuilds to completion. It runs until ctx is done.
 func (s *Service) RunRebuilds(ctx context.Context) { s.rebuilder.runRebuilds(ctx) }
 
 // PlanNames returns the name resolution environment for planning a spec or an SQL statement against the current topics,

@@ -35,9 +35,9 @@ func (u *Runner) recordFailure(r *Run, err error) {
 	}
 }
 
-// generation returns the checkpoint generation (the fencing token) under which a failure of r is recorded. Each job
-// increments the generation when it claims the query. So the result is the generation of this node's last job, or the
-// unchanged generation if no job of r claimed the query. own is false if another node has claimed the query since.
+// generation returns the fencing token with which to record a failure of r: the generation in the query's checkpoint.
+// Each job increments the generation when it claims the query. The token thus belongs to this node's last job, or
+// predates r if no job of r has claimed the query. own is false if another node has since claimed the query.
 func (u *Runner) generation(r *Run) (generation uint64, own bool) {
 	beforeClaim := r.generationBeforeClaim.Load()
 	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
@@ -47,6 +47,5 @@ func (u *Runner) generation(r *Run) (generation uint64, own bool) {
 	return saved.Generation, saved.Generation == beforeClaim || strings.HasPrefix(saved.Owner, u.ownerOf(r.query.ID))
 }
 
-// ownerOf returns the common prefix of the names (engine.Config.Owner) that this process gives to the jobs of the query
-// version with the given ID.
+// ownerOf returns the prefix of engine.Config.Owner for all jobs that this process runs for the given query version.
 func (u *Runner) ownerOf(id string) string { return fmt.Sprintf("%s/%s/", u.config.Owner, id) }

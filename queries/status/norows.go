@@ -35,8 +35,8 @@ func (sr *Reader) WhyNoRows(ctx context.Context, name string) *monitor.Wait {
 		return new(monitor.FailedWait(monitor.SubjectOf(q), s.Error))
 	case s.State == runner.StatePaused:
 		return new(monitor.PausedWait(name))
-	// Report why the results are held back. The exception is a query that has no results yet and waits for a partition
-	// without new records: monitor.NoRows, below, explains that case.
+	// Report why the results are held back. If the query has no results yet and is blocked by an idle partition, leave the
+	// explanation to monitor.NoRows, below.
 	case held >= 0 && (s.Rows.Out > 0 || !s.Waiting[held].IsForPartition()):
 		return &s.Waiting[held]
 	}

@@ -11,7 +11,8 @@ import (
 	"leat/queries/results/output"
 )
 
-// rejectEncoder writes the records of the late and the dead-letter log, which output.Reject decodes:
+// rejectEncoder encodes records for the log of late rows and for the dead-letter log. output.Reject decodes them. The
+// two formats are, respectively:
 //
 //	{"topic","partition","offset","event_time","watermark","window_start","window_end","value_b64"}
 //	{"topic","partition","offset","operator","reason","value_b64"}
@@ -21,7 +22,7 @@ import (
 // In the dead letter of a grouped or joined row, partition and offset are null, and the value is the row as JSON. For a
 // joined row, that JSON has the fields that the query uses, keyed by their paths.
 type rejectEncoder struct {
-	readers []*input.Reader // indexed by Batch.Source; only describe the input, and are never read from
+	readers []*input.Reader // partition readers, indexed by Batch.Source; used only for their metadata
 	once    bool            // true for a one-shot query, whose dead letters include the table name
 	buf     []byte
 	row     []byte

@@ -41,8 +41,8 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 	return err == nil, err
 }
 
-// nextTimeCheck returns how long to wait before polling the inputs again. due is the time that a row waits for, and
-// clock is the inputs' current time.
+// nextTimeCheck returns how long to wait before polling the inputs again. due is the timestamp at which a pending row
+// can be emitted, and clock is the inputs' current time.
 func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 	switch {
 	case clock > due.Plus(sourceTimeout.Milliseconds()): // the row is overdue, so an input must be lagging
@@ -56,18 +56,18 @@ func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 // timeSource tells up to which time a query has seen all changes of one of its inputs.
 type timeSource interface {
 	// completeUpTo returns the time up to which a query has seen all changes of the input. positions holds the query's
-	// read position in each partition. wanted is the time that the caller is waiting for: until then, the input need
-	// not write to the log just to advance its log time. Errors have a fault.Kind.
+	// read position in each partition. wanted is the timestamp that the caller needs the result to reach. Before that
+	// time, an idle input can avoid the raft writes that advance its log time. Errors have a fault.Kind.
 	completeUpTo(ctx context.Context, positions []checkpoint.Position, wanted dataflow.Time) (completeness, error)
 }
 
-// completeness says up to which time a source has been read.
+// completeness describes a query's progress through an input, in terms of time.
 type completeness struct {
 	time  dataflow.Time // the query has all changes made before this time; MinTime if unknown
-	clock dataflow.Time // the source's estimated current time, used to schedule the next poll
+	clock dataflow.Time // the input's estimated current time, used to schedule the next poll
 }
 
-// min returns the completeness of two sources together.
+// min combines the progress of two inputs by taking the minimum of each field.
 func (c completeness) min(other completeness) completeness {
 	return completeness{min(c.time, other.time), min(c.clock, other.clock)}
 }
@@ -77,10 +77,10 @@ func (c completeness) minus(ms int64) completeness {
 	return completeness{c.time.Minus(ms), c.clock.Minus(ms)}
 }
 
-// timeSources are the sources of a query, in the order of its plan.
+// timeSources holds one timeSource for each input of a query, in plan order.
 type timeSources []timeSource
 
-// timeSourceEnv is what the timeSources of a job need from it.
+// timeSourceEnv holds the dependencies that a job's timeSources share.
 type timeSourceEnv struct {
 	topics   Topics
 	finder   *moments.Finder
@@ -151,7 +151,7 @@ func (t *topicTime) completeUpTo(
 		return all, err
 	}
 	if len(times) < len(at) || len(times) > len(at) && !t.bounded {
-		all.time = dataflow.MinTime // the topic has grown or been replaced, and the job has yet to notice
+		all.time = dataflow.MinTime // the job's partition count is stale: the topic has grown or been replaced
 	}
 	for p, read := range at[:min(len(times), len(at))] {
 		one := completeness{dataflow.Time(times[p].LogMs), dataflow.Time(times[p].ClockMs)}
@@ -190,16 +190,16 @@ func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time,
 	return dataflow.MinTime, nil
 }
 
-// queryTime is the timeSource for the results of an upstream query. The append times of the results cannot be used,
-// because that query may lag behind its inputs. Instead, queryTime takes the read positions from the upstream query's
-// checkpoint, and asks that query's inputs up to which time they are complete at those positions. The upstream query
-// does no work for this, and may be idle.
+// queryTime is the timeSource for the results of an upstream query. That query may lag behind its inputs, so the append
+// times of its results cannot be used. Instead, queryTime takes the read positions from the upstream query's
+// checkpoint, and converts them to a time with the timeSources of the upstream query's inputs. The upstream query does
+// no work for this, and may be idle.
 //
 // Invariants:
 //
-//  1. A time obtained in this way is used only once the job has read all results that existed just after it was
-//     obtained.
-//  2. Newer times do not replace one that is waiting to be used, so the time advances even if the results keep growing.
+//  1. After computing a time, queryTime fetches the end offset of the results. The time stays pending until the job has
+//     read up to that offset.
+//  2. A newer time never replaces a pending one. This guarantees progress even if the results keep growing.
 type queryTime struct {
 	results topicTime
 	writers Writers

@@ -12,11 +12,12 @@ import (
 )
 
 // idleAdvance implements "idle_advance": while all partitions are idle, event time advances with the log time. It
-// applies only if all sources have that option. The idle markers record the advance, so a restarted job sees the same
-// times. The time advances by at least one idle timeout at a time, and only while something waits for the watermark.
+// applies only if all inputs have that option. Idle markers persist each advance, so a restarted job sees the same
+// times. Event time advances in increments of at least one idle timeout, and only while something waits for the
+// watermark.
 type idleAdvance struct {
 	holds func() bool
-	ms    int64     // how long all partitions are known to have been without new records
+	ms    int64     // how long all partitions have been idle, as of the last measurement
 	next  time.Time // when to measure again
 }
 
@@ -30,8 +31,8 @@ func (s *idleAdvance) applies(d *idleDetector) bool {
 	})
 }
 
-// watermark returns the event time that has been reached while all partitions are idle, or MinTime if it has not
-// advanced.
+// watermark returns the highest partition watermark, ignoring idle markers, plus the measured idle time. It returns
+// MinTime if there is no advance to apply.
 func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.Time, error) {
 	if !s.applies(d) {
 		return dataflow.MinTime, nil

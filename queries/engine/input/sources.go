@@ -10,7 +10,7 @@ import (
 	"leat/queries/plan"
 )
 
-// Sources holds the readers of all partitions that a job reads, and their event times.
+// Sources holds a job's partition readers, and the watermark state of each partition.
 type Sources struct {
 	Readers    []*Reader
 	Times      []*operators.EventTime // the watermark state of each partition; indexed like Readers
@@ -18,7 +18,7 @@ type Sources struct {
 	tables     []table                // the operator that stores a table's rows; indexed like Readers, nil for streams
 }
 
-// NewSources makes the readers of a plan from a checkpoint.
+// NewSources creates the partition readers for a plan, positioned at the offsets in the given checkpoint.
 func NewSources(p *plan.Plan, times []*operators.EventTime, saved *checkpoint.Checkpoint) *Sources {
 	s := &Sources{Times: times, Partitions: PartitionsOf(saved)}
 	for i := range saved.Sources {
@@ -46,7 +46,7 @@ func (s *Sources) add(r *Reader, at checkpoint.PartitionProgress) {
 	s.Times[len(s.Readers)-1].SetGuided(at.Guided)
 }
 
-// SetTimes restores the event times of a source from a checkpoint.
+// SetTimes restores the event-time state of one partition from a checkpoint. source is an index into s.Readers.
 func (s *Sources) SetTimes(source int, at *checkpoint.PartitionProgress) {
 	r := s.Readers[source]
 	if at.Highest != nil {
@@ -85,9 +85,8 @@ func (s *Sources) LowestByEvents() dataflow.Time {
 	return w
 }
 
-// WatermarkApart returns the lowest watermark of the inputs that do not hold back the query's watermark
-// (plan.Source.Apart). If these have ended while other inputs have not, it returns MinTime rather than MaxTime, because
-// MaxTime would make tables emit their final rows too early.
+// WatermarkApart returns the lowest watermark of the inputs that Watermark ignores (plan.Source.Apart). If only those
+// inputs have ended, it returns MinTime. Returning MaxTime would make tables emit their final rows too early.
 func (s *Sources) WatermarkApart() dataflow.Time {
 	if w := s.lowest(true); w < dataflow.MaxTime || s.Finished() {
 		return w
@@ -172,12 +171,12 @@ func (s *Sources) Finished() bool {
 	return true
 }
 
-// Bounded reports whether the run has an end.
+// Bounded reports whether every partition reader has an offset at which it stops.
 func (s *Sources) Bounded() bool {
 	return !slices.ContainsFunc(s.Readers, func(r *Reader) bool { return r.Stop < 0 })
 }
 
-// ApplyIdleMarkers applies the markers of the last committed epoch to the watermarks.
+// ApplyIdleMarkers advances the partitions' watermarks to the idle markers of the last committed epoch.
 func (s *Sources) ApplyIdleMarkers() {
 	for i, r := range s.Readers {
 		if r.Marker != nil {
@@ -192,8 +191,8 @@ func (s *Sources) HasUnread() bool {
 }
 
 // Steps returns the plan steps of a graph, with the watermarks to show in the query's status. A plan step that reads an
-// input shows the minimum over the input's partitions. No step shows more than the highest input watermark, which hides
-// the jump to MaxTime at the end of a bounded run.
+// input shows the minimum over the input's partitions. All watermarks are capped at the highest input watermark. The
+// cap hides the jump to MaxTime at the end of a bounded run.
 func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
 	steps := of.Steps()
 	isSource := make([]bool, len(steps))
@@ -216,7 +215,7 @@ func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
 	return steps
 }
 
-// PartitionsOf returns the partition counts in a checkpoint, as plan.Plan.Build needs them.
+// PartitionsOf returns the partition count of each input in a checkpoint, in the form that plan.Plan.Build takes.
 func PartitionsOf(c *checkpoint.Checkpoint) []plan.Partitions {
 	list := make([]plan.Partitions, len(c.Sources))
 	for i, s := range c.Sources {

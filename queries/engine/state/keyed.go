@@ -21,9 +21,9 @@ import (
 // Some operators, such as windows, use keyed state only to spill to disk (see dataflow.Spiller). A query with only such
 // operators gets its keyed log when it first spills.
 //
-// Releases up to 0.3 kept keyed state in the state log, along with all other state. So did 0.4 and 0.5 while the
-// cluster had such old nodes. A job that restores state in that format moves it to the keyed log in its first epoch
-// commit.
+// Releases up to 0.3 kept keyed state in the state log, along with all other state. Releases 0.4 and 0.5 did the same
+// while any node still ran 0.3 or older. A job that restores state in that format moves it to the keyed log in its
+// first epoch commit.
 
 // Keyed manages a job's keyed state. It writes the state to a changelog (the keyed log), and restores it from there.
 // When memory is short, it evicts entries, which are then read from an on-disk store that applies the same log.
@@ -39,10 +39,10 @@ type Keyed struct {
 	// logged is true if the keyed state is saved in its own log. It is false before the first save, and for state that
 	// an old release saved together with the non-keyed state.
 	logged bool
-	misses int64 // disk lookups up to the restored checkpoint; store counts the later ones
+	misses int64 // number of disk lookups before the restored checkpoint; k.store counts those since
 
 	allowance int64               // bytes of spillable state that may stay in memory, see setAllowance
-	ceiling   statebudget.Ceiling // lowers allowance while the process is short of memory
+	ceiling   statebudget.Ceiling // lowers k.allowance while the process is short of memory
 
 	compacting      bool
 	compactionFrom  log.Offset // the log offset at which the current compaction began
@@ -60,7 +60,7 @@ const (
 	compactionFactor = 2
 )
 
-// open attaches k to the keyed store of newly built operators, which is still empty.
+// open attaches k to the empty keyed store of a newly built operator graph.
 func (k *Keyed) open() {
 	k.Close()
 	if k.store = k.graph.Store(); k.store != nil && !k.Transient {

@@ -155,7 +155,7 @@ func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 	return text + ", in an existing query with " + query.Rebuild()
 }
 
-// delayWarnings warns about sources where most sampled records exceed "max_delay".
+// delayWarnings warns about each input in which most sampled records arrived later than "max_delay" allows.
 func (l *Linter) delayWarnings(ctx context.Context) (warnings spec.Warnings) {
 	query := l.subject()
 	for _, s := range l.awaitedTopics() {

@@ -69,9 +69,9 @@ func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 	return reflect.DeepEqual(nodes(p), nodes(other))
 }
 
-// continuesStatement reports whether a query can keep its state when its SQL text is edited. The rules are those for a
-// JSON spec: a query over a stream may change its WHERE clause and its select list. It may also change HAVING, unless
-// it has to withdraw rows.
+// continuesStatement reports whether a query can keep its state when its SQL text is edited. The rules are the same as
+// for a JSON spec: a query over a stream may change its WHERE clause and its select list. HAVING may change too, unless
+// the query emits withdrawals.
 func (p *Plan) continuesStatement(old *Plan) bool {
 	if p.Query.Statement == nil || old.Query.Statement == nil {
 		return false

@@ -12,7 +12,7 @@ import (
 )
 
 // A table without a key is read in one transaction, in chunks that each cover a range of heap blocks. After each chunk,
-// a rollback to a savepoint releases the table lock but keeps the snapshot. So a migration waits for at most one chunk.
+// a rollback to a savepoint releases the table lock but keeps the snapshot. So DDL is blocked for at most one chunk.
 
 // blockBytes is the default block size of Postgres.
 const blockBytes = 8192
@@ -33,9 +33,9 @@ func (c *reader) readBlocks(conn *pgconn.PgConn, columns string) error {
 	return err
 }
 
-// takeSnapshot begins the copy's transaction, and sends its snapshot to the caller of Read in an empty batch. The
-// snapshot must see all transactions whose changes that caller has skipped in the replication stream. That can take
-// several attempts, because Postgres streams a commit before it makes it visible.
+// takeSnapshot begins the transaction for the table copy, and sends the snapshot to the caller of Read in an empty
+// batch. The caller has skipped some transactions in the replication stream, and the snapshot must see all of them.
+// Postgres streams a transaction before making it visible, so takeSnapshot may have to retry.
 func (c *reader) takeSnapshot(conn *pgconn.PgConn) error {
 	answer := make(chan []uint32, 1)
 	c.send(&RowBatch{Skipped: answer})
@@ -84,7 +84,7 @@ FROM files`
 func (c *reader) readRanges(conn *pgconn.PgConn, columns string) error {
 	lock := "SELECT FROM " + c.From + " LIMIT 0; " + fmt.Sprintf(filesSQL, c.OID) + "; " + c.definitionSQL()
 	chunkBytes := int64(c.ChunkBytes)
-	// Start with few blocks: rows may have large TOAST values, and a block range is read from every partition.
+	// Start with a small range: TOAST values can make rows large, and the range is read from each table partition.
 	for from, blocks := int64(0), max(1, chunkBytes/blockBytes>>8); ; {
 		results, err := conn.Exec(c.ctx, lock).ReadAll()
 		if err != nil {
