@@ -1,6 +1,5 @@
-// Package members tracks the other nodes of the cluster: it follows the member list, polls the status of each member,
-// and knows which are reachable and how far away they are. Package membership stores the list, and package peer has the
-// connections.
+// Package members tracks the other nodes of the cluster. It watches the member list, and polls each member for its
+// status, reachability and latency. Package membership stores the list, and package peer manages the connections.
 package members
 
 import (
@@ -32,11 +31,11 @@ const (
 	// hungAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
 	// shorter than an election timeout.
 	hungAfter = PollEvery + 150*time.Millisecond
-	// unreachedWarningPolls is how many polls of a node that has never answered must fail before a warning is logged.
-	// The delay gives that node time to start.
+	// unreachedWarningPolls is the number of failed polls before Peers warns about a node that has never answered. This
+	// grace period gives the node time to start.
 	unreachedWarningPolls = 5
-	// maxLag is how many entries a node may be behind and still become the leader or a voter. It is small because a
-	// shard accepts no writes until its new leader has caught up.
+	// maxLag is the largest replication lag, in raft entries, at which a node may become the leader or a voter. It is
+	// small because a shard accepts no writes until its new leader has caught up.
 	maxLag = 100
 )
 
@@ -141,9 +140,9 @@ func (p *Peers) Close() error {
 	return nil
 }
 
-// Probe asks the other nodes whether they would accept this node as a member. ends maps each shard to the last durable
-// index of this node's raft log, and may be nil. If a node refuses permanently, Probe returns that node's reason. It
-// also fails if ctx has ended, because it may then have missed a refusal.
+// Probe asks the other nodes whether they would accept this node as a member. The optional map ends holds this node's
+// last durable raft index for each shard. If a node refuses permanently, Probe returns that node's reason. Probe also
+// fails if ctx has ended, because it may then have missed a refusal.
 func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
 	call, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -162,8 +161,8 @@ func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint6
 }
 
 // Follow applies changes of the member list and polls the other nodes, until ctx ends. It calls onSaved once the
-// current list has been written to this node's identity file, onPoll after each poll, and fail if this node has been
-// removed from the cluster.
+// current list has been written to this node's identity file. It calls onPoll after each poll. It calls fail if this
+// node has been removed from the cluster.
 func (p *Peers) Follow(ctx context.Context, onSaved func(*View), onPoll func(), fail func(error)) {
 	var polls sync.WaitGroup
 	defer polls.Wait()
@@ -365,9 +364,9 @@ func (p *Peers) PollNow(ctx context.Context, other *Remote) {
 	_, _, _ = other.polling.Do("", func() (any, error) { return nil, p.Poll(context.WithoutCancel(ctx), other) })
 }
 
-// ErrDiskHangs is the error with which a node answers a poll while its disk hangs. Because the poll fails, nodes of
-// every release treat the sender as absent: they give it no leadership and do not wait for it. The text of the error is
-// part of the protocol.
+// ErrDiskHangs is a node's reply to a poll while its disk hangs. Nodes of every release treat a failed poll as a sign
+// that the polled node is unreachable, so they neither make it a leader nor wait for it. The text of the error is part
+// of the protocol.
 var ErrDiskHangs = errors.New("its disk does not respond")
 
 // reportsHangingDisk reports whether a poll was answered with ErrDiskHangs.

@@ -7,8 +7,8 @@ import (
 	"github.com/lni/dragonboat/v4/client"
 )
 
-// sessions gives each raft proposal of a shard a dragonboat client session with a unique client ID. When the transport
-// drops a proposal, it identifies the proposal by that ID. A sessions is safe for concurrent use.
+// sessions gives each raft proposal of a shard a dragonboat client session with a unique client ID. The transport uses
+// that ID to report a dropped proposal. The type is safe for concurrent use.
 type sessions struct {
 	last atomic.Uint64 // the last client ID assigned
 	// dropped is a ring buffer with the client IDs of recently dropped proposals, indexed by the ID modulo its length.
@@ -17,7 +17,7 @@ type sessions struct {
 	dropped [64]atomic.Uint64
 }
 
-// seed chooses a random first client ID, so that an entry from before a restart is not mistaken for a new proposal.
+// seed chooses a random first client ID, so that a raft entry from before a restart is not mistaken for a new proposal.
 func (s *sessions) seed() { s.last.Store(rand.Uint64() >> 1) }
 
 // next returns a no-op client session for one proposal: raft neither stores it nor uses it for deduplication.

@@ -12,9 +12,11 @@ import (
 	"leat/cluster/state"
 )
 
-// earlyPrepare runs the prepare phase of a statement's two-phase commit in parallel with the statement's appends, which
-// saves the latency of one raft commit. Appends may then get a later log time than the prepare, so commitMs moves the
-// commit time past them. Otherwise a read as of the commit time could miss some of the transaction's records.
+// earlyPrepare saves the latency of one raft commit by running the prepare phase of a two-phase commit in parallel with
+// the statement's appends.
+//
+// An append may then get a later log time than the prepare, and a read as of the transaction's commit time could miss
+// it. To prevent that, commitMs chooses a commit time later than all the appends.
 type earlyPrepare struct {
 	participants *participants.Partitions
 	shards       *shards.Set

@@ -94,9 +94,11 @@ func (ed *editor) Create(
 	return plan.Name, append(warnings, notMoved...), existing, nil
 }
 
-// newVersion returns the version and the plan for a new spec. It has to be called inside a catalogue transaction. The
-// caller sets the ID and the shard. p and text are the results of compiling body before that transaction, and sequence
-// is the catalogue's change counter from before the compilation. newVersion compiles again if p may be stale.
+// newVersion returns the version and the plan for a new spec. It must be called inside a catalogue transaction. The
+// caller sets the version's ID and shard.
+//
+// The caller compiles body before the transaction, and passes the results as p and text. newVersion recompiles body if
+// p may be stale. It detects that with sequence, the catalogue's change counter from before the compilation.
 func (ed *editor) newVersion(
 	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
 ) (v catalogue.Version, _ *plan.Plan, err error) {
@@ -113,15 +115,15 @@ func (ed *editor) newVersion(
 	return v, p, err
 }
 
-// claim records which topic, if any, already has the name that a query is being given. A query and a topic may share a
-// name, and SQL uses this record to resolve the name to the older of the two.
+// claim returns a record of the existing topic, if any, that has the same name as a new query. If a query and a topic
+// share a name, SQL uses this record to resolve the name to whichever was created first.
 func (ed *editor) claim(ctx context.Context, name string) *catalogue.Claim {
 	topic, _ := ed.topics.Topic(name)
 	return &catalogue.Claim{Topic: topic.ID, Foreign: authz.CheckTable(ctx, name) != nil}
 }
 
-// openSinks creates the sink topics of p, so that a query that reads them can be created right away. If that fails or
-// takes longer than a second, the sinks create them later.
+// openSinks creates the sink topics of p in advance, so that users can create queries on those topics right away. It is
+// best effort, with a timeout of one second: each sink creates its topic later if it is missing.
 func (ed *editor) openSinks(ctx context.Context, p *plan.Plan) {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()

@@ -69,8 +69,8 @@ func oldRowsWarning(old, edited *catalogue.Query) spec.Warnings {
 		`no %s: %s computes them again`, spec.QuotedList(added), howto.RebuildQuery.For(old.Name))}
 }
 
-// fieldsMissingInOldRows returns the output fields that an edit adds, if rows from before the edit stay in the view. It
-// returns nil for an aggregation whose groups never expire, because that query writes all its rows again.
+// fieldsMissingInOldRows returns the output fields that an edit adds and that the view's existing rows will lack. It
+// returns nil for an aggregation whose groups never expire, because such a query emits all its rows again.
 func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 	if old.Parsed == nil || edited.Parsed == nil || old.Parsed.Rows.Members == nil || !edited.Parsed.Rows.HasView() ||
 		edited.Parsed.Groups().Endless() {

@@ -45,13 +45,13 @@ func errBreaks(reader, reason string) error {
 		With("readers", []string{reader})
 }
 
-// upstreamUpdates describes the results that queries will have after a change, by query name. Each downstream query
-// stores a copy of such a description (a spec.Writer), which has to be updated.
+// upstreamUpdates maps the name of each changed query to the new description of its results. Downstream queries store
+// copies of these descriptions, which applyTo updates.
 type upstreamUpdates map[string]*spec.Writer
 
-// applyTo returns a copy of v, a version of q, with its stored descriptions of upstream queries (v.Reads) updated from
-// r. It returns nil if nothing would change. If sameID is set, it updates only descriptions of the same upstream
-// version.
+// applyTo returns a copy of the query version v whose descriptions of upstream queries (v.Reads) are updated from r. It
+// returns nil if nothing would change. v must be a version of q. If sameID is set, applyTo skips updates whose version
+// ID differs from the stored one.
 func (r upstreamUpdates) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 	next, changed := v.Version, false
 	next.Reads = slices.Clone(next.Reads)
@@ -72,9 +72,9 @@ func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bu
 // recompileDownstream recompiles the queries that read a changed query, directly or indirectly. The parameter edit is
 // true if that query was edited in place, and false if it is being rebuilt.
 //
-// It calls visit for each affected version v that has a job. The argument next is v adapted to the changed upstream
-// results, and p is the plan of next. The error is Conflict "query_has_readers" if a downstream query no longer
-// compiles.
+// It calls visit for each affected version that has a job. visit receives the stored version, a copy updated for the
+// new upstream results, and the plan of that copy. The error is Conflict "query_has_readers" if a downstream query no
+// longer compiles.
 func (g *readerGuard) recompileDownstream(
 	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
 ) error {
@@ -139,9 +139,8 @@ func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query
 	return g.recompileDownstream(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
 }
 
-// editReaders updates the queries downstream of an edited query, in transaction t. Each of them stores a description of
-// the results that it reads (a spec.Writer), which is replaced. It returns an error if a downstream query cannot keep
-// its state.
+// editReaders updates the queries downstream of an edited query, in transaction t. It replaces each query's stored
+// description of its upstream results (a spec.Writer). It returns an error if a downstream query cannot keep its state.
 func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catalogue.Query) error {
 	var entries []catalogue.Entry
 	err := g.recompileDownstream(ctx, edited, true, func(v, next *catalogue.Query, p *plan.Plan) error {

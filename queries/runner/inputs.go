@@ -32,9 +32,9 @@ func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return nil
 }
 
-// awaitCaughtUp waits until the upstream queries of version v have caught up with their inputs. It waits for the
-// queries furthest upstream first, so that the backlog of each later query includes their output. A paused or failed
-// query is not waited for if it has caught up before. done holds the IDs of the versions already visited.
+// awaitCaughtUp waits until the upstream queries of version v have caught up with their inputs. It visits them in
+// dependency order, so that each query's backlog includes the output of its own upstream queries. It skips a paused or
+// failed query that has caught up before. The set done holds the IDs of the versions already visited.
 func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, done map[string]bool) error {
 	for i := range v.Reads {
 		w := &v.Reads[i]
@@ -108,7 +108,8 @@ func (u *Runner) awaitWriter(
 			return context.Cause(ctx)
 		case <-changed:
 		case <-written:
-		case <-u.node.Clock.After(time.Second): // this node may have no replica of the shard
+		// Poll as a fallback: a node without a replica of the shard is not notified of new checkpoints.
+		case <-u.node.Clock.After(time.Second):
 		}
 	}
 }
@@ -148,9 +149,9 @@ func (w jobWriters) Writer(ctx context.Context, source int) (eventtime.Writer, e
 	return w.OfJob.Writer(ctx, source)
 }
 
-// ignoreIfOutdated normally returns the job's error err. But if the query has been deleted, or an upstream query has
-// been rebuilt or restarted, err is only a side effect and must not fail the query. In that case ignoreIfOutdated
-// blocks until the run is stopped.
+// ignoreIfOutdated returns the job's error err, unless the job is obsolete: its query has been deleted, or an upstream
+// query has been rebuilt or restarted. The error of an obsolete job must not fail the query, so ignoreIfOutdated then
+// blocks until r is stopped, and returns the cause of the stop.
 func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	if err == nil {
 		return nil
@@ -183,8 +184,9 @@ func tablesFingerprint(v *catalogue.Query) string {
 	return fmt.Sprintf("%016x", hash.Sum64())
 }
 
-// awaitMirrors waits until the mirrors that p reads have caught up with their Kafka topics. It waits only for mirrors
-// in which the query must look up a start or end offset. It is called before the query's first checkpoint.
+// awaitMirrors waits until the mirrors that p reads have caught up with their Kafka topics. It waits for a mirror only
+// if the query starts at its latest offset or at a timestamp, or stops at its end. It is called before the query's
+// first checkpoint.
 func (u *Runner) awaitMirrors(r *Run, p *plan.Plan) error {
 	defer r.monitor.AwaitsMirror(bus.Topic{})
 	for i := range p.Sources {

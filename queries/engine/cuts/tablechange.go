@@ -11,22 +11,25 @@ import (
 	"leat/queries/spec"
 )
 
-// A plan is compiled for a particular key and set of columns of each table. A cut is usable only if the tables still
-// fit the plan there. Otherwise the job stops reading them and emits nothing, until a later cut fits again or the query
-// gets a new plan.
+// A plan is compiled for a particular key and set of columns of each table. A cut is usable only if the table schemas
+// at that cut are compatible with the plan. Otherwise the job stops reading the tables and emits nothing. It resumes at
+// the next compatible cut, or when the query gets a new plan.
 
 // describedTable is a job's cached copy of the schema and the replication state of a source table.
 type describedTable struct {
 	version       uint64 // version of the document that describes the table
 	schemaVersion uint64 // counts the changes of the table's columns and key
 	stopped       bool
-	changed       bool // the table's current definition does not fit the plan
-	present       *spec.SourceTable
-	// held is true if the job must stop reading the table, because its schema at the current cut may not fit the plan.
+	// changed is true if the table's current schema is incompatible with the plan.
+	changed bool
+	present *spec.SourceTable
+	// held is true if the job must stop reading the table: its schema at the current cut may be incompatible with the
+	// plan.
 	held bool
 }
 
-// checkTables compares the plan with the tables of a source as of the job's cut, and sets s.wait if they differ.
+// checkTables checks that the table schemas of a source, as of the job's cut, are compatible with the plan. If one is
+// not, it records in s.wait why the job is blocked.
 func (c *Follower) checkTables(s *sourceCut) error {
 	var change tablechange.Change
 	s.mustReload = false
@@ -38,7 +41,7 @@ func (c *Follower) checkTables(s *sourceCut) error {
 		if err := c.describe(s, m); err != nil {
 			return fmt.Errorf("read the columns of the table of %s: %w", m, err)
 		}
-		// The table's description may be newer than the cut, or older if it was read from a lagging replica.
+		// The cached schema may be newer than the cut, or older if it was read from a lagging replica.
 		at := s.cut.Topics[m.topicID]
 		unsure := at.Whole && at.SchemaVersion != 0 && at.SchemaVersion != m.table.schemaVersion
 		m.table.held, s.mustReload = unsure || m.table.changed, unsure || s.mustReload
@@ -50,9 +53,9 @@ func (c *Follower) checkTables(s *sourceCut) error {
 	return nil
 }
 
-// describe reloads the schema in m.table if the table's document has changed, and compares it with the plan. A schema
-// that does not fit is compared again at every call, because the plan's requirements can shrink: some come from the
-// sinks of downstream queries, which can be deleted.
+// describe refreshes the cached schema in m.table if it is stale, and checks that it is compatible with the plan. An
+// incompatible schema is rechecked at every call, because deleting a downstream query can relax the plan's
+// requirements. Some of those requirements come from the sinks of downstream queries.
 func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {

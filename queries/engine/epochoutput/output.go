@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// An epoch accepts no results that would take its total output above MaxResultBytes. The limit leaves room for one
-	// more row of the maximum size in an epoch that is already due to be committed.
+	// MaxResultBytes is the output size up to which an epoch accepts results. It is high enough that an epoch that is
+	// already due to be committed can still take one row of the maximum size.
 	MaxResultBytes = 2 << 20
 	// maxOutputBytes limits the total size of an epoch's results, late rows and dead letters. A stateful query cannot
 	// undo a batch, so it may exceed the limit by one batch of late rows and dead letters.
@@ -22,17 +22,17 @@ const (
 // Output holds the records that the current epoch will append to the logs of the query.
 type Output struct {
 	Results, Late, Dead log.Block
-	// committed holds the record buffers of earlier epochs, oldest first. The newest may still be in use by epoch
-	// commits in flight; the others can be reused.
+	// committed holds the record buffers of earlier epochs, oldest first. A buffer can be reused once its epoch commit is
+	// no longer in flight.
 	committed [][3]log.Block
 	Rows      checkpoint.RowCounts // totals of the query, including this epoch
 	Read      int                  // input rows of this epoch
-	// Counted is true if a row count or an input offset has changed since the epoch began, or since the job last set
-	// Extended.
+	// Counted is a dirty flag for the row counts and input offsets. It is cleared when an epoch begins, and when the job
+	// postpones the epoch commit (see Extended).
 	Counted bool
 	// Extended is true if the job has read all input, but has postponed the epoch commit to wait for more records.
 	Extended bool
-	// steps holds the statistics of each plan step. They cover this epoch, or all epochs so far if summed is not nil.
+	// steps holds the statistics of each plan step. They cover the current epoch, or all epochs for a one-shot query.
 	steps stepWork
 	// summed lists the plan steps of a one-shot query (see plan.Plan.IsOnce), and is nil for a continuous query. The
 	// statistics of these steps are summed over all epochs instead of being stored in checkpoints.
@@ -40,7 +40,8 @@ type Output struct {
 }
 
 // NewOutput returns an empty Output for a job's first epoch. The parameter rows holds the query's row counts so far.
-// Set once for a one-shot query: the statistics of its plan steps are then summed over all epochs, for StepTotals.
+// The parameter once is true for a one-shot query, whose plan step statistics are summed over all epochs; see
+// StepTotals.
 func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) Output {
 	e := Output{Rows: rows, steps: newStepWork(len(steps))}
 	if once {
@@ -77,8 +78,8 @@ func (e *Output) HasGrown() bool { return e.Bytes() > 0 || e.Counted }
 // add moves results, late rows and dead letters to the epoch.
 func (e *Output) add(from [3]*log.Block) {
 	for i, to := range [...]*log.Block{&e.Results, &e.Late, &e.Dead} {
-		// If the destination is empty and too small, swap buffers instead of copying. Keep a destination that is large
-		// enough: its smaller replacement would have to grow again in every epoch.
+		// Avoid a copy by swapping buffers if the destination is empty and too small. Do not swap out a large enough
+		// destination: a smaller buffer would have to grow again in every epoch.
 		if to.Count == 0 && cap(to.Bytes) < len(from[i].Bytes) {
 			*to, *from[i] = *from[i], *to
 			continue
@@ -133,13 +134,14 @@ func (e *Output) Next(pending int) {
 	}
 }
 
-// Shrink frees all spare record buffers except one epoch's worth. More are needed only while several epoch commits are
-// in flight. No epoch commit may be pending.
+// Shrink frees the spare record buffers, but keeps one set for the next epoch. Further sets are needed only while
+// several epoch commits are in flight. Shrink must not be called while an epoch commit is in flight.
 func (e *Output) Shrink() {
 	e.committed = slices.Delete(e.committed, min(1, len(e.committed)), len(e.committed))
 }
 
-// Free frees all buffers that have no records of the current epoch. No commit may be pending.
+// Free frees all buffers that hold no records of the current epoch. It must not be called while an epoch commit is in
+// flight.
 func (e *Output) Free() {
 	e.committed = nil
 	for _, b := range []*log.Block{&e.Results, &e.Late, &e.Dead} {

@@ -127,8 +127,9 @@ type StreamError struct{ Cause *pgconn.PgError }
 func (e StreamError) Error() string { return "read the changes: " + e.Cause.Error() }
 func (e StreamError) Unwrap() error { return e.Cause }
 
-// IsPermanent reports whether every attempt to read the slot would fail at the same change. Postgres decodes a change
-// with the data and the catalogs as they were at that time, so correcting them afterwards does not help.
+// IsPermanent reports whether retrying is useless, because decoding the slot would always fail at the same change.
+// Postgres decodes each change with a historical snapshot of the catalogs, so a later fix to the data or the schema
+// does not help.
 func (e StreamError) IsPermanent() bool {
 	const badData, tooLarge = "22", "54" // SQLSTATE classes
 	code := e.Cause.Code
@@ -184,9 +185,9 @@ func (s *Stream) inspect(message []byte) (flush bool) {
 	return len(message) > dataHeaderBytes && pglogrepl.MessageType(message[dataHeaderBytes]) == pglogrepl.MessageTypeCommit
 }
 
-// Confirm sends standby status updates to Postgres until ctx ends or there is an error. The function stored supplies
-// the WAL position to report. Confirm also requests a keepalive once per tick, and fails if nothing arrives for the
-// duration of timeout, because the connection must then be dead.
+// Confirm sends standby status updates to Postgres until ctx ends or there is an error. It calls stored to get the WAL
+// position to report. Confirm also requests a keepalive once per tick, and fails if a read from the connection blocks
+// for longer than timeout.
 func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, stored func() (pglogrepl.LSN, bool)) error {
 	ticker := time.NewTicker(min(confirmInterval, tick))
 	defer ticker.Stop()
@@ -219,9 +220,11 @@ func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, store
 		} else if !asked && update.WALWritePosition == sent {
 			continue
 		}
-		_ = s.conn.Conn().SetWriteDeadline(now.Add(timeout)) // if the connection is closed, the write fails too
+		// SetWriteDeadline fails only on a closed connection, and the write below reports that.
+		_ = s.conn.Conn().SetWriteDeadline(now.Add(timeout))
 		if ctx.Err() != nil {
-			// ctx has ended. Do not write: the deadline set above may have replaced the one that cancellation sets.
+			// Skip the write, which could block: SetWriteDeadline above may have overwritten the immediate deadline that Receive
+			// sets when ctx is canceled.
 			return nil
 		}
 		if err := pglogrepl.SendStandbyStatusUpdate(ctx, s.conn, update); err != nil {
