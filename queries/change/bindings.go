@@ -16,8 +16,9 @@ import (
 // A schema change must not silently make a column reference in a view resolve to a different column. To prevent that, a
 // non-materialized view stores bindings (sql.Binding), which record the column that each reference resolves to.
 //
-// Views created by release 0.6 get their bindings only when a change would otherwise alter a reference. Materialized
-// views never have bindings. If a view has none, a change that would alter a reference counts as breaking the view.
+// Views created by release 0.6 have no bindings at first. Their bindings are added lazily, when a schema change would
+// redirect one of their references. Materialized views never have bindings. A change that would redirect a reference in
+// a view without bindings is a breaking change.
 
 // checkMeaning returns an error if a column reference in the SQL of version v would resolve to a different column in
 // next, the new plan for v.
@@ -43,9 +44,9 @@ func (c *cascade) checkFutureView(ctx context.Context, name string) error {
 		c.future.tables.ViewOptions(ctx, c.future.currentNames(ctx)))
 }
 
-// bindOldViews tries to repair the views in c.brokenViews that have no stored name bindings, by storing which column
-// each of their names refers to now. It reports whether it stored any bindings, in which case the caller has to check
-// the dependents again.
+// bindOldViews tries to repair each view in c.brokenViews that has no bindings. It binds the view's column references
+// to the columns that they resolve to before the change. It reports whether it stored any bindings. If so, the caller
+// must check the dependent views and queries again.
 func (c *cascade) bindOldViews() (added bool, _ error) {
 	if !c.compiler.version.Has(feature.ViewBindings) {
 		return false, nil
@@ -60,7 +61,8 @@ func (c *cascade) bindOldViews() (added bool, _ error) {
 			continue
 		}
 		d.Bindings, err = sql.ResolveNames(d.Select, d.ColumnNames(), tables.ViewOptions(ctx, c.compiler.currentNames(ctx)))
-		if err != nil || d.Bindings == nil || sqlcatalog.IsTooLarge(d) { // the view still counts as broken
+		// Bindings cannot be stored for this view, so the schema change still breaks it.
+		if err != nil || d.Bindings == nil || sqlcatalog.IsTooLarge(d) {
 			continue
 		}
 		if err := tables.Put(c.txn, d, true); err != nil {

@@ -17,8 +17,8 @@ import (
 	"leat/queries/spec"
 )
 
-// lifecycle implements the calls that pause, resume and restart a query without changing its spec. It only changes the
-// catalogue, and may wait until the runner has reacted. It is safe for concurrent use.
+// lifecycle pauses, resumes and restarts queries without changing their specs. It only updates the catalogue; the
+// runner then starts or stops the jobs, and a method may wait for that. It is safe for concurrent use.
 type lifecycle struct {
 	compiler   *compiler
 	runs       runner.Runs
@@ -28,7 +28,7 @@ type lifecycle struct {
 	catalogue  *catalogue.Catalogue
 	losses     sweep.Losses
 	placer     *placer
-	runsNoJobs bool // true in a DryRun
+	runsNoJobs bool // true in dry-run mode; see NewDryRun
 }
 
 // Pause stops the job of a query until Resume is called, even if the node restarts. Nothing is lost: the query
@@ -70,8 +70,8 @@ func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run)
 // Resume continues a paused query, or retries a failed query from its last committed epoch. It has no effect on a query
 // in any other state.
 //
-// A query that failed because unread records were deleted would skip those records when resumed. It must be paused
-// first, so that a repeated Resume request alone never loses rows.
+// If a query failed because unread records were deleted, resuming it skips those records. Resume therefore does so only
+// after an explicit Pause, so that a retried Resume request never loses rows.
 func (lc *lifecycle) Resume(ctx context.Context, name string) error {
 	_, err := lc.setPaused(ctx, "resume", name, false)
 	return err
@@ -152,7 +152,7 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 			return false, catalogue.Put(t, e)
 		}
 		next := *e.Rebuild
-		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next // the later version has the larger ID
+		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next // version IDs must increase
 		lc.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
 	}

@@ -50,8 +50,8 @@ func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 	return nil
 }
 
-// followTables adapts q if a change of its source tables has blocked its job, or else adds advice for the user to its
-// status. changed is true if the catalogue entry of q may have been updated.
+// followTables adapts q if a schema change in a source table has blocked its job. If q cannot be adapted, followTables
+// adds advice for the user to the query's status. changed is true if q's catalogue entry may have been updated.
 func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
 	if v := newest(q); tf.blockedMonitor(v) != nil {
@@ -135,8 +135,8 @@ func (tf *tableFollower) followColumns(
 	return obstacle, err
 }
 
-// rebuildForChange starts a rebuild of q, whose spec fits the current tables. If a rebuild might do harm, it returns
-// the reason instead.
+// rebuildForChange starts a rebuild of q, whose spec must be compatible with the current table schemas. If a rebuild is
+// rejected, or might lose or duplicate rows or break a downstream query, it returns the reason instead.
 func (tf *tableFollower) rebuildForChange(
 	ctx context.Context, q *catalogue.Query, change tablechange.Change, dependents []*catalogue.Query,
 ) (obstacle string, err error) {

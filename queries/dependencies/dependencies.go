@@ -23,7 +23,8 @@ func New(queries *catalogue.Catalogue) *Graph { return &Graph{catalogue: queries
 // rebuild.
 func (g *Graph) TopicReaders(topics []string) (names []string, err error) {
 	all, err := g.catalogue.All()
-	if all == nil { // a query that cannot be decoded does not run, so it reads nothing
+	// Ignore decoding errors: a query whose catalogue entry cannot be decoded does not run, so it reads nothing.
+	if all == nil {
 		return nil, err
 	}
 	reads := func(v *catalogue.Query) bool {
@@ -57,7 +58,8 @@ func (g *Graph) QueriesNaming(name string) (names []string) {
 	has := func(v *catalogue.Query) bool {
 		return v.SQL != nil && slices.ContainsFunc(slices.Collect(maps.Values(v.SQL.Tables)), is)
 	}
-	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
+	// Ignore decoding errors: a query whose catalogue entry cannot be decoded does not run, so it reads nothing.
+	all, _ := g.catalogue.All()
 	for _, q := range all {
 		if slices.ContainsFunc(q.Jobs(), has) {
 			names = append(names, q.Name)

@@ -12,8 +12,8 @@ import (
 	tablestore "leat/queries/source/store"
 )
 
-// The topics of a database source show a real state of that database only at the offsets of the source's cut. A job can
-// use such a cut only if every table that it reads is fully copied there, and has the schema that the plan expects.
+// The topics of a database source form a consistent snapshot of the database only at the source's cut. A job can use a
+// cut only if each of its input tables is fully copied at that cut, and has the schema that the plan expects.
 //
 // A table that is still being copied is read to the end of its topic, because any future cut that includes the table
 // will include those records.
@@ -27,7 +27,8 @@ type sourceCut struct {
 	shard, version uint64
 	cut            bus.Cut
 	wait           activity.CutWait // why the cut is incomplete; zero if it is complete
-	mustReload     bool             // a table's schema version differed from the cut's; reload the cut and schemas
+	// mustReload forces a reload of the cut and the table schemas after their schema versions have disagreed.
+	mustReload bool
 }
 
 // sourceOf returns the sourceCut for the database source that writes topic, creating it if necessary.
@@ -83,7 +84,8 @@ func (c *Follower) findWait(s *sourceCut) error {
 			return fmt.Errorf("read the state of the table of %s: %w", m, err)
 		}
 		pending := strings.Join(s.cut.Topics[m.topicID].PendingColumns, ", ")
-		if table.State != tablestore.Stopped && pending == "" { // also a fully copied table that is not in the cut yet
+		// Report the table as being copied until the cut includes it, even if the copy has finished.
+		if table.State != tablestore.Stopped && pending == "" {
 			table.State = tablestore.Copying
 		}
 		if s.wait.Source == "" || table.State == tablestore.Stopped && s.wait.State != tablestore.Stopped {
@@ -96,7 +98,7 @@ func (c *Follower) findWait(s *sourceCut) error {
 	return nil
 }
 
-// limitOf returns the offset up to which reader m may read.
+// limitOf returns the offset at which partition reader m must stop.
 func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	switch at := s.cut.Topics[m.topicID]; {
 	case m.table.held:
@@ -112,7 +114,7 @@ func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 // isWhole reports whether the table that m reads is complete at the cut, and has the schema that the plan expects.
 func (s *sourceCut) isWhole(m *cutMember) bool { return s.cut.Topics[m.topicID].Whole && !m.table.held }
 
-// partWait returns the wait reason to report when the topic of reader m ends in the middle of a database transaction.
+// partWait returns the wait reason to report when the topic that m reads ends partway through a database transaction.
 func (s *sourceCut) partWait(m *cutMember) activity.CutWait {
 	return activity.CutWait{Source: s.name, Topic: m.Topic, State: tablestore.Following, End: m.Limit}
 }

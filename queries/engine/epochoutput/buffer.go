@@ -25,9 +25,9 @@ type Buffer struct {
 	results, late, dead log.Block
 	rows                checkpoint.RowCounts // row counts of the batches and watermarks processed so far
 	before              int                  // bytes already in the epoch, excluding this buffer
-	full                int                  // Full reports true once epoch and buffer reach this size
+	full                int                  // epoch size in bytes, including this buffer, at which Full returns true
 	encoder             rejectEncoder
-	// routed holds the query's logs that a sink reads. Their record keys tell the sink each row's input partition.
+	// routed is the set of output logs that a sink reads. In these logs, a record's key encodes its input partition.
 	routed   map[output.Log]bool
 	origins  []plan.Origin // the stage that each plan step belongs to
 	branches bool          // several stages of the plan read the same rows
@@ -44,7 +44,7 @@ type Buffer struct {
 	rejects     []rejectedRow
 	encoded     []byte // the records for the rows in rejects, concatenated
 	rejectBytes int    // approximate encoded size of the rejected rows
-	undoBytes   int    // the size of results at Begin; Undo truncates to it
+	undoBytes   int    // len(results.Bytes) at Begin, which Undo restores
 	undoCount   int
 }
 
@@ -106,8 +106,8 @@ func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	}
 }
 
-// SetRoom sets the sizes that Full uses, in bytes. The epoch already holds used bytes. Full returns true once the epoch
-// and the buffer together reach the size given as full.
+// SetRoom sets the number of bytes already in the epoch (used) and the epoch size at which Full returns true (full).
+// The epoch size includes the contents of this buffer.
 func (o *Buffer) SetRoom(used, full int) { o.before, o.full = used, full }
 
 // SetConcurrency records that n buffers are being filled in parallel. Output.Take divides this buffer's processing
@@ -164,7 +164,7 @@ func (o *Buffer) DropRejects() {
 	o.dead.Reset()
 }
 
-// Capacity returns the memory of the record buffers, in bytes.
+// Capacity returns the number of bytes allocated for results, late rows and dead letters.
 func (o *Buffer) Capacity() int { return capacityOf(o.results, o.late, o.dead) }
 
 func (o *Buffer) Bytes() int {
@@ -206,13 +206,13 @@ func (o *Buffer) End() {
 	}
 }
 
-// countRecordsOnce corrects the current batch's row counts when several stages read the same records, and may each have
-// counted them. It counts a record as Used unless some stage has rejected it (as late, or as a dead letter). So that
-// the counts add up, a record that was rejected n times counts as n input rows.
+// countRecordsOnce removes double counting from the current batch's row counts when several stages read the same
+// records. A record counts as Used if no stage has rejected it as late or as a dead letter. Each rejection counts as
+// one input row, so that In equals Used + Late + DeadLettered.
 func (o *Buffer) countRecordsOnce() {
 	var rejected int64
 	last := log.Offset(-1)
-	for _, r := range o.rejects { // sorted by offset, unless the rows come from a watermark
+	for _, r := range o.rejects { // sorted by offset, except for rows emitted when the watermark advances
 		if r.source >= 0 && r.offset != last && o.records > 0 {
 			rejected, last = rejected+1, r.offset
 		}
@@ -222,9 +222,9 @@ func (o *Buffer) countRecordsOnce() {
 	c.In = c.Used + c.Late + c.DeadLettered
 }
 
-// MayHaveUsedRows reports whether the rows processed so far may have changed the state of an aggregation group. If
-// several stages read the same rows, RowCounts.Used is not conclusive: it excludes a record that one stage rejected and
-// another aggregated. Any input row then makes the result true.
+// MayHaveUsedRows reports whether the rows processed so far may have changed the state of an aggregation. If several
+// stages read the same rows, it returns true after any input row. RowCounts.Used is too low in that case, because it
+// omits a record that one stage rejected and another aggregated.
 func (o *Buffer) MayHaveUsedRows() bool { return o.rows.Used > 0 || o.branches && o.rows.In > 0 }
 
 // Savepoint implements dataflow.Undoer.

@@ -11,29 +11,29 @@ import (
 	"leat/queries/results/output"
 )
 
-// State changes that are too large for the transaction of an epoch commit are split into chunks, which earlier
-// transactions append to the log. Like the epoch commit, these transactions fail if the stored checkpoint has changed.
-// The job keeps working while the chunks are written, but the epoch commit waits for them. A restore ignores chunks
-// that are not followed by their epoch's end marker.
+// An epoch's state changes may be too large for the transaction that commits the epoch. They are then split into state
+// chunks, which separate transactions append before the epoch commit. Like the epoch commit, these transactions are
+// fenced by the version of the stored checkpoint. The job keeps working while they are in flight, but the epoch commit
+// waits for them. A restore ignores state chunks that are not followed by their epoch's end marker.
 
 const (
 	// A transaction, which costs one disk sync, carries at most chunksPerWrite chunks of state and maxWriteBytes bytes.
 	// A larger chunk is sent alone.
 	chunksPerWrite = 4
 	maxWriteBytes  = 1200 << 10
-	// maxChunkWrites is the number of queued state-writing transactions at which AppendState blocks. That many hold the
-	// state changes of a typical epoch, whose size depends on changedFactor in package engine.
+	// maxChunkWrites is the number of queued transactions at which AppendState blocks, to apply backpressure. The queue is
+	// sized to hold the state changes of a typical epoch; see changedFactor in package engine.
 	maxChunkWrites = 8
-	// crowdedChunkWrites replaces maxChunkWrites while so many jobs are busy that each has little memory.
+	// crowdedChunkWrites replaces maxChunkWrites under memory pressure, when many jobs are busy at once.
 	crowdedChunkWrites = 2
 )
 
 // chunkQueue holds the chunks of state that are being appended ahead of an epoch commit. Its transactions run one at a
 // time, in order.
 type chunkQueue struct {
-	unsent  []bus.Append // the chunks of the next transaction
+	unsent  []bus.Append // state chunks queued for the next transaction
 	writes  []*chunkWrite
-	spare   [][]byte // buffers of chunks that have been written
+	spare   [][]byte // free list of buffers for state chunks
 	crowded bool     // memory is short, so the queue is limited to crowdedChunkWrites transactions
 }
 
@@ -73,8 +73,7 @@ func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block)
 	return nil
 }
 
-// SetCrowded tells s whether the node has little memory for each job. If so, AppendState buffers less state before it
-// blocks.
+// SetCrowded sets whether the node is under memory pressure. If so, AppendState buffers less state before it blocks.
 func (s *Store) SetCrowded(crowded bool) { s.chunks.crowded = crowded }
 
 // FreeBuffers frees the buffers that AppendState keeps for reuse.

@@ -12,15 +12,15 @@ import (
 const (
 	// StepGrowth is the growth of the state, in bytes, after which a step of the job's loop ends early.
 	StepGrowth = 16 << 20
-	// uncheckedGrowth is how many bytes the state may grow within one step of the job's loop before its limit is
-	// checked. The slack is for short-lived state, which the watermark frees at the end of the step.
+	// uncheckedGrowth is the growth of the state, in bytes, above which Charge enforces the memory limits within a step of
+	// the job. This slack allows for short-lived state, which is freed when the watermark advances after the step.
 	uncheckedGrowth = 32 << 20
 )
 
 const (
 	// CodeStateLimit is the code of the errors for exceeded limits.
 	CodeStateLimit = "state_limit"
-	// NoLimit is larger than any state, but small enough to be added without overflow.
+	// NoLimit is a limit that no state can reach. It is small enough that adding a size to it cannot overflow.
 	NoLimit = 1 << 60
 )
 
@@ -43,8 +43,8 @@ type Limit struct {
 	// Spills means that keyed state can spill to disk after each step of the job. During a step, the state may then
 	// exceed Bytes.
 	Spills bool
-	// Advice for the error message when, respectively, the state exceeds Bytes, the node's budget is exhausted, or the
-	// process runs out of memory.
+	// These fields hold advice for error messages. LimitAdvice applies when the state exceeds Bytes, BudgetAdvice when the
+	// node's budget is exhausted, and MemoryAdvice when the process runs out of memory.
 	LimitAdvice, BudgetAdvice, MemoryAdvice string
 }
 
@@ -63,7 +63,7 @@ func (a *Account) SetLimit(l Limit) { a.limit = l }
 // MaxBytes returns the memory limit for the state of this job.
 func (a *Account) MaxBytes() int64 { return a.limit.Bytes }
 
-// BudgetBytes returns the limit of all jobs together, or NoLimit if there is no budget.
+// BudgetBytes returns the memory limit that all jobs on the node share, or NoLimit if there is no budget.
 func (a *Account) BudgetBytes() int64 {
 	if a.budget == nil {
 		return NoLimit
@@ -129,8 +129,8 @@ func (a *Account) Remeasure(held int64) error {
 	return a.checkHeadroom(held)
 }
 
-// Settle records held as the size of the state after a step of the job, and returns an error if that size exceeds a
-// limit.
+// Settle records the measured size of the state, in bytes, at the end of a step of the job. It returns an error if that
+// size exceeds a limit.
 func (a *Account) Settle(held int64) error {
 	a.measured = held
 	a.grown.Store(0)
@@ -152,7 +152,8 @@ func (a *Account) check(held int64) error {
 	return a.reserve(held)
 }
 
-// reserve resizes the job's reservation to held bytes, or returns an error if the budget has no room.
+// reserve sets the job's share of the node's budget to the given number of bytes. It returns an error if that would
+// exceed the budget.
 func (a *Account) reserve(held int64) error {
 	if others, ok := a.resize(held); !ok {
 		return fault.New(fault.Unprocessable, CodeStateLimit,

@@ -19,9 +19,9 @@ type Brokers interface {
 	Formats(query string, to *sink.Target) sink.Formats
 }
 
-// bindBroker checks a sink that writes to an external Kafka broker, and resolves its formats. It does nothing for an
-// existing query, whose formats were stored at creation (b.Pins): such a query must be able to run while the schema
-// registry is down.
+// bindBroker checks a sink that writes to an external Kafka broker, and resolves the sink's formats. It is a no-op for
+// an existing query, which must be able to run while the schema registry is down. Such a query uses the formats that
+// were stored in b.Pins when it was created.
 func (b *binder) bindBroker(s *sink.Sink) {
 	if b.Brokers == nil || b.Pins != nil || b.Found() > 0 || b.query.Flawed {
 		return

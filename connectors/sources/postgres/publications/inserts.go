@@ -13,16 +13,18 @@ import (
 
 // Publication identifies the publication for insert-only tables. The zero value means that there is none.
 //
-// Postgres refuses to update or delete rows of a table without a replica identity if a publication publishes these
-// operations for it. So such tables are in a second publication, which has only inserts and truncations.
+// If a table has no replica identity and is in a publication that publishes updates and deletes, Postgres rejects
+// UPDATE and DELETE on it. Such tables therefore go in a second publication, which publishes only inserts and
+// truncations.
 type Publication struct {
 	Name string
 	OID  uint32
 }
 
-// PrepareInserts finds the publication for insert-only tables. If there is none and the parameter needed is true, it
-// creates one. The name contains the OID of the main publication, so a new main publication also gets a new insert-only
-// publication, and no name is used twice. The name also matches OwnSQL.
+// PrepareInserts looks up the publication for insert-only tables, and creates it if it is missing and needed is true.
+//
+// The publication's name includes the OID of the main publication. Replacing the main publication therefore replaces
+// this one too, and no name is reused. The condition that OwnSQL returns matches the name.
 func (p *Set) PrepareInserts(ctx context.Context, needed bool) error {
 	if p.named {
 		return nil
