@@ -24,8 +24,8 @@ type Replays func(ctx context.Context, topics []string) map[bus.TopicPartition][
 func (s *Storage) UseReplays(r Replays) { s.replays = r }
 
 const (
-	// maxReplayWait limits how long DeleteBefore waits for a query to save its state. A running query saves within half
-	// that time.
+	// maxReplayWait is how long DeleteBefore waits for a query to save its state. It is twice the longest interval between
+	// the saves of a running query.
 	maxReplayWait = 10 * time.Second
 	// replayCheckEvery is the interval at which a waiting DeleteBefore checks whether queries still need the records.
 	replayCheckEvery = 100 * time.Millisecond
@@ -42,12 +42,12 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 	return s.replays(ctx, topics)
 }
 
-// beforeReplays lowers the offset up to which records are to be deleted, so that queries keep the records that they
-// would replay after a crash. replays has the offset range of each query. It returns the lowered offset.
+// beforeReplays caps the trim offset before, so that the trim keeps the records that queries need for crash recovery.
+// It returns the capped offset. replays holds the range of offsets that each query would replay.
 //
-// A range that ends below the requested offset is ignored: its query loses unread records anyway, and saves its state
-// when it notices. So a query that is always behind cannot hold back retention. A query that is not running has an
-// unbounded range, which is never ignored.
+// Ranges that end below the trim offset are ignored, so that a lagging query cannot block retention forever. Such a
+// query loses unread records anyway, and saves its state when it detects the loss. The range of a stopped query has no
+// end, so it is never ignored.
 func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
 	kept := before
 	for _, r := range replays {

@@ -44,7 +44,7 @@ type Config struct {
 	Peers      *members.Peers
 	Router     *routing.Router // for client requests; may fail with NotLeader instead of forwarding to the leader
 	Forwarding *routing.Router // always forwards commands to the shard's leader
-	Documents  Transactor      // executes transactions, which it sends through Router
+	Documents  Transactor      // executes transactions through Router
 	Pins       Pins
 	Disk       *disk.Space
 	Memory     *memory.Budget
@@ -56,13 +56,13 @@ type Transactor interface {
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
-// Pins tells compaction which records are needed for pinned moments.
+// Pins protects records from compaction while queries need them to reach the cut of a pinned moment.
 type Pins interface {
 	// FirstNeeded returns the offset from which a partition must not be compacted.
 	FirstNeeded(p *log.Partition) (log.Offset, error)
 }
 
-// New returns a Storage. Until UseReplays is called, it may delete records that queries would read again after a crash.
+// New returns a Storage. Call UseReplays to keep it from deleting records that queries need for crash recovery.
 func New(c Config) *Storage { return &Storage{config: c, shards: c.Shards} }
 
 // Retention returns the effective retention policy of a topic. Limits that the topic does not set come from the policy
@@ -71,7 +71,7 @@ func (s *Storage) Retention(topic string) (bus.Retention, error) {
 	return s.PartitionRetention(topic, bus.AnyPartition)
 }
 
-// PartitionRetention is like Retention, but includes the policy of one partition.
+// PartitionRetention is like Retention, but also applies the overrides set for the given partition.
 func (s *Storage) PartitionRetention(topic string, partition int32) (bus.Retention, error) {
 	t := s.shards.Topic(topic)
 	if t == nil {
@@ -96,7 +96,7 @@ func (s *Storage) policy(t *state.Topic, partition int32) (bus.Retention, error)
 func (s *Storage) TopicsWithPolicies() (ids []uint64) {
 	for _, d := range s.shards.MetaDocs(retentionPrefix) {
 		topic, _, _ := strings.Cut(d.Key[len(retentionPrefix):], "/")
-		if id, err := strconv.ParseUint(topic, 10, 64); err == nil { // not "*"
+		if id, err := strconv.ParseUint(topic, 10, 64); err == nil { // skip "*", the default policy for all topics
 			ids = append(ids, id)
 		}
 	}
@@ -161,26 +161,27 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 	return err
 }
 
-// idlePeriod is a period in which no record of a shard is due for deletion, so that the Trimmer can skip the shard. The
-// period ends at untilMs, or as soon as the shard or the metadata shard applies a raft entry, which may add records or
-// change a policy. Compaction and repair do not end it, because they add no records.
+// idlePeriod caches the fact that a shard has nothing to trim, so that the Trimmer can skip the shard. It expires at
+// untilMs. Any raft entry applied by the shard or the metadata shard invalidates it, because the entry may add records
+// or change a policy. Compaction and repair add no records, so they leave it valid.
 type idlePeriod struct {
 	applied, metaApplied uint64 // the applied raft indexes of the shard and the metadata shard when the period began
 	untilMs              int64  // log time at which the first record expires
 }
 
 // dueTrims returns, for each shard that this node leads, the partitions that retention has to trim and their new first
-// offsets. If a partition cannot be read, for example because a file is damaged, it returns the first such error
+// offsets. If a partition cannot be read, for example because a file is damaged, dueTrims returns the first such error
 // together with the trims of the other partitions.
 //
-// The map idle records until when each shard has nothing to trim. dueTrims skips a shard until then, and updates the
-// map for the other shards.
+// idle is a cache of the shards that have nothing to trim. dueTrims skips shards with a valid cache entry, and
+// refreshes the other entries.
 func (s *Storage) dueTrims(ctx context.Context, idle map[uint64]idlePeriod) (due map[uint64][]state.Trim, err error) {
 	due = make(map[uint64][]state.Trim)
 	names := make(map[uint64]string) // topic ID → name, for the topics to be trimmed
 	meta := s.shards.Meta().Store
 	metaApplied, topics := meta.Applied(), meta.Topics()
-	// Read the policies after the topics. A topic may be created together with its policy, which must not be missed.
+	// Read the topics before the policies. In the opposite order, a topic created in between would appear without its
+	// policy.
 	all := sync.OnceValue(func() policies { return decodePolicies(s.shards.MetaDocs(retentionPrefix)) })
 	for _, in := range s.shards.Data() {
 		next := idlePeriod{applied: in.Store.Applied(), metaApplied: metaApplied}
@@ -275,8 +276,8 @@ func firstKept(s *shards.Shard, p *log.Partition, policy bus.Retention) (first l
 	return first, expiryMs, nil
 }
 
-// Due returns the first offset that a policy keeps in a partition, according to the log time of its shard. If the
-// policy keeps all records, that is the partition's first offset. This node has to be the leader of the shard.
+// Due returns the oldest offset that policy would retain in a partition at the shard's current log time. If nothing is
+// due for deletion, Due returns the partition's first offset. This node must be the leader of the shard.
 func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.Offset, error) {
 	p, shard, err := s.shards.Partition(topic, partition)
 	if err != nil {
@@ -286,7 +287,8 @@ func (s *Storage) Due(topic string, partition int32, policy bus.Retention) (log.
 	return first, s.shards.ExplainClosed(topic, shard, err)
 }
 
-// Reclaim frees the disk space of the trimmed records of a shard on this node, if it keeps a replica.
+// Reclaim frees the disk space of trimmed records in this node's replica of a shard. It is a no-op if there is no local
+// replica.
 func (s *Storage) Reclaim(shard uint64) error {
 	if local := s.shards.FindLocal(shard); local != nil {
 		return local.Reclaim()
@@ -302,7 +304,7 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	if in.Reader.IsCurrent() || s.config.Peers.IsLone() {
 		return s.Reclaim(id)
 	}
-	// The records are deleted even if the call fails, for example because the leader runs an older release.
+	// Best effort: the records are already trimmed, so ignore errors. A leader on an older release may lack this RPC.
 	_ = s.config.Peers.Network.Call(ctx, s.config.Peers.Name(in.Leader().ID), "Reclaim", id, new(int))
 	return nil
 }
@@ -347,8 +349,8 @@ func (s *Storage) deleteBefore(
 	return done.Trimmed[0], max(0, old.Bytes-left.Bytes), err
 }
 
-// Shortage returns the number of bytes that have to be freed so that no node refuses writes: the maximum over this node
-// and all reachable nodes.
+// Shortage returns how many bytes must be freed before all nodes accept writes. It is the largest disk space deficit of
+// any reachable node, including this one.
 func (s *Storage) Shortage() int64 {
 	lack := s.config.Disk.Lack()
 	for _, other := range s.config.Peers.Members().Others {
@@ -359,8 +361,8 @@ func (s *Storage) Shortage() int64 {
 	return lack
 }
 
-// AdmitCopy reserves disk space for a write to a local store, such as a query's on-disk state, whose contents can be
-// rebuilt from the log. It returns an error if this node has no space for that many bytes.
+// AdmitCopy reserves disk space for derived data that can be rebuilt from the log, such as a query's on-disk state. It
+// returns an error if this node does not have enough space.
 func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(bytes) }
 
 // Spare returns how many more bytes fit on this node's disk before the node starts deleting data to make room.

@@ -1,6 +1,6 @@
-// Package routing takes a write to the leader of its shard. It forwards the command or redirects the client, retries
-// while that is safe, and refuses commands whose request is stale. It can also wait until other nodes have applied a
-// write.
+// Package routing sends each write to the leader of its shard, by forwarding the command or by redirecting the client.
+// It retries when that is safe, and rejects stale requests, which the client may already have retried elsewhere. It can
+// also wait until other nodes have applied a write.
 package routing
 
 import (
@@ -31,8 +31,8 @@ type Router struct {
 	admitter *admission.Admitter
 	freezes  *arrival.Freezes
 	clock    func() time.Time
-	// tickets has an element for each command that is being forwarded. It maps Ticket.Number to a func() bool that
-	// reports whether the leader should still execute the command.
+	// tickets tracks the forwarded commands that are in flight. It maps Ticket.Number to a func() bool that reports
+	// whether the leader should still execute the command.
 	tickets  *sync.Map
 	forwards bool // forward commands to the leader; otherwise return NotLeader with its address
 }
@@ -59,7 +59,7 @@ type Command struct {
 	Copies int    // disk bytes, in addition to Size, that each replica writes when it applies the command
 	Grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
 	Keyed  *Keyed // the idempotency key, which makes retries safe; nil if there is none
-	ticket Ticket // lets the leader detect that a forwarded command is late; zero if it was not forwarded
+	ticket Ticket // lets the leader detect a stale forwarded command; zero if not forwarded
 
 	// At most one of the following fields is set. It holds the same command that Encode writes, and is used to estimate
 	// the command's memory usage without an extra call of Encode.
@@ -82,8 +82,9 @@ func (r *Router) CallGrowing(
 	return r.Do(ctx, s, Command{Size: size, Encode: encode, Grows: true})
 }
 
-// Do sends a command to the leader of a shard and waits for the result. It retries until ctx ends if that is safe: if
-// the command certainly had no effect, for example because the shard has no leader, or if it has an idempotency key.
+// Do sends a command to the leader of a shard and waits for the result. It retries until ctx ends, but only when a
+// retry is safe. A retry is safe if the command has an idempotency key, or if the failed attempt certainly had no
+// effect, for example because the shard had no leader.
 func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result batch.Result, err error) {
 	var unknown error // the error of an attempt whose outcome is unknown: it may have taken effect
 	err = r.shards.Retry(ctx, s.ID, func(s *shards.Shard, _ uint64) (err error) {
@@ -93,7 +94,8 @@ func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result bat
 		}
 		return err
 	})
-	// Report the unknown outcome, unless the last error redirects the client to the leader, where it will retry.
+	// An earlier attempt may have taken effect, so prefer its error to the last one. The exception is a redirect, which
+	// makes the client retry at the leader.
 	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader {
 		return result, unknown
 	}
@@ -108,7 +110,7 @@ func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch
 		if r.forwards {
 			return r.forward(ctx, s, lead, c)
 		}
-		// No need to check whether the client has given up on the request: such a client ignores the redirect.
+		// Skip the staleness check: a client that has abandoned the request ignores the redirect anyway.
 		return batch.Result{}, r.NotLeader(lead.ID)
 	}
 	if err := r.checkFresh(ctx, s, lead); err != nil {
@@ -120,8 +122,10 @@ func (r *Router) attempt(ctx context.Context, s *shards.Shard, c Command) (batch
 	return r.doLocal(ctx, s, lead.Term, c)
 }
 
-// doLocal executes a command in the given term, in which this node leads the shard. The admission checks happen here,
-// because followers have to store every committed entry, and only the leader is sure to know all idempotency keys.
+// doLocal executes a command on this node, which must lead the shard in the given raft term.
+//
+// Admission control runs here, on the leader. Followers cannot reject a committed entry, and they may not know all
+// idempotency keys.
 func (r *Router) doLocal(ctx context.Context, s *shards.Shard, term uint64, c Command) (batch.Result, error) {
 	if c.Grows {
 		if err := r.admitter.CheckDisk(ctx, s.ID, c.Size+c.Copies); err != nil {
@@ -157,8 +161,8 @@ func (r *Router) Submit(ctx context.Context, s *shards.Shard, lead *shards.Leade
 	if err != nil {
 		return err
 	}
-	// This releases the memory before the command is applied. That is acceptable, because queued commands only add a
-	// few idempotency keys to the state.
+	// The reservation is released before the command is applied. That is acceptable, because commands passed to Submit add
+	// only a few idempotency keys to the state.
 	defer s.Growth.Release(growth)
 	if err := checkClient(ctx); err != nil {
 		return err

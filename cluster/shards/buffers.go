@@ -14,8 +14,8 @@ import (
 const (
 	// minBufferBytes is the lower bound of Buffers.Limit. It is enough for two raft proposals of full size.
 	minBufferBytes = 2 << 20
-	// minUnappliedBytes is the lower bound of a replica's limit for committed but unapplied raft entries. It is twice
-	// the number of bytes that a leader may have in flight to a follower.
+	// minUnappliedBytes is the minimum buffer size for a replica's committed but unapplied raft entries. It is twice the
+	// number of bytes that a leader may have in flight to a follower.
 	minUnappliedBytes = 8 << 20
 	// applyWait is the longest time for which raft is blocked to let a slow replica apply its entries. It is far below
 	// an election timeout.
@@ -78,8 +78,8 @@ func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	return bytes <= minUnappliedBytes || bytes <= b.Limit()
 }
 
-// awaitApply waits up to applyWait until done returns true, and reports whether it did. It polls, because a replica
-// may hold the lock of its store for as long as its disk stalls.
+// awaitApply polls done until it returns true or applyWait elapses, and reports whether done returned true. A blocking
+// wait could overrun the timeout, because the replica may hold its store's lock throughout a disk stall.
 func (s *Local) awaitApply(ctx context.Context, done func() bool) bool {
 	for began := time.Now(); !done(); {
 		if time.Since(began) >= applyWait || s.Machine.Unpacking().Index != 0 || tick.Sleep(ctx, applyPoll) != nil {
@@ -97,9 +97,9 @@ func (b *Buffers) paceRead(shard, first uint64) {
 	}
 }
 
-// AcceptsEntries reports whether a replica has buffer space for more raft entries from its leader, and waits briefly if
-// it has none. Waiting delays all shards that share the network connection. So after one timeout, calls return false at
-// once until the replica has space again.
+// AcceptsEntries reports whether a replica has buffer space for more raft entries from its leader. If the buffer is
+// full, it waits briefly. After one timeout, later calls fail fast until there is space again, because waiting blocks
+// all shards on the same network connection.
 func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	hasRoom := func() bool { return b.hasRoom(s, math.MaxUint64) }
 	accepts := hasRoom() || !s.stalled.Load() && s.awaitApply(ctx, hasRoom)
@@ -122,7 +122,7 @@ func (b *Buffers) Drain(ctx context.Context, s *Local, committed uint64, bytes i
 		_ = tick.Sleep(ctx, applyPoll) // give raft time to free the applied entries
 		return
 	}
-	// The wait has timed out, perhaps because the replica has not yet received all committed entries. Set the counter
-	// so that Drain waits again after another batch.MinDrainBytes have arrived.
+	// The wait timed out, perhaps because the replica has not yet received all committed entries. Back off: skip the wait
+	// until another batch.MinDrainBytes have arrived.
 	s.received.Store(max(0, b.Limit()/2-batch.MinDrainBytes))
 }

@@ -77,9 +77,9 @@ func (set *Set) IsFenced(topic string, partition int32) bool {
 	return err == nil && in.Store.Moves().State(state.PartitionID{Topic: t.ID, Partition: partition}) == state.Fenced
 }
 
-// ExplainNotOpen returns the error for a command that reached a shard without the command's partition. If the partition
-// has moved, or the topic was deleted and created again, bus.RetryMoving retries on that error. Otherwise the error
-// says that the topic is unknown.
+// ExplainNotOpen returns the error for a command whose partition was not found in the shard that received it. If the
+// routing was stale, because the partition moved or the topic was recreated, the error is retryable (see
+// bus.RetryMoving). Otherwise it is an unknown-topic error.
 func (set *Set) ExplainNotOpen(ctx context.Context, sent *state.Topic, partition int32, in *Shard) error {
 	if err := set.ConfirmUnlessDown(ctx, bus.MetaShard); err != nil {
 		return err
@@ -140,8 +140,8 @@ func (set *Set) PartitionStatus(topic string, partition int32) (bus.Partition, e
 	return status, nil
 }
 
-// AwaitPartition is like PartitionStatus, but catches up with the shards' leaders before it reports an unknown topic or
-// partition, which another node may have just created.
+// AwaitPartition is like PartitionStatus, but tolerates stale metadata. If the topic or partition is unknown, another
+// node may have just created it, so AwaitPartition catches up with the shard leaders and retries.
 func (set *Set) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
 	status, err := set.PartitionStatus(topic, partition)
 	if f := fault.As(err); f == nil || f.Code != raftfault.CodeUnknownTopic && f.Code != raftfault.CodeUnknownPartition {

@@ -14,10 +14,10 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// This file builds the errors and warnings about the dependents of a change.
+// This file builds the errors and warnings about queries and views that depend on a changed definition.
 
-// obstacle describes a dependent query or view that prevents a change: it would break, it would lose rows, or the
-// caller may not change it.
+// obstacle describes a dependent query or view that blocks a change. Either the dependent would break or lose rows, or
+// the caller lacks permission to update it.
 type obstacle struct {
 	query string // name of the dependent query; "" for a view that is not materialized
 	// err is returned to the caller unless Redefinition.Lenient is set. It is nil if the dependent was already broken

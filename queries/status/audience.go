@@ -14,15 +14,16 @@ import (
 )
 
 // Audience redacts responses for a client whose access token covers only some queries, topics and transactions. Its
-// methods return copies of statuses, errors and messages without the names of all other such objects. A nil *Audience
-// redacts nothing.
+// methods return copies of statuses, errors and messages, and remove the names that the token does not cover. A nil
+// *Audience redacts nothing.
 //
 // Redaction works on formatted messages, because messages are cached, stored, or written by other nodes before the
 // client is known. So a message must refer to another object as `query "name"`, `view "name"`, `topic "name"` or
 // `transaction "name"`. An error that names queries must also list them under the key "readers" in its details.
 type Audience struct {
 	Touched func(query string) (authz.Touched, error)
-	// CoversQuery reports whether the client's access token covers a query that uses the given topics and subjects.
+	// CoversQuery reports whether the client's access token covers a query that uses the given topics and schema registry
+	// subjects.
 	CoversQuery func(authz.Touched) bool
 	// CoversName reports whether the token covers a topic or a transactional ID.
 	CoversName func(name string) bool
@@ -85,7 +86,7 @@ func (a *Audience) Text(message string) string {
 	})
 }
 
-// Texts returns a copy of messages in which each is redacted by Text.
+// Texts is like Text for a slice of messages. It returns a copy.
 func (a *Audience) Texts(messages []string) []string {
 	messages = slices.Clone(messages)
 	for i := range messages {

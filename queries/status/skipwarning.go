@@ -19,9 +19,8 @@ func skipWarning(query string, s *SinkStatus) string {
 		howto.RebuildQuery.For(query), howto.RestartQuery.For(query))
 }
 
-// otherTypeAdvice returns advice to append to the warning about rows that a sink has skipped. The advice is for an
-// input topic with several message types, where the last skipped row may be of the wrong type. In all other cases it
-// returns "".
+// otherTypeAdvice returns a suffix for the warning about a sink's skipped rows. The suffix suggests selecting one
+// message type, in case the input topic mixes several. It is "" unless such a mix could explain the last skipped row.
 func otherTypeAdvice(q *catalogue.Query, s *SinkStatus) string {
 	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !strings.HasPrefix(s.LastSkip.Reason, "member ") {
 		return ""

@@ -9,14 +9,17 @@ import (
 	"leat/queries/results/output"
 )
 
-// mirrorTime is the timeSource of a topic that is copied from Kafka. A partition is complete up to the broker's last
-// confirmation if the job has read that far. Otherwise it is complete up to the timestamp of its next unread record.
+// mirrorTime is the timeSource of a mirror. It relies on confirmations: each gives a time at which a partition was
+// caught up with Kafka, and its end offset at that time.
+//
+// If the job has reached the end offset of the latest confirmation, the partition is complete up to the confirmed time.
+// Otherwise it is complete only up to the timestamp of its next unread record, if that is earlier.
 type mirrorTime struct {
 	topics  Topics
 	mirrors *mirrors.Reader
 	clock   Clock
 	topic   string
-	bounded bool // the run is bounded, so it ignores partitions that are added to the topic
+	bounded bool // the job stops at fixed offsets, so it ignores newly added partitions
 }
 
 func (m *mirrorTime) completeUpTo(_ context.Context, at []checkpoint.Position, _ dataflow.Time) (completeness, error) {

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// MaxSkipped is how often in a row the scheduler may pass over a partition with unread records. The partition is then
-// read, whatever its watermark.
+// MaxSkipped prevents starvation. After the scheduler has skipped a ready partition this many times in a row, the
+// partition gets priority regardless of its watermark.
 const MaxSkipped = 64
 
 // Scheduler chooses the partitions to read next. It prefers those with the lowest watermarks, which keeps the state
@@ -24,8 +24,9 @@ type Scheduler struct {
 	behind bool
 }
 
-// NewScheduler returns a scheduler for the given sources. If random is not nil, it picks at random. batchRows is the
-// size of a batch. While fewer than sharedRows rows are unread, it picks one partition at a time.
+// NewScheduler returns a scheduler for the partitions of the given inputs. If random is not nil, the scheduler picks
+// partitions at random. batchRows is the number of rows in a batch. sharedRows is the minimum backlog, in rows, for
+// picking several partitions at once.
 func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, sharedRows int) Scheduler {
 	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
 }
@@ -34,8 +35,8 @@ func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, shar
 // nothing to read. If onlyLowest is true, Pick skips partitions that are ahead of the query's watermark, because their
 // rows would add to the state without closing a window.
 func (s *Scheduler) Pick(limit int, onlyLowest bool) ([]int, error) {
-	// Live traffic leaves a few records in each of many partitions. Fetching all end offsets before reading each of
-	// them would take quadratic time, so a small known backlog is read without fetching them again.
+	// Use the cached end offsets while they show a small backlog. Live traffic leaves a few records in each of many
+	// partitions, so refreshing all end offsets on every call would take quadratic time.
 	rows := 0
 	if !s.behind {
 		rows = s.findReady(onlyLowest)
@@ -79,7 +80,7 @@ func (s *Scheduler) Pick(limit int, onlyLowest bool) ([]int, error) {
 	return picked, nil
 }
 
-// refresh fetches the current ends of all partitions.
+// refresh fetches the current end offsets of all partitions.
 func (s *Scheduler) refresh() (err error) {
 	for _, r := range s.sources.Readers {
 		if r.Ready, err = r.Refresh(s.topics); err != nil {
@@ -89,8 +90,8 @@ func (s *Scheduler) refresh() (err error) {
 	return nil
 }
 
-// findReady updates Ready and HeldBack of each reader, without fetching new ends. It returns the number of records that
-// may be read now.
+// findReady updates the Ready and HeldBack flags of each partition reader from the cached end offsets. It returns the
+// number of records that may be read now.
 func (s *Scheduler) findReady(onlyLowest bool) (rows int) {
 	lowest := s.sources.Watermark()
 	for i, r := range s.sources.Readers {

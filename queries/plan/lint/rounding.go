@@ -28,9 +28,9 @@ func (l *Linter) InfersFloats() bool {
 	return slices.ContainsFunc(l.Sources, func(s *Source) bool { return s.inferredFloats() != nil })
 }
 
-// CheckRounding warns about each column whose type was inferred as a float, if the newest records have numbers that a
-// float would round. added is the largest number of records that any partition has received since the last call.
-// l.Topics and l.Records must be set.
+// CheckRounding warns about precision loss in columns whose type was inferred as a float. It samples the newest records
+// for numbers that a float would round. added is the number of new records in the busiest partition since the last
+// call. l.Topics and l.Records must be set.
 func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.Warnings) {
 	for _, s := range l.Sources {
 		paths, table := s.inferredFloats(), s.SQLTable

@@ -31,7 +31,7 @@ func (b *binder) bindFormat(s *sink.Sink, formats sink.Formats) {
 	if b.Found() == 0 && !b.query.Flawed {
 		row = b.sources.ResultType()
 	} else if s.Format.Schema == "" {
-		// The schema may have to be derived from the row type, which is unknown because the spec has errors.
+		// The spec has errors, so the row type is unknown and no schema can be derived from it.
 		return
 	}
 	at := cmp.Or(b.query.Sink.Member("schema"), b.query.Sink.Member("format"))
@@ -58,9 +58,9 @@ func (b *binder) addFormat(f codecs.RowFormat) {
 // formatFor returns the format in which a sink writes rows of the given type. toRecordType converts a row type to the
 // type of the record's value or key.
 //
-// formatFor first tries without the column types that come from change data capture envelopes, and uses them only if
-// that attempt fails. Those types change with the database table, so they must not cause the sink's existing schema to
-// be rejected. Likewise, the types of the fields inside a SQL query's jsonb columns are only a fallback.
+// Column types taken from change data capture (CDC) envelopes are only a fallback: formatFor first tries without them.
+// They change whenever the database table does, and such a change must not invalidate the sink's existing schema. The
+// types of the fields inside a SQL query's jsonb columns are also only a fallback.
 func (b *binder) formatFor(
 	formats sink.Formats, format codecs.FormatSpec, row *codecs.Type, toRecordType func(*codecs.Type) *codecs.Type,
 ) (f codecs.RowFormat, err error) {
@@ -105,8 +105,8 @@ func (b *binder) formatFor(
 	return f, err
 }
 
-// withoutNullElements returns row with the elements of its array columns made non-nullable, and the quoted names of the
-// columns that it changed. SQL has no way to declare that an array contains no nulls.
+// withoutNullElements returns a copy of row whose array columns have non-nullable elements. SQL itself cannot declare
+// such a type. arrays holds the quoted names of the changed columns.
 func withoutNullElements(row *codecs.Type) (_ *codecs.Type, arrays []string) {
 	dense := *row
 	dense.Fields = slices.Clone(row.Fields)
@@ -190,10 +190,11 @@ func (b *binder) fieldNode(path string) *spec.Node {
 	return nil
 }
 
-// checkExtensionFields checks whether the sink's schema has fields for the Protobuf extensions in the rows of a SQL
-// query, and passes the answer to NoteMissingField. The ordinary type check does not notice such a missing field,
-// because it lets a jsonb column match any Protobuf message. At run time, the sink would then skip every row that has
-// an extension.
+// checkExtensionFields checks that the sink's schema has a field for each Protobuf extension in a SQL query's rows. It
+// reports the result through NoteMissingField.
+//
+// The ordinary type check misses this case, because it treats a jsonb column as compatible with any Protobuf message.
+// If a field is missing, the sink skips every row with an extension at run time.
 func (b *binder) checkExtensionFields(formats sink.Formats, format codecs.FormatSpec) {
 	if _, hasExtensions := b.sources.ProtobufFeatures(); b.NoteMissingField == nil || !hasExtensions || format.Keys {
 		return

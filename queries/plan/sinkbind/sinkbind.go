@@ -31,19 +31,21 @@ type Config struct {
 	Brokers             Brokers
 	Targets             TargetCheck // nil: the targets are not checked
 	Pins, SchemasOf     []string
-	Settings            expr.Settings // for the expressions in keys
+	Settings            expr.Settings // used to compile the key expressions of sinks
 	Existing, Records06 bool
-	// NoteMissingField, if not nil, is told whether the sink's schema lacks a field for some part of the output rows.
-	// It is called only for SQL queries whose sources have Protobuf extensions.
+	// NoteMissingField is an optional callback. missing is true if the sink's schema lacks a field that the output rows
+	// need. It is called only for SQL queries whose inputs have Protobuf extensions.
 	NoteMissingField func(missing bool)
 }
 
 // Result has the bound sinks of a query.
 type Result struct {
-	Sinks      []sink.Sink
-	RowFormats []codecs.RowFormat // the value format of the sink for results, then its key format, if any
-	Warnings   spec.Warnings      // for the author of a new query
-	Notices    spec.Warnings      // warnings that are also shown for previews and one-time runs
+	Sinks []sink.Sink
+	// RowFormats holds the formats of the sink that receives the query's results: first the value format, then the key
+	// format, if any.
+	RowFormats []codecs.RowFormat
+	Warnings   spec.Warnings // shown to the user who creates the query
+	Notices    spec.Warnings // warnings that are also shown for previews and one-time runs
 }
 
 // binder checks the sinks of a query against the query's operator tree.
@@ -65,8 +67,8 @@ func Bind(ctx context.Context, config Config, sources *sourcebind.Binding) Resul
 	return b.Result
 }
 
-// Parse returns the sinks of a query with their keys, but without their formats. It uses only Kinds, Settings and
-// Records06 of config.
+// Parse returns the sinks of a query. Unlike Bind, it resolves only their keys, not their formats. It uses only
+// config.Kinds, config.Settings and config.Records06.
 func Parse(config Config, q *lower.Query) ([]sink.Sink, spec.Problems) {
 	r := &spec.Reader{Reporter: q.Reporter()}
 	return config.parseSinks(q, r), r.Problems()
@@ -135,7 +137,8 @@ func checkNeeds(s *sink.Sink, r *spec.Reader) {
 	}
 }
 
-// followsPartitions reports whether each result row comes from one partition of the only source.
+// followsPartitions reports whether the query has a single input, and each result row derives from just one of its
+// partitions.
 func followsPartitions(q *lower.Query) bool {
 	return !q.Rows.HasView() && !q.Rows.OverTables() && !q.MayCombineRows()
 }
@@ -168,9 +171,8 @@ func (b *binder) bindSinks() {
 	}
 }
 
-// refuseOwned reports a problem if sink s writes to a topic that belongs to a source connector. An existing query is
-// exempt, because the connector may have been created after the query. In that case only the sink fails, and the query
-// keeps running.
+// refuseOwned rejects sink s if it writes to a topic that a source connector owns. Existing queries are exempt, because
+// they may predate the connector. Such a query keeps running, and only its sink fails.
 func (b *binder) refuseOwned(s *sink.Sink) {
 	topic, _ := b.Topics.Topic(s.Topic)
 	if topic.Source() == "" || b.Existing {

@@ -23,8 +23,8 @@ func typeName(f codecs.Format) string {
 // codecs.MessageHints.Named. name may be "".
 func typeHint(name string) codecs.Path { return codecs.RecordType.Concat(codecs.MemberPath(name)) }
 
-// requiredType returns the Protobuf message type or Avro record type that the query requires of the topic of s, through
-// a filter on record_type(). It returns "" unless all sources that read the topic require the same type.
+// requiredType returns the Protobuf message type or Avro record type that a record_type() filter selects from the topic
+// of s. If the query reads the topic more than once, every read must select the same type. Otherwise the result is "".
 func (b *Binding) requiredType(s *topicSource) string {
 	switch {
 	case s.SQLTable != nil:
@@ -54,8 +54,9 @@ func typeRequiredBy(f *spec.Filter) string {
 	return expr.RequiredType(f.Expr)
 }
 
-// replacedMessage returns the name of the Protobuf message type that the existing version of the query reads, if a
-// different type has now been inferred for s. Otherwise it returns "". s.Format must have been resolved from q.
+// replacedMessage detects a change in the Protobuf message type inferred for input s. It returns the name of the type
+// that the existing version of the query reads, or "" if the type is unchanged. s.Format must have been resolved from
+// q.
 func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 	if q.Hints == nil || q.Message != "" || !strings.HasPrefix(s.FormatText(), codecs.FormatProtobuf) {
 		return ""
@@ -75,9 +76,9 @@ func (b *Binding) replacedMessage(s *topicSource, q codecs.FormatSpec) string {
 // SinkHints returns hints for choosing which Protobuf message type or Avro record type a sink writes. row is the type
 // of the output rows.
 //
-// If the query explicitly selects a record type in a source, that type is a hint. A Protobuf sink also gets a source's
-// type as a hint if the type was inferred, or if the output rows have the same fields. An Avro sink does not, so that a
-// union schema can take records of several types.
+// The hints are the record types of the query's inputs. An explicitly selected type is always included. For a Protobuf
+// sink, a type is also included if it was inferred, or if it has the same fields as the output rows. Avro sinks omit
+// these implicit hints, so that a union schema can accept records of several types.
 func (b *Binding) SinkHints(format codecs.FormatSpec, row *codecs.Type) *codecs.MessageHints {
 	hints := b.hints(format.Topic)
 	if hints == nil {
