@@ -124,8 +124,8 @@ func (i *Gate) Entries(bytes int, urgent bool) bool {
 	return true
 }
 
-// Snapshot implements peer.Intake. A snapshot is first stored as a file. Then the old contents of the replica are
-// deleted, and the file is unpacked.
+// Snapshot returns an error if this node lacks the disk space or the memory for an incoming snapshot. The node stores a
+// snapshot as a file, deletes the replica's old contents, and then unpacks the file. Snapshot implements peer.Intake.
 func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 	shard := chunk.Shard
 	s := i.shards.FindLocal(shard)
@@ -163,7 +163,8 @@ func (i *Gate) checkReplicaFits(s *shards.Shard) error {
 		}
 		theirs, own := status.Memory.Shards[s.ID], s.Store.Memory()
 		if needed = theirs.Usage.Sum() - own.Usage.Sum(); theirs.Applied <= own.Applied || needed <= total/100 {
-			return nil // the replica lacks little, so accept its entries: they may be deletions that free memory
+			// The replica needs little or no extra memory to catch up. Accept the entries: deletions may free memory.
+			return nil
 		}
 	}
 	for part := range state.Parts {

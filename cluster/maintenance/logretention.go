@@ -19,9 +19,9 @@ import (
 // after the last compaction.
 
 // catchUpFactor limits the size of the raft entries retained for an offline member, as a multiple of the shard's size.
-// Beyond that, sending a snapshot is cheaper. The factor is above 1 for two reasons. A snapshot costs its receiver two
-// writes, to store it and to unpack it. And the size of small entries is overestimated, because they are interleaved
-// with the entries of other shards.
+// Beyond that, sending a snapshot is cheaper. The factor is above 1 for two reasons. First, the receiver writes a
+// snapshot twice: to store it and to unpack it. Second, the size of small entries is overestimated, because they are
+// interleaved with the entries of other shards.
 const catchUpFactor = 4
 
 // neededByAbsent returns the raft index after which entries must be kept, so that absent members can catch up later. A
@@ -48,9 +48,8 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// removeSurplusEntries removes entries that were retained for another member and are no longer needed, if they exceed
-// Config.RaftLogBytes. The regular compaction of the raft log would remove them too, but only further writes trigger
-// it.
+// removeSurplusEntries removes the raft entries that a lagging member no longer needs, if their size exceeds
+// Config.RaftLogBytes. Regular compaction is triggered only by writes, so an idle node would otherwise keep them.
 func (m *Tasks) removeSurplusEntries(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.ID, s.ReplicaID, end, m.config.RaftLogBytes)

@@ -33,7 +33,7 @@ const (
 	// low, because fast writers could otherwise use up the remaining space before the next measurement.
 	measureEvery    = 100 * time.Millisecond
 	measureLowEvery = 20 * time.Millisecond
-	// While disk space is short, every compactMeasurements-th check of the free space also compacts the raft log.
+	// compactMeasurements is the number of free-space measurements between raft log compactions while space is short.
 	compactMeasurements = 50
 )
 
@@ -84,7 +84,8 @@ func (m *Tasks) Run(ctx context.Context, onTick func()) error {
 	}
 	var pace checkpointPace
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
-		if pace.next(m.partitionSyncs()) || m.disk.Low() { // a checkpoint removes obsolete files
+		// Low disk space forces a checkpoint, because checkpoints delete obsolete files.
+		if pace.next(m.partitionSyncs()) || m.disk.Low() {
 			if err := m.Checkpoint(); err != nil {
 				return err
 			}
@@ -153,11 +154,11 @@ func (m *Tasks) snapshot(ctx context.Context, s *shards.Local, option dragonboat
 	return rejected
 }
 
-// MaintainPayloads runs until ctx ends, and repairs damaged payload files, in which the raft log stores the records of
-// large appends. If a file cannot be repaired, it truncates the raft log up to the damaged entry, so that a node that
-// lacks those entries gets a snapshot instead.
+// MaintainPayloads repairs damaged payload files until ctx ends. If a file cannot be repaired, MaintainPayloads
+// compacts the raft log up to the damaged entry, so that lagging replicas get a snapshot instead.
 //
-// It also removes raft entries that prevent the deletion of a mostly obsolete payload file, once no replica needs them.
+// It also frees disk space. A payload file that is mostly obsolete cannot be deleted while raft entries refer to it, so
+// MaintainPayloads removes those entries once no replica needs them.
 func (m *Tasks) MaintainPayloads(ctx context.Context) {
 	for range tick.Every(ctx, m.config.CheckpointEvery) {
 		for _, s := range m.shards.Locals() {
@@ -184,7 +185,8 @@ func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) 
 	if m.snapshot(ctx, s, option) {
 		ctx, cancel := context.WithTimeout(ctx, shards.ConfirmTimeout)
 		defer cancel()
-		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick) // the next attempt retries
+		// Ignore a failure: the next call of RemoveEntries proposes the entry again.
+		_, _ = m.router.Call(ctx, s.Shard, proposal.CommandHeaderBytes, proposal.EncodeTick)
 	}
 }
 
@@ -220,8 +222,8 @@ func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 	return max(end, min(applied-1, m.neededByPeers(s, first)))
 }
 
-// neededByPeers returns the raft index after which reachable nodes still need entries. The argument first is the oldest
-// index in the raft log.
+// neededByPeers returns the highest index up to which the raft log can be compacted without removing entries that a
+// reachable node needs. The argument first is the oldest index in the raft log.
 //
 // A node that is restoring a snapshot needs the entries after that snapshot. Without them it would need another
 // snapshot, and would never catch up with a busy cluster.
@@ -252,8 +254,8 @@ func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
 		for _, s := range m.shards.Locals() {
 			s.Clock.CatchUp()
-			// Keep the shard's clock from lagging behind its log time. Queries on a follower use this clock to decide
-			// when to ask for the log time.
+			// Advance the shard's clock to at least its log time. Queries on a follower use this clock to decide when to request
+			// the current log time.
 			s.Clock.Follow(s.Store.LogTimeMs())
 			if at := s.Store.NextExpiryMs(); !s.Leads() || at == 0 || at > s.Clock.NowMs() {
 				continue
@@ -311,7 +313,8 @@ func (m *Tasks) WatchDisk(ctx context.Context) {
 			wait = measureLowEvery
 		}
 		if m.disk.Full() || m.disk.Lack() > 0 {
-			if short%compactMeasurements == 0 && !compacting.Swap(true) { // in the background, so that measuring goes on
+			// Compact in the background, so that the measurements continue.
+			if short%compactMeasurements == 0 && !compacting.Swap(true) {
 				compaction.Go(func() {
 					defer compacting.Store(false)
 					m.CompactRaftLog(ctx)

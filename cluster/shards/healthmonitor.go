@@ -46,7 +46,7 @@ type observation struct {
 
 	unanswered   time.Duration // how long the leader has answered neither status polls nor ReadIndex; 0 if it answers
 	ledElsewhere time.Duration // how long another member has been serving the shard; 0 if none is
-	lacking      time.Duration // how long the local replica has been behind the raft index in target; 0 if it is not
+	lacking      time.Duration // how long the local applied index has been below the field target; 0 if caught up
 	target       uint64        // a raft index that the leader has applied
 
 	probing, confirmed atomic.Bool
@@ -92,8 +92,8 @@ func (m *healthMonitor) run(ctx context.Context) {
 	}
 }
 
-// observeOthers decides from the other members' statuses whether this node is cut off from the cluster. If the shard's
-// leader does not answer, that decides which reason is reported: bus.CutOff or bus.NoLeader.
+// observeOthers uses the other members' statuses to detect whether this node is partitioned from the cluster. An
+// unresponsive leader is reported as bus.CutOff if this node is partitioned, and as bus.NoLeader otherwise.
 func (m *healthMonitor) observeOthers(o *observation) {
 	s, members := o.shard, m.peers.Members()
 	served := false
@@ -102,7 +102,8 @@ func (m *healthMonitor) observeOthers(o *observation) {
 			served = served || status.Leads[s.ID] != 0 || status.Follows[s.ID].Member != 0
 		}
 	}
-	// Track the duration, because other members may learn of a new leader one status poll earlier than this node.
+	// Allow a grace period before this node counts as partitioned: other members may learn of a new leader one status poll
+	// earlier.
 	o.ledElsewhere = heldFor(o.ledElsewhere, served)
 	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that are unreachable but may be up
 	for _, member := range voters {
@@ -139,8 +140,8 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 	switch {
 	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.IsDown():
-		// Serving reports the disk or network failure while it lasts. Afterwards it should report CatchingUp, because
-		// the other replicas may be ahead by then.
+		// Record CatchingUp for the time after the failure, when the other replicas may be ahead. While the disk or network
+		// failure lasts, Health.Serving reports that failure instead.
 		begin(bus.CatchingUp, 0)
 		return
 	case o.unanswered > DownAfter:
@@ -160,9 +161,9 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 }
 
-// announce logs a change of the shard's health (the Reason from Health.Serving), and wakes the waiters on
-// Health.Changed. A normal start is not logged. Neither is a hanging disk, which the disk watchdog logs once for all
-// shards.
+// announce logs each change of the shard's health (the Reason from Health.Serving), and wakes the goroutines that wait
+// on Health.Changed. It does not log a normal startup. It does not log a hanging disk either, because the disk watchdog
+// does so once for all shards.
 func (m *healthMonitor) announce(o *observation) {
 	id, was, now := o.shard.ID, o.announced, m.health.Serving(o.shard)
 	o.announced = now

@@ -71,7 +71,7 @@ func (set *Set) Put(changed *Shard) {
 	changed.hearOfLeader(lead.ID, lead.ID, lead.Term)
 	all[changed.ID-1] = changed
 	set.list.Store(&all)
-	old.setLeader(0, math.MaxUint64) // the new term guarantees that waiters are woken
+	old.setLeader(0, math.MaxUint64) // the maximum raft term forces a leader change, which wakes the waiters
 	close(old.Replaced)
 }
 

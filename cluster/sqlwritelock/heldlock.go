@@ -49,7 +49,7 @@ type heldLock struct {
 	sequences map[int32]int32 // the number of records appended so far, by partition
 }
 
-// newHeldLock returns the lock for a transaction, and starts a goroutine that renews it within timeout.
+// newHeldLock returns the lock for a transaction, and starts a goroutine that renews the lock before it times out.
 func newHeldLock(
 	topics Topics, set *shards.Set, topic bus.Topic, txn *transactions.Statement, timeout time.Duration,
 ) *heldLock {
@@ -73,9 +73,9 @@ func (l *heldLock) Ends() map[int32]log.Offset { return l.ends }
 
 // PrepareEarly starts the prepare phase of the two-phase commit in the background. Call it before any Append.
 //
-// A prepared transaction blocks reads of its partitions at later moments, so it must finish quickly. After
-// PrepareEarly, the method Committed therefore fails with bus.CodeLockLost instead of waiting for another producer's
-// transaction.
+// A prepared transaction must finish quickly, because it blocks reads of its partitions at later moments. So after
+// PrepareEarly, heldLock.Committed does not wait for other producers' transactions. It fails with bus.CodeLockLost
+// instead.
 func (l *heldLock) PrepareEarly(ctx context.Context) { l.early.start(ctx, l.txn.Ref) }
 
 func (l *heldLock) Append(ctx context.Context, partition int32, block log.Block) (log.Offset, error) {

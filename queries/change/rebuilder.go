@@ -25,7 +25,7 @@ type rebuilder struct {
 	compiler      *compiler
 	statuses      Statuses
 	follower      *tableFollower
-	tablesChanged <-chan struct{} // signals that a change of a source table has blocked a job
+	tablesChanged <-chan struct{} // signals that a job is blocked because a source table has changed
 	node          supervisor.Node
 	topics        engine.Topics
 	docs          Documents
@@ -47,8 +47,8 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 		list, _ := rb.catalogue.All() // safe to ignore: the runner logs undecodable catalogue entries
 		for _, q := range list {
 			if !rb.node.Leads(newest(q).Shard) {
-				// Another node runs the rebuild. If this node runs the current version, and a table change has blocked
-				// that version's job, followTables adds advice for the user to its status.
+				// Another node runs the rebuild, but this node may still run the current version's job. If a table change has
+				// blocked that job, followTables adds advice for the user to the job's status.
 				if rb.node.Leads(q.Shard) {
 					_, _ = rb.follower.followTables(ctx, q)
 					poll = rb.node.Clock.After(rebuildPollInterval)
@@ -103,8 +103,8 @@ func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (do
 	return false, rb.replace(ctx, q)
 }
 
-// retire closes the logs of version v, which a rebuild has replaced. First it fences the sinks of sinkVersions, which
-// could otherwise still append rejected rows to v's dead-letter log.
+// retire closes the logs of version v, which a rebuild has replaced. It first fences off the sinks of the query
+// versions in sinkVersions, so that those sinks cannot append more rejected rows to v's dead-letter log.
 func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersions []*catalogue.Query) error {
 	for _, from := range sinkVersions {
 		if !slices.ContainsFunc(from.Sinks, func(s sink.Sink) bool { return s.Refuses }) {
@@ -190,7 +190,7 @@ func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error
 	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
 		if err != nil || now.Revision != q.Revision {
-			// Another change of q came first. Store nothing: the rebuilder sees that change and examines q again.
+			// The query was changed concurrently. Write nothing: that change makes the rebuilder examine q again.
 			return true, nil
 		}
 		v := newest(now)

@@ -29,7 +29,7 @@ func New(topics output.Creator, queries *catalogue.Catalogue) Mover {
 // Logs returns one list of log topics for each query, including logs that do not exist yet. A query whose versions are
 // in several shards has one list per shard.
 func (m Mover) Logs() (all [][]string) {
-	list, _ := m.catalogue.All() // a query that cannot be decoded stays where it is
+	list, _ := m.catalogue.All() // ignore the error: undecodable queries are not moved
 	for _, q := range list {
 		var shards []uint64
 		for _, v := range q.Versions() {
@@ -74,12 +74,11 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 }
 
 // Move moves the queries that own the given log topics to the target shard. It calls copyLogs with all logs of those
-// queries, and repeats the call if the catalogue changes meanwhile. Then it updates the catalogue and the topic table
-// in one transaction. If a query is deleted during the move, the orphan scan of package cleanup finds the leftover
-// data.
+// queries, and retries if the catalogue changes concurrently. Then it updates the catalogue and the topics' shard
+// assignments in one transaction. If a query is deleted during the move, package cleanup later finds the orphaned data.
 func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
-	// moving.Topics only grows across retries of the transaction: an earlier attempt may have fenced a log against
-	// writes, and such a log has to complete its move.
+	// Retries of the transaction never remove a log from moving.Topics. An earlier attempt may have fenced the log against
+	// writes, so its move must be completed.
 	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to}
 	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
@@ -114,9 +113,9 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 	return nil
 }
 
-// entryAfterMove returns a copy of q's catalogue entry for a move to another shard. If the query was restarted during
-// the move, some of the moving versions (ids) are now in e.Discarded, and entryAfterMove assigns them to the target
-// shard. moved reports whether there were any.
+// entryAfterMove returns a copy of q's catalogue entry in which the discarded versions listed in ids are assigned to
+// the target shard. Such versions exist if the query was restarted during the move. The result moved reports whether
+// any version was reassigned.
 func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
 	e = q.Entry
 	e.Discarded = slices.Clone(e.Discarded)

@@ -19,9 +19,9 @@ SELECT (WITH RECURSIVE tree AS (SELECT t.oid UNION SELECT inhrelid FROM tree JOI
 	SELECT sum(pg_stat_get_tuples_updated(oid) + pg_stat_get_tuples_deleted(oid)) FROM tree)
 FROM unnest($1::oid[]) WITH ORDINALITY t(oid, n) ORDER BY t.n`
 
-// readInserts returns the state of the source's second publication, which holds the insert-only tables. For each such
-// table in relations, it rereads the definition as that publication shows it, and sets Modifications to the number of
-// updated and deleted rows. It must run in the transaction that has read relations.
+// readInserts returns the state of the source's publication for insert-only tables. It also updates each insert-only
+// table in relations: it reloads the table's definition from that publication, and sets the field Modifications to the
+// number of updated and deleted rows. The caller must use the same transaction in which it read relations.
 func (ob *Observer) readInserts(
 	ctx context.Context, conn *pgconn.PgConn, relations []introspect.Relation, selections []introspect.Selection,
 ) (state publications.State, err error) {
