@@ -26,8 +26,8 @@ import (
 //  5. The commands of a delayed request are neither queued nor forwarded once its client has disconnected. Commands
 //     that are already queued precede whatever the client writes next.
 
-// errTermEnded rejects a command whose request is only valid in the raft term in which it arrived, after that term has
-// ended. The command was not executed.
+// errTermEnded means that a request was bound to the raft term in which it arrived, and that this term has ended. The
+// command was not executed.
 var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
 
 // checkClient returns an error if the client of a request has abandoned it.
@@ -92,8 +92,8 @@ type Ticket struct {
 	SentMs         int64 // a lower bound of the send time, by the leader's clock; 0 if unknown
 }
 
-// NewTicket returns the ticket for a command that is about to be forwarded to leader. Until release is called, IsWanted
-// answers questions about that ticket by calling the function wanted.
+// NewTicket returns the ticket for a command that is about to be forwarded to leader. It registers wanted as the
+// callback that IsWanted runs for this ticket. Calling release unregisters the callback.
 func (r *Router) NewTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
 	t = Ticket{Sender: r.peers.Identity.ReplicaID, Number: rand.Uint64()}
 	t.SentMs = r.peers.WallMsAt(leader)

@@ -34,8 +34,8 @@ type File struct {
 	Exposed  bool // all users of the machine can read it
 }
 
-// Setting is one key of a file with its value as text. The elements of a list are joined in the same way as in the
-// environment variable.
+// Setting is a key and its value from a configuration file. A list value is joined into one string, with the separator
+// that the key's environment variable uses.
 type Setting struct {
 	Key, Value string
 	line       int // 0 = not known
@@ -68,11 +68,11 @@ func (f *File) Position(s Setting) string {
 	return fmt.Sprintf("%s:%d", f.Name, s.line)
 }
 
-// Place returns the key of a setting with its position, as the subject of a sentence.
+// Place returns the key and position of a setting for error messages, in the form `"key" in file:line`.
 func (f *File) Place(s Setting) string { return fmt.Sprintf("%q in %s", s.Key, f.Position(s)) }
 
-// Read reads a file with one level of keys. The extension of its name determines the format. The error for an
-// unknown key suggests a similar one.
+// Read reads a flat configuration file, whose extension determines the format. If a key is unknown, the error suggests
+// a similar known key.
 func Read(name string, known []string) (File, error) {
 	file := File{Name: name}
 	in, err := os.Open(name)
@@ -164,7 +164,7 @@ func jsonSettings(text []byte) ([]Setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	return yamlSettings(bytes.ReplaceAll(text, []byte{'\t'}, []byte{' '})) // all tabs are between tokens
+	return yamlSettings(bytes.ReplaceAll(text, []byte{'\t'}, []byte{' '})) // safe: in valid JSON, tabs are only whitespace
 }
 
 func tomlSettings(text []byte) ([]Setting, error) {
@@ -207,7 +207,8 @@ func newSetting(key string, parts []string, list bool, line int) (Setting, error
 	}
 	for i := range parts {
 		parts[i] = usertext.Setting(parts[i])
-		if list && key == TokensKey && strings.Contains(parts[i], separator) { // its parts would be tokens, with other scopes
+		// A token that contains the separator would later be split into several tokens, with unintended scopes.
+		if list && key == TokensKey && strings.Contains(parts[i], separator) {
 			return Setting{}, fmt.Errorf("token %d has a colon in it, which separates tokens: "+
 				"write each as an element of the list", i+1)
 		}

@@ -82,7 +82,8 @@ func roleOf(e relation.Expr, groups relation.Aggregate) string {
 	return role
 }
 
-// addDefinitions adds a warning to s if q runs with an outdated definition, and another if a topic has q's name.
+// addDefinitions adds warnings to s: one if q was built from SQL definitions that have since changed, and one if a
+// topic has the same name as q.
 func (sr *Reader) addDefinitions(s *Status, q *catalogue.Query) {
 	s.Outdated = sr.config.Tables.Outdated(q)
 	if s.Outdated == "" && s.Rebuild != nil && s.Rebuild.State == runner.StateFailed && q.SQL != nil {

@@ -83,8 +83,8 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 	return s.pending[len(s.pending)-n]
 }
 
-// Begin starts an epoch commit in the background. The commit first waits for the state that AppendState has queued. It
-// then stores the checkpoint next, atomically with the appends and trims in txn.
+// Begin starts an epoch commit in the background. The commit first waits until the state queued by AppendState is
+// written. It then stores next as the new checkpoint, atomically with the appends and trims in txn.
 func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
 	// p is sent only after mustFinish is done, which limits the number of epoch commits in flight.
@@ -238,7 +238,7 @@ func (s *Store) Finish() error {
 			return err
 		}
 	}
-	s.chunks.unsent = nil // a failed attempt to save the state may have left chunks queued
+	s.chunks.unsent = nil // discard any state data that a failed save has left queued
 	return s.chunks.waitUntilAtMost(0)
 }
 

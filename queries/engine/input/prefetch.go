@@ -2,13 +2,13 @@ package input
 
 import "leat/log"
 
-// Prefetcher reads a partition ahead of its reader, up to the end that the partition had when the prefetcher was made.
-// Only one goroutine may use it at a time.
+// Prefetcher reads a partition ahead of a Reader. It stops at the end offset that was known when it was created. Only
+// one goroutine may use it at a time.
 type Prefetcher struct{ reader Reader }
 
-// Prefetch returns a Prefetcher that continues at the position of r, and takes over r's buffer. r.Read must not be
-// called until Resume or FreeBuffers has been. The caller still calls r.Advance for each prefetched batch that it has
-// processed.
+// Prefetch returns a Prefetcher that continues at the position of r, and takes over r's buffer. The caller must call
+// Resume or FreeBuffers before it calls r.Read again. It must still call r.Advance after processing each prefetched
+// batch.
 func (r *Reader) Prefetch() *Prefetcher {
 	p := &Prefetcher{Reader{
 		Source: r.Source, Topic: r.Topic, Partition: r.Partition, Next: r.Next, Stop: min(r.End, r.Bound()), Limit: -1,
@@ -21,11 +21,11 @@ func (r *Reader) Prefetch() *Prefetcher {
 // Resume returns the buffer of p to r. Call it after r has advanced past all batches that p has read.
 func (r *Reader) Resume(p *Prefetcher) { r.cursor, r.buf = p.reader.cursor, p.reader.buf }
 
-// Read fills b with the next records, within the same limits as Reader.Read, and moves past them. Earlier batches still
-// point into the current buffer, so Read gets another one from newBuffer before it reads from the log.
+// Read fills b with the next records and advances p. The limits are those of Reader.Read. Before each read from the
+// log, Read calls newBuffer, because earlier batches still refer to the current buffer.
 //
-// It returns false at the end, after an error, and if other queries now share the records. No record is skipped when it
-// returns false or panics.
+// Read returns false if no records are left, if an error occurs, or if the partition is now read through a feed. If
+// Read returns false or panics, it consumes no records.
 func (p *Prefetcher) Read(
 	b *Batch, topics Topics, readBytes, rows, bytes int, newBuffer func() []byte,
 ) (ok bool) {
@@ -50,7 +50,7 @@ func (p *Prefetcher) Read(
 	return true
 }
 
-// Buffer returns the memory into which the last batch points.
+// Buffer returns the buffer that backs the last batch.
 func (p *Prefetcher) Buffer() []byte { return p.reader.buf }
 
 // Finished reports whether all records have been read.

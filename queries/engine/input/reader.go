@@ -25,11 +25,11 @@ type Reader struct {
 	Partition  int32
 	Next       log.Offset  // offset of the next record to process
 	Stop       log.Offset  // the offset at which a bounded run ends; -1 for a continuous run
-	Limit      log.Offset  // the offset of the current cut; -1 if the reader follows no cuts
-	Until      *log.Offset // where the replay that restores unsaved state ends; nil outside such a replay
+	Limit      log.Offset  // the offset of the current cut; -1 if reading is not limited by cuts
+	Until      *log.Offset // end offset of the replay that recomputes unsaved state; nil if not replaying
 	Compacted  bool        // the partition was compacted, as of the last Refresh
 	Withheld   bool        // at the last Refresh, an open transaction kept some records from being read
-	Gap        bool        // the reader may have skipped missing offsets on its way to the current cut
+	Gap        bool        // records before the current cut may be missing, for example due to compaction
 	First      log.Offset  // first offset of the partition at the last Refresh
 	End        log.Offset  // end offset of the partition at the last Refresh
 	cursor     log.Cursor  // the records from Next on that have been read but not processed
@@ -37,7 +37,7 @@ type Reader struct {
 	keys       bool        // the plan reads record keys
 	buf        []byte
 	chunk      *feeds.Chunk  // the decoded records from the feed that are being processed; may be nil
-	feed       *feeds.Reader // nil if nothing is shared
+	feed       *feeds.Reader // reads the partition's feed; nil if no feed is used
 	sharesFrom int           // minimum backlog at which the feed is used
 	Misfits    []string      // schema mismatch warnings from decoding in a feed or during prefetching
 
@@ -45,15 +45,15 @@ type Reader struct {
 	// the Refresh before, and the average record size in the last batch.
 	size, grown, recordBytes int64
 
-	// What the next checkpoint will store: the offset after the epoch's last record, the highest event time up to
-	// there, and the append time since which all event times have been too far in the future (MinTime if the last was
-	// not).
+	// The next checkpoint stores these fields. processed is the offset after the last record of the epoch, and highest is
+	// the maximum event time before that offset. aheadSince is the append time at which event times began to be too far in
+	// the future. It is MinTime if the latest event time was not too far ahead.
 	processed  log.Offset
 	highest    dataflow.Time
 	aheadSince dataflow.Time
 
-	// RereadUntil is the offset from which the reader was rewound to reread a table, see PlanRereads. It is 0 if no
-	// reread is in progress.
+	// RereadUntil is the offset at which the current reread of a table ends, or 0 if there is no reread. It is the value
+	// that Next had before the rewind. See PlanRereads.
 	RereadUntil log.Offset
 	deletions   log.Offset // the offset below which tombstone records may be gone, as of the last check
 
@@ -70,7 +70,7 @@ type Reader struct {
 	skipped      int  // how many times in a row the scheduler has chosen other partitions over this one
 }
 
-// NewReader returns an unbounded reader that starts at the given offset.
+// NewReader returns a Reader that starts at the given offset and has no stop offset.
 func NewReader(source *plan.Source, partition int32, from log.Offset) *Reader {
 	return &Reader{
 		Source: source, Topic: source.Topic, Partition: partition, Next: from, processed: from, Stop: -1, Limit: -1,
@@ -103,8 +103,8 @@ func (r *Reader) Backlog() int {
 // RecordOverhead estimates the memory of a decoded record in bytes, excluding its text.
 const RecordOverhead = 128
 
-// UnreadBytes estimates the memory needed for the records that the job may read now. It uses recent record sizes as
-// well as the average on disk, which is too low for compressed records and for large records after small ones.
+// UnreadBytes estimates the memory needed for the records that the job may read now. The average record size on disk is
+// too low if records are compressed or have recently become larger, so the estimate also uses recent sizes.
 func (r *Reader) UnreadBytes() int64 {
 	if !r.Ready || r.HeldBack {
 		return 0
@@ -113,7 +113,7 @@ func (r *Reader) UnreadBytes() int64 {
 	return max(r.grown, int64(r.Backlog())*(average+RecordOverhead))
 }
 
-// Bound returns the offset before which the reader has to stop for now: the lowest of Stop, Limit and Until.
+// Bound returns the offset at which reading currently stops (exclusive): the lowest of Stop, Limit and Until.
 func (r *Reader) Bound() log.Offset {
 	bound := log.Offset(math.MaxInt64)
 	if r.Stop >= 0 {
@@ -235,7 +235,7 @@ func (r *Reader) Advance(b *Batch) {
 	r.releaseReadChunk()
 }
 
-// BufferBytes returns the memory of the read buffer.
+// BufferBytes returns the capacity of the read buffer.
 func (r *Reader) BufferBytes() int { return cap(r.buf) }
 
 // FreeBuffers frees the read buffer. Records that were read but not processed will be read again.

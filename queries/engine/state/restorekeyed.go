@@ -22,8 +22,8 @@ var errNoRoom = errors.New("the state does not fit in memory")
 
 // restore loads the keyed state from its log into the empty in-memory store.
 //
-// If the node has an on-disk store of this state, only the records that it has not applied yet are read into memory. If
-// even those do not fit, restore applies them to the on-disk store instead.
+// If the node has an on-disk store of this state, restore loads only the log records that the on-disk store lacks. If
+// even those records do not fit in memory, restore applies them to the on-disk store instead.
 func (k *Keyed) restore(ctx context.Context) error {
 	reader := &keyedlog.Reader{Topics: k.Topics, ID: k.Logs.ID}
 	last, err := k.findEnd(ctx, reader)

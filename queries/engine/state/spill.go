@@ -18,8 +18,8 @@ import (
 // reached and they use more than half of it, their state is converted to keyed state, so that it can be evicted too.
 
 const (
-	// maxEvictedBytes limits how far an eviction goes below the memory limit to make room for growth. The job is paused
-	// while it evicts, and the pause should be short.
+	// maxEvictedBytes caps the headroom that an eviction frees below the memory limit. The cap keeps evictions short,
+	// because they pause the job.
 	maxEvictedBytes = 32 << 20
 	// fillEntries is how many evicted entries one call of Fill loads back into memory. The job checks for new input
 	// between calls.
@@ -50,8 +50,8 @@ func (k *Keyed) spill() (spilled bool, err error) {
 	return k.graph.Spill(k.allowance / 2)
 }
 
-// FollowVersion checks the cluster's feature version. Once all nodes support it, the values that an aggregate collects
-// for a large group are allowed to spill to disk.
+// FollowVersion lets aggregates spill the collected values of large groups to disk, once the cluster's feature version
+// supports that.
 func (k *Keyed) FollowVersion() {
 	for _, v := range k.spilledValues {
 		v.SetEnabled(!k.spills() || k.Version.Has(feature.SpilledValues))
@@ -102,7 +102,7 @@ func (k *Keyed) room() int64 {
 	return k.allowance - spillable
 }
 
-// IsOverLimit recomputes how much spillable state may stay in memory, and reports whether more than that is there.
+// IsOverLimit recomputes the memory limit for spillable state, and reports whether the state exceeds it.
 func (k *Keyed) IsOverLimit() bool {
 	return k.spills() && k.UpdateAllowance() > k.room()
 }

@@ -7,8 +7,8 @@ import (
 	"leat/queries/plan/relation"
 )
 
-// sourceFormat resolves the format of a source. It sets q.Details if the sink can store extra information
-// (codecs.Detail) that this format provides, such as the sub-millisecond digits of times.
+// sourceFormat resolves the format of a source. Some formats provide extra information about values (codecs.Detail),
+// such as sub-millisecond precision. sourceFormat sets q.Details if the format provides it and the sink can store it.
 func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.Format, error) {
 	allowed := (b.Details.Records || b.Details.Columns) && !s.Debezium && b.allowsDetails()
 	q.Details = allowed && b.Details.Records

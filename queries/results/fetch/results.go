@@ -45,7 +45,7 @@ func (f *Fetcher) Results(name string, offset log.Offset, limit int) (results.Ro
 	return f.rows(name, output.Results, offset, limit)
 }
 
-// Late returns rows from the log of the rows that reached a query too late.
+// Late returns rows of a query's late-row log, which holds the input rows that arrived too late.
 func (f *Fetcher) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
 	return f.rows(name, output.Late, offset, limit)
 }
@@ -106,8 +106,8 @@ func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, e
 		return nil, err
 	}
 	last := parts.Last()
-	// After a rebuild, the readable results may still end with those of a replaced version, v. The results of the next
-	// version become readable only when v's checkpoint records the end offsets of v's logs, so wait for that.
+	// After a rebuild, the newest readable results may still belong to a replaced version, v. In that case, wait until v's
+	// checkpoint records v's final offsets. Only then do the results of the next version become readable.
 	if v := q.WithEarlier()[len(parts)-1]; v.Shard != q.Shard {
 		changed = f.config.Docs.DocsChanged(v.Shard)
 		if saved, _, _ := checkpoint.Load(f.config.Docs, v.Shard, v.ID); saved.Ends != nil {

@@ -22,9 +22,9 @@ type RowBatch struct {
 	// Skipped and Rewind are control messages from Read, used only for a table without a key. If one is set, no other
 	// field is.
 	//
-	// On Skipped, the receiver must send the IDs of the transactions that it has skipped in the replication stream, so
-	// that Read can take a snapshot that sees them. Rewind means that Read has ended, and that the receiver must
-	// restart the copy at the first row.
+	// If Skipped is set, the caller must send on it the IDs of the transactions that were skipped in the replication
+	// stream. Read then takes a snapshot in which those transactions are visible. If Rewind is set, Read has ended, and
+	// the caller must copy the table again from the first row.
 	Skipped chan<- []uint32
 	Rewind  bool
 
