@@ -38,8 +38,8 @@ func (r *Router) forward(
 ) (batch.Result, error) {
 	ticket, release := r.NewTicket(lead.ID, r.stillWanted(ctx, s, lead))
 	defer release()
-	// Create the ticket, which records the send time, before checking whether the client's request is stale. If the
-	// process is suspended after the check, the leader can then tell from the send time that the command is late.
+	// The ticket timestamps the command, and must be created before the staleness check below. If this process is
+	// suspended after the check, the old timestamp lets the leader detect that the command is stale.
 	if err := r.checkFresh(ctx, s, lead); err != nil {
 		return batch.Result{}, err
 	}

@@ -102,9 +102,8 @@ func TouchedByVersion(v *catalogue.Query) (t Touched) {
 	return t
 }
 
-// CheckCreatorMayRead returns an error if next, the new plan of q, reads an additional topic that the access token of
-// q's creator does not cover. Without this check, replacing a view could make q send rows to its sink that its creator
-// may not read.
+// CheckCreatorMayRead checks that q's creator may read every topic that the new plan (next) adds to q's inputs. Without
+// this check, replacing a view could leak restricted rows to q's sink.
 func CheckCreatorMayRead(q *catalogue.Query, next *plan.Query) error {
 	present := TouchedByVersion(q).Topics
 	for _, topic := range touchedBy(next, nil).Topics {

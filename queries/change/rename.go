@@ -105,8 +105,8 @@ func (n nameChange) version(v catalogue.Version) catalogue.Version {
 	return v
 }
 
-// withNewNames avoids a rebuild when the new spec (text) differs only in that its SQL uses the new names of renamed
-// upstream queries. It returns the updated catalogue entry of q. ok is false if the spec changes anything else.
+// withNewNames updates q's catalogue entry without a rebuild, and returns the result. This is possible only if the new
+// spec (text) merely replaces the old names of renamed upstream queries in the SQL. Otherwise ok is false.
 func (c *cascade) withNewNames(q *catalogue.Query, text []byte) (e catalogue.Entry, ok bool) {
 	if q.Rebuild != nil || q.SQL.OldNames() == nil || !slices.Equal(spec.ChangedMembers(q.Spec, text), []string{"sql"}) {
 		return e, false

@@ -143,8 +143,8 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 	}
 	txns := []bus.Txn{{Shard: left.Shard, Deletes: DocumentKeys(left.ID)}}
 	if left.KV != "" {
-		// The query's sink wrote to a key-value namespace, whose shard holds the sink's progress. Listing the
-		// namespace's key prefix in Deletes makes the transaction fail while the namespace is moving between shards.
+		// The sink wrote to a key-value namespace, so its progress is stored in that namespace's shard. Deletes includes the
+		// namespace's key prefix as a guard: the transaction then fails if the namespace is being moved to another shard.
 		shard, prefix := cl.Spaces.Space(left.KV)
 		txns = append(txns, bus.Txn{Shard: shard, Deletes: append(sink.Keys(left.ID), prefix)})
 	} else if left.KVShard != 0 {

@@ -36,16 +36,16 @@ type logTimeFollower struct {
 
 	due     dataflow.Time // the watermark that the job needed when it last polled the inputs
 	asked   time.Time     // when the inputs were last polled
-	next    time.Time     // when to poll again; zero if no row waits for the log time
+	next    time.Time     // when to poll again; zero if no poll is scheduled
 	backoff time.Duration // the pause after a failed poll; 0 if the last poll succeeded
 	blocked bool          // an input that does not follow the log time holds the watermark back
 }
 
 // watermarkSource is a source whose watermark follows the log time.
 type watermarkSource interface {
-	// watermarkBounds returns, for each partition, a watermark and the offset from which it applies, or nil if they are
-	// unknown. The parameter at holds the read positions, and wanted is the watermark that the caller is waiting for.
-	// clock is the input's estimated current time.
+	// watermarkBounds returns a watermark for each partition, with the offset from which that watermark applies. The list
+	// is nil if the watermarks are unknown. The caller passes its read positions (at) and the watermark that it needs
+	// (wanted). The result clock is an estimate of the input's current time.
 	watermarkBounds(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
 		list []watermarkBound, clock dataflow.Time, err error)
 }
@@ -68,8 +68,8 @@ func newLogTimeFollower(c *Config, of *timedSources, operators waitingOperators,
 	return f
 }
 
-// follow sets idle markers that release the earliest row waiting for the watermark, once the log time has reached that
-// row's time. It reports whether it set any marker.
+// follow sets idle markers so that the earliest pending row can be emitted. It does so only once the log time has
+// reached that row's timestamp. It reports whether it set any marker.
 func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	if f.inputs == nil || !f.stateful {
 		return false, nil
@@ -111,8 +111,9 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	return max(due, s.Watermark().Plus(1)), err
 }
 
-// ceiling returns the highest watermark that the job may derive from the log time. It returns MinTime if an input that
-// does not follow the log time keeps the job's watermark below the value due anyway.
+// ceiling returns the highest watermark that the job may derive from the log time. Only inputs that do not follow the
+// log time impose a limit. The result is MinTime if such an input blocks the job from reaching the target watermark
+// (due).
 //
 // The limit protects such inputs if they have an "idle_timeout". Their idle partitions adopt the watermark of the other
 // partitions, so a watermark far ahead of their event times would make their next rows late. An idle input with
@@ -137,14 +138,15 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	return dataflow.MaxTime
 }
 
-// lags reports whether the partition with the given reader index follows the log time, and has a watermark < due.
+// lags reports whether a partition follows the log time and is still behind the target watermark (due). The partition
+// is given by its index in Sources.Readers.
 func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
 	s := f.sources
 	r := s.timed[reader]
 	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < due
 }
 
-// askIfDue polls the log time of the inputs that are not yet known to reach the watermark due, and schedules the next
+// askIfDue polls the log time of each input that may still be behind the target watermark (due), and schedules the next
 // poll. It does not poll before the scheduled time.
 func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
 	var lacking []int // indexes in Plan.Sources
@@ -187,8 +189,8 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	return err
 }
 
-// keep stores the polled watermarks in list for the partitions of the given input. It does not replace a stored
-// watermark that is already >= due, because the new one may apply only from a later offset.
+// keep caches the polled watermarks (list) of an input's partitions. It does not overwrite a cached watermark that has
+// reached the target (due), because the new watermark may apply only from a later offset.
 func (f *logTimeFollower) keep(input int, list []watermarkBound, due dataflow.Time) {
 	for i, r := range f.sources.timed {
 		if r.Input == input && list != nil && f.bounds[i].watermark < due {
@@ -205,8 +207,8 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 	return f.clock.After(max(0, f.next.Sub(f.clock.Now())))
 }
 
-// progress returns the value for Checkpoint.LogTime, which tells downstream queries how the watermark of the results
-// follows the log time. It is zero if an unfinished input does not follow the log time.
+// progress implements Tracker.LogTimeProgress. It returns the zero value if an unfinished input does not follow the log
+// time.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
 	needsRecords := func(r *timedPartition) bool { return f.inputs[r.Input] == nil && !r.Finished() }
 	if f.inputs == nil || f.sources.Finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {

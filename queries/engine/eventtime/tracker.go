@@ -23,10 +23,10 @@ type Config struct {
 	Mirrors   *mirrors.Reader
 	Transient bool // no later job will resume from this job's checkpoints
 
-	HasReader       func() bool  // another query reads the results
-	ReaderWaits     func() bool  // a downstream query waits for the job's watermark
-	ReleasableBytes func() int64 // size of the state that waits for the watermark
-	// CutClock returns the database's time at the cut that a source has reached, or 0 if that is unknown.
+	HasReader       func() bool  // reports whether the job has a downstream query
+	ReaderWaits     func() bool  // reports whether a downstream query depends on the job's watermark
+	ReleasableBytes func() int64 // returns the size of the state that a higher watermark would free
+	// CutClock returns the source database's time at an input's current cut, or 0 if the time is unknown.
 	CutClock func(*plan.Source) (ms int64)
 }
 
@@ -63,7 +63,7 @@ type waitingOperators interface {
 // NewTracker returns a Tracker that has no partitions yet. Call Open before any method other than Guide and FixedNow.
 func NewTracker(c Config) *Tracker { return &Tracker{config: c} }
 
-// Open starts to track new readers and operators, and forgets the previous ones.
+// Open starts tracking the given input partitions and operators. It discards the state of any earlier call.
 func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
 	c, stateful := &t.config, operators.Stateful()
 	t.sources = &timedSources{Sources: from}
@@ -95,14 +95,14 @@ func (t *Tracker) NewMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, err
 	return t.upstream.addMarkers(markers)
 }
 
-// CheckWriters asks the queries that write the source topics for their progress, if that is due. isLarge reports
-// whether the job's state is above its soft limit.
+// CheckWriters polls the upstream queries for their progress, if a poll is due. isLarge reports whether the job's state
+// is above its soft limit.
 func (t *Tracker) CheckWriters(ctx context.Context, isLarge func() bool) {
 	t.upstream.check(ctx, isLarge)
 }
 
-// FollowLogTime advances watermarks to the log time if that releases a waiting row. It reports whether any watermark
-// moved.
+// FollowLogTime advances watermarks to the log time, but only if a pending row can then be emitted. It reports whether
+// any watermark moved.
 func (t *Tracker) FollowLogTime(ctx context.Context) (moved bool, err error) {
 	if moved, err = t.logTime.follow(ctx); moved {
 		t.StopLogTimer()
@@ -110,14 +110,15 @@ func (t *Tracker) FollowLogTime(ctx context.Context) (moved bool, err error) {
 	return moved, err
 }
 
-// StopLogTimer disables the timer for the log time until the next call of FollowLogTime.
+// StopLogTimer cancels the scheduled poll of the log time. The next call of FollowLogTime may schedule a new one.
 func (t *Tracker) StopLogTimer() { t.logTime.next = time.Time{} }
 
-// IsLogTimeBlocked reports whether the last call of FollowLogTime found that another source holds the watermark back.
+// IsLogTimeBlocked reports whether the last call of FollowLogTime was blocked by an input whose watermark cannot
+// advance with the log time.
 func (t *Tracker) IsLogTimeBlocked() bool { return t.logTime.blocked }
 
-// LogTimeProgress returns the value for Checkpoint.LogTime, which tells downstream queries how the watermark of the
-// results follows the log time.
+// LogTimeProgress returns the value for Checkpoint.LogTime. Downstream queries use it to derive the watermark of this
+// job's results from the log time.
 func (t *Tracker) LogTimeProgress() (checkpoint.LogTimeProgress, error) { return t.logTime.progress() }
 
 // Timers returns the timers that must wake a job that has nothing to read. A timer that is not needed is nil.

@@ -24,22 +24,24 @@ type Source struct {
 
 	Start    spec.Start
 	UntilEnd bool // reading stops at the end offsets that the partitions had when the query began
-	Table    bool // the topic is read as a table, without "ttl"
+	Table    bool // the topic is read as a table whose rows never expire (no "ttl")
 	// Static means that the topic is reference data, which a join loads once. Its rows count as older than any event
 	// time. Static implies UntilEnd.
 	Static       bool
 	ByPrimaryKey bool // the topic is read as a table, keyed by the database table's primary key
 	NamesKey     bool // the spec's "table" option has an explicit "key"
 
-	Format     codecs.Format     // nil = plain JSON, without a schema ID
-	FormatID   string            // sources of one topic with the same FormatID decode its records in the same way
-	KeyFormat  recordkey.Format  // nil = the record keys have no schemas
-	Debezium   bool              // the records have a change data capture envelope
-	Options    *debezium.Options // conversion of change data capture values; nil = as in release 0.3
-	Message    string            // the Protobuf message named by the option "message"
-	Details    bool              // decoded values keep extra precision (codecs.Detail), such as microseconds
-	UnpacksAny bool              // the schema has a Protobuf Any, and the decoder unpacks it
-	HasLines   bool              // the records are lines of text, and Format is a linerecord.Format
+	Format    codecs.Format    // nil = plain JSON, without a schema ID
+	FormatID  string           // sources of one topic with the same FormatID decode its records in the same way
+	KeyFormat recordkey.Format // nil = the record keys have no schemas
+	Debezium  bool             // the records have a change data capture envelope
+	// Options controls how the values in change data capture records are converted. It is nil if there is no envelope, or
+	// if the query keeps the legacy decoding of release 0.3.
+	Options    *debezium.Options
+	Message    string // the Protobuf message named by the option "message"
+	Details    bool   // decoded values keep extra precision (codecs.Detail), such as microseconds
+	UnpacksAny bool   // the schema has a Protobuf Any, and the decoder unpacks it
+	HasLines   bool   // the records are lines of text, and Format is a linerecord.Format
 
 	Instants          codecs.Instants // format of event times
 	ByTimestamp       bool            // the topic is a mirror, and its Kafka timestamps are the event times
@@ -55,12 +57,12 @@ type Source struct {
 
 	// These fields describe the columns of the decoded batches. Bind leaves them empty. Package plan sets them once it
 	// knows which fields the query reads.
-	Paths     []codecs.Path         // column i has the field Paths[i]
+	Paths     []codecs.Path         // Paths[i] is the record field that is decoded into column i
 	Meta      []dataflow.MetaColumn // columns with record metadata, which follow the columns of Paths
 	EventTime int                   // the column with the event time, or operators.AppendTime
 
-	// replacedMessage is the Protobuf message type that the existing version of the query reads. It is set only if a
-	// different type has now been inferred.
+	// replacedMessage is the Protobuf message type that the query's existing version reads. It is empty unless binding has
+	// inferred a different type for the new version.
 	replacedMessage string
 	generatedFrom   []dataflow.MetaColumn // the record metadata that the generated columns of SQLTable read
 	columnZone      *time.Location        // the zone assumed for zoneless times in SQLTable's columns; nil = UTC
@@ -90,8 +92,8 @@ func (s *Source) RecordParts() []dataflow.MetaColumn {
 // Mirrored reports whether the topic is the copy of a topic in Kafka.
 func (s *Source) Mirrored() bool { return s.Info.Mirrored }
 
-// DecodesRecords reports whether decoding needs more than the record values, such as keys or headers. Only
-// operators.Decode can then decode the rows.
+// DecodesRecords reports whether decoding needs record metadata, such as keys or headers, as well as the values. If so,
+// the caller must use operators.Decode.
 func (s *Source) DecodesRecords() bool { return s.generatedFrom != nil }
 
 // WatermarkDelay returns how far the watermark lags behind the highest event time, in ms. If MaxDelay is set, the lag

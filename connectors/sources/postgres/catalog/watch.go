@@ -42,9 +42,9 @@ type Watch struct {
 type State struct {
 	Snapshot pgsql.Snapshot
 	Changed  bool
-	// Altering has the indexes of the tables whose column types or publication are being altered by a transaction that
-	// is not visible in Snapshot. Such DDL does not block writes to the tables. It may even have committed already, and
-	// then the replication stream uses the new definitions for later writes.
+	// Altering lists, by index, the tables with DDL in progress on their column types or publication. In progress means
+	// not visible in Snapshot. Such DDL does not block writes to the tables. It may even have committed since the
+	// snapshot, in which case the replication stream uses the new definitions for later writes.
 	Altering []int
 }
 
@@ -127,9 +127,9 @@ SELECT ARRAY(SELECT place FROM classes),
 type rowSet struct {
 	sql      string // the query, with %s for an array of ctids, OIDs or names
 	argument int    // index of the result column of locateSQL that supplies the array for sql
-	// locked is true if DDL on these catalog rows either locks out writes to the table or does not affect the
-	// replication stream. Otherwise sql also selects xmax and the object's OID, to detect DDL in progress for
-	// State.Altering.
+	// locked is true if uncommitted DDL on these catalog rows can be ignored: such DDL either blocks writes to the table
+	// or does not affect the replication stream. If locked is false, the query also selects xmax and the object's OID, so
+	// that State.Altering can report DDL in progress.
 	locked bool
 }
 

@@ -15,7 +15,7 @@ import (
 type KeyOrder []keyColumn
 
 type keyColumn struct {
-	name string // quoted
+	name string // the column name, quoted as a SQL identifier
 	// base is the column's type with domains resolved, because some domains have no operators.
 	//
 	// operators is the schema that has the index's comparison operators. For a type from an extension, the operators on
@@ -39,7 +39,7 @@ SELECT coalesce((SELECT format_type(oid, -1) FROM types WHERE typbasetype = 0), 
 	ORDER BY i.indisreplident DESC, i.indisprimary DESC LIMIT 1
 ), 'pg_catalog')`
 
-// LoadKeyOrder returns the order of a table's key. key has the indexes of the key columns in columns.
+// LoadKeyOrder looks up how Postgres sorts a table's key. The elements of key are indexes into the columns slice.
 func LoadKeyOrder(
 	ctx context.Context, c *pgsession.Control, table uint32, columns []introspect.Column, key []int,
 ) (order KeyOrder, err error) {

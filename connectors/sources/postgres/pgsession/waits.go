@@ -34,8 +34,8 @@ func LimitLockWaitsSQL(limit time.Duration) string {
 	return "SELECT pg_backend_pid(), set_config('lock_timeout', " + LockTimeoutSQL(limit) + ", false)"
 }
 
-// ShortWaitAttempts is the number of retries after which a caller gives up, or tells the user what it is waiting for.
-// With Backoff, these retries take a quarter of a second in total.
+// ShortWaitAttempts is the number of retries after which a caller gives up or reports the delay to the user. With
+// Backoff, these retries take a quarter of a second in total.
 const ShortWaitAttempts = 8
 
 // Backoff sleeps before a retry: one millisecond after attempt 0, and then twice as long each time, up to a quarter of
@@ -49,9 +49,10 @@ func Backoff(ctx context.Context, attempt int) error {
 	}
 }
 
-// ReportBlockers calls report with a message for the user about the oldest transaction that the source is waiting for.
-// purpose completes the message, as in "to create its slot". processes is a SQL FROM item that yields the process IDs
-// of the blocking transactions, with 0 for a prepared transaction. It may use $1, whose value is the last parameter.
+// ReportBlockers tells the user, by calling report, about the oldest transaction that blocks the source. The purpose
+// string says why the source is waiting, such as "to create its slot". The processes string is a SQL FROM item that
+// yields the PIDs of the blocking transactions, with 0 for a prepared transaction. In that SQL, $1 is bound to
+// argument.
 func (c *Control) ReportBlockers(
 	ctx context.Context, report func(string), purpose, processes, argument string,
 ) error {

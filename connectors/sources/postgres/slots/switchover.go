@@ -22,8 +22,8 @@ import (
 // that slot any more, so it retains WAL until the disk is full. The new primary knows nothing of it.
 
 const (
-	// SwitchoverReminder is how long after a switchover the source's status warns about the old primary's slot, if the
-	// source cannot check that server itself.
+	// SwitchoverReminder is how long the source's status shows a reminder to drop the old primary's slot. The reminder
+	// appears after a switchover if the source cannot check the old primary itself.
 	SwitchoverReminder = 24 * time.Hour
 	// standbyTimeout limits how long an unreachable server delays Measure.
 	standbyTimeout = 2 * time.Second
@@ -31,8 +31,10 @@ const (
 
 // Switchover is a change of the primary, planned or not. The zero value means that there has been none.
 type Switchover struct {
-	TimeMs int64         `json:"time_ms"` // when the source noticed the new primary, by the clock of its node
-	LSN    pglogrepl.LSN `json:"lsn"`     // the source's stored position then; the old primary's slot is not past it
+	TimeMs int64 `json:"time_ms"` // when the source noticed the new primary, by the clock of its node
+	// LSN is the source's stored WAL position when it noticed the new primary. The old primary's slot is at or before this
+	// position.
+	LSN pglogrepl.LSN `json:"lsn"`
 }
 
 // SwitchoverWarnings returns a warning for each former primary that still has the source's slot after a switchover. It
