@@ -23,7 +23,7 @@ func (a *Admitter) ReportMemory() *members.MemoryReport {
 	return r
 }
 
-// localRoom returns this node's memory limit and usage for writes with the given cause.
+// localRoom returns this node's memory limit and usage for one category of writes, identified by cause.
 func (a *Admitter) localRoom(cause fsm.Cause) memoryRoom {
 	room := memoryRoom{total: a.memory.Total()}
 	if !a.peers.IsLone() {
@@ -61,7 +61,8 @@ func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memory
 		room.used += theirs.Usage[part]
 		room.retained += theirs.Retained
 	}
-	// A node that is down restarts with only its replicas in memory, so assume the pool's highest limit.
+	// After a restart, the node will hold nothing in memory but its replicas. So for a node that is down, assume that the
+	// memory pool has its maximum size.
 	if room.down {
 		room.limit, room.retained = r.Maxima[part], 0
 	}

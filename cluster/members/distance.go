@@ -19,9 +19,9 @@ const (
 	slowPoll = 20 * time.Millisecond
 )
 
-// roundTrip estimates the round-trip time to a node as the shortest of its recent polls. Load delays polls by varying
-// amounts, while distance delays them by a constant amount. So only a steady increase raises the estimate quickly. It
-// is safe for concurrent use.
+// roundTrip estimates the round-trip time to a node as the minimum latency of recent polls. The minimum filters out
+// jitter caused by load. A stable increase in latency indicates a longer network path, and raises the estimate quickly
+// (see steadySamples). A roundTrip is safe for concurrent use.
 type roundTrip struct {
 	mu      sync.Mutex
 	samples []time.Duration // oldest first

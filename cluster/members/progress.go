@@ -25,8 +25,8 @@ func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	return member
 }
 
-// HasSettled reports whether another node, as the leader of a shard, has reported that the shard's raft membership
-// matches the given version of the member list, or a later version.
+// HasSettled reports whether a shard's raft membership is up to date with the given version of the member list, or a
+// later one. It relies on reports from other nodes, sent while they lead the shard.
 func (p *Peers) HasSettled(shard, version uint64) bool {
 	for _, other := range p.Members().Others {
 		if status := other.Status(); status != nil && status.Settled[shard] >= version {

@@ -25,8 +25,8 @@ const (
 	// maxCopyWait is how long a node that must apply a damaged raft entry waits for an intact copy from another node.
 	// After that, it shuts down. The wait is long because the other nodes may be starting too.
 	maxCopyWait = 20 * time.Second
-	// copyTimeout limits one request to another node for an intact copy of damaged records. copyPause is the wait
-	// before the other nodes are asked again.
+	// copyTimeout is the timeout for fetching an intact copy of damaged records from one other node. copyPause is the
+	// delay between retries.
 	copyTimeout = 5 * time.Second
 	copyPause   = 200 * time.Millisecond
 )
@@ -156,8 +156,8 @@ func (p *Files) awaitCopy(ctx context.Context, d *raftlog.Damage) error {
 // mayLose reports whether a raft entry may be applied despite the damage d, at the cost of losing the damaged records.
 // This is allowed only on a node without a cluster, which has no other copy.
 //
-// It is never allowed in a compacted partition, which rejects records without a key. With the keys lost, there is no
-// telling whether the append succeeded, and a wrong guess would shift the offsets of all later records.
+// It is never allowed in a compacted partition. Such a partition rejects records without a key, so the outcome of the
+// append depends on the lost keys. Guessing the outcome wrong would shift the offsets of all later records.
 func (p *Files) mayLose(d *raftlog.Damage) bool {
 	compaction, _, _, _ := p.store.Compaction(host.PartitionOf(d.Stream))
 	return p.others == nil && fault.KindOf(d.Err) == fault.Corrupt && !compaction.Active()
@@ -183,7 +183,7 @@ func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 			p.logger.Warn("a payload file could not be repaired, so its entries are removed from the raft log",
 				"shard", p.shard, "damage", d.Err, "error", err)
 		}
-		break // the remaining repairs would probably wait for the same nodes
+		break // the remaining repairs would ask the same nodes, and probably time out too
 	}
 	return unrepaired
 }
@@ -191,8 +191,8 @@ func (p *Files) RepairReported(ctx context.Context) (unrepaired uint64) {
 var errNoCopy = errors.New("no other copy of the records was found")
 
 // repair makes one attempt to repair the damaged payload d, with records from the local partition or from another node.
-// repairRecords says what happens if the partition's copy is damaged too: if true, the partition first repairs or
-// reports its damage. That waits for the state machine, so calls from within fsm.Machine.Update must pass false.
+// If repairRecords is true and the local partition is damaged too, the partition first repairs or reports its own
+// damage. Doing so blocks on the state machine, so calls from within fsm.Machine.Update must pass false.
 func (p *Files) repair(ctx context.Context, d *raftlog.Damage, repairRecords bool) error {
 	r := &BlocksRequest{Shard: p.shard, Index: d.Index, Partition: host.PartitionOf(d.Stream), Payload: d.Payload}
 	blocks := p.FindLocal(r, repairRecords)
@@ -229,8 +229,8 @@ func (p *Files) FindLocal(r *BlocksRequest, repairRecords bool) []byte {
 	return blocks
 }
 
-// fetch returns the requested blocks from another node, or nil if no node sends them. Release 0.5 does not support the
-// call.
+// fetch returns the requested blocks from another node, or nil if no node sends them. Nodes that run release 0.5 do not
+// support this request.
 func (p *Files) fetch(ctx context.Context, r *BlocksRequest) []byte {
 	for _, node := range p.others.Names() {
 		call, cancel := context.WithTimeout(ctx, copyTimeout)

@@ -10,8 +10,8 @@ import (
 // correctLeaders updates the recorded leader of each local shard from the status polls of the other members. This is
 // needed because raft reports no leader changes while it is blocked on the disk.
 //
-// This node stops acting as a leader once another member claims to lead in a later term. If abstains is true, which
-// means that the disk hangs, this node leads no shard and learns all leaders from the polls.
+// This node stops acting as a leader once another member claims to lead in a later term. The caller sets abstains while
+// the local disk hangs. This node then leads no shard, and learns all leaders from the polls.
 func (set *Set) correctLeaders(abstains bool) {
 	set.peers.Network.Abstain(abstains)
 	for _, s := range set.Locals() {

@@ -27,8 +27,9 @@ func successor(v *catalogue.Query, id string) *catalogue.Version {
 	return next
 }
 
-// refreshDependencies compiles the spec of q against the current catalogue. It stores in next, a new version with that
-// spec, what the plan depends on: upstream queries, tables, formats, time zone rules and stateful operators.
+// refreshDependencies compiles the spec of q against the current catalogue, and records the plan's dependencies in
+// next, a new version with the same spec. The dependencies are upstream queries, tables, formats, time zone rules and
+// stateful operators.
 //
 // If the spec does not compile with the current SQL declarations, the declarations stored with q are used. If it still
 // does not compile, next gets no formats, time zone rules or operators, and its job reports the error.
@@ -47,9 +48,9 @@ func (c *compiler) refreshDependencies(ctx context.Context, q *catalogue.Query, 
 	return err
 }
 
-// recompile compiles the spec of q with the SQL table definitions in tableDefs, and stores in next what the plan
-// depends on. It leaves next.Formats nil, because filling that field may register a schema. Exactly one result is
-// non-nil: the plan, compileErr for an invalid spec, or err for a transient error.
+// recompile compiles the spec of q with the SQL table definitions in tableDefs, and records the plan's dependencies in
+// next. It leaves next.Formats nil, because filling that field may register a schema. Exactly one result is non-nil:
+// the plan, compileErr for an invalid spec, or err for a transient error.
 func (c *compiler) recompile(
 	ctx context.Context, q *catalogue.Query, tableDefs *sqltable.Pins, next *catalogue.Version,
 ) (_ *plan.Plan, compileErr, err error) {
@@ -63,8 +64,8 @@ func (c *compiler) recompile(
 	}
 	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
 	names.SQLTables = tableDefs.Renewed(c.tables.Resolver(ctx, names))
-	// Start with the old table definitions. They remain if the SQL no longer compiles, and the job then detects that
-	// the tables have changed.
+	// Default to the old table definitions. If the SQL no longer compiles, next keeps these stale definitions, and its job
+	// detects that the tables have changed.
 	if q.SQL != nil {
 		next.Tables, next.SQL = q.Tables, q.SQL
 		for i := range next.Reads {
@@ -118,8 +119,8 @@ func currentWriters(ctx context.Context, queries *catalogue.Catalogue, v *catalo
 	return list, nil
 }
 
-// widenedTableDefs returns the SQL table definitions stored with v, with each column's type updated to the possibly
-// wider one in v's source tables (v.Tables) or upstream queries (v.Reads). No columns are added.
+// widenedTableDefs returns the SQL table definitions stored with v, with their column types widened to match v's source
+// tables (v.Tables) and upstream queries (v.Reads). It adds no columns.
 func (c *compiler) widenedTableDefs(ctx context.Context, v *catalogue.Version) (*sqltable.Pins, error) {
 	names := c.names(ctx, v.Formats, v.SchemasOf)
 	names.Tables, names.Semantics, names.Others = v.Tables, v.Semantics(), v.Reads
@@ -172,11 +173,11 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 	}
 	names.Tables, names.SQLTables = v.Tables, v.SQL
 	_, before, _ := names.Compile(ctx, v.Spec)
-	// Add the warnings about columns that v treats as plain text, unlike Postgres. Compiling with the stored table
-	// definitions does not produce them.
+	// Version v may treat a column as plain text although Postgres does not. Add the warnings about such columns
+	// separately, because compiling with the stored table definitions does not produce them.
 	before = append(before, c.tables.TextWarnings(v)...)
 	for _, w := range warnings {
-		// Compare by prefix, because the existing form of the same warning may have advice to rebuild appended.
+		// Compare by prefix: an existing warning may end with extra advice to rebuild the query.
 		known := slices.ContainsFunc(before, func(b string) bool { return strings.HasPrefix(b, w) })
 		if !known && w != next.MarkerWarning() {
 			return "its spec would get a warning: " + w, nil

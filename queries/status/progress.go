@@ -127,14 +127,15 @@ func (r *progressReader) futureWatermarkWarnings(
 	return warnings
 }
 
-// partitions returns the status of all input partitions. It sets Holds on those with the lowest watermark, which hold
-// back the query's watermark. An idle partition gets Holds only if its watermark is strictly lower than those of all
-// active partitions. That can happen in a mirror, until Kafka confirms that the partition is idle.
+// partitions returns the status of all input partitions. It sets PartitionStatus.Holds for the partitions that hold
+// back the query's watermark: those with the lowest watermark. An idle partition counts only if its watermark is
+// strictly lower than that of every active partition. An idle partition of a mirror can lag like this until Kafka
+// confirms that it is idle.
 func (r *progressReader) partitions(
 	sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool,
 ) []PartitionStatus {
 	list := []PartitionStatus{}
-	var watermarks []dataflow.Time // MaxTime for a partition that has been read to its end
+	var watermarks []dataflow.Time // one per partition; MaxTime if it has been read to its end
 	lowest, active := dataflow.MaxTime, dataflow.MaxTime
 	for i := range min(len(sources), len(saved.Sources)) { // lengths differ if the checkpoint does not match the plan
 		topic := sources[i].Topic

@@ -28,10 +28,9 @@ import (
 // The age of a query's result is how far the result lags behind the original data. It is computed from replicated data
 // only, so that every node reports the same age. A result is as old as its oldest input:
 //
-//   - An input that the query has caught up with is as old as the latest cut of its source, or as the result
-//     of its upstream query. The time in the query's own checkpoint (WholeMs) would be too old, because an idle
-//     query commits no epochs.
-//   - A table that its source is still copying, or has stopped replicating, is as old as the last cut that included it.
+//   - A fully applied input is as old as its source's latest cut, or as its upstream query's result. The timestamp
+//     in the query's own checkpoint (WholeMs) is not used, because it does not advance while the query is idle.
+//   - A table that is still being copied, or is no longer replicated, is as old as the last cut that included it.
 //   - A mirror of a Kafka topic is as old as the last time at which all its partitions were known to be caught up.
 //   - An input with changes that the query has not applied is as old as the first such change.
 //   - A topic with a long-running open transaction is as old as that transaction.
@@ -44,18 +43,17 @@ type age struct {
 	tracked bool  // an age can be computed for this query; if false, the other fields are zero
 	first   bool  // the query has no result yet
 	asOfMs  int64 // the result reflects all changes up to this time
-	// cause is why the result is stale, or zero if it is fresh. If the cause lies in an upstream query, the field query
-	// holds that query's name.
+	// cause is why the result is stale, or zero if the result is fresh.
 	cause monitor.Wait
-	query string
+	query string // the name of the upstream query in which the cause lies, if any
 	// source is the most important cause of staleness that affects a whole source, rather than one of its tables.
 	source monitor.Wait
 	// stalled is true if this query or an upstream query is prevented from applying the changes in its inputs.
 	stalled bool
 }
 
-// reportCause replaces a.cause, the reason given for a stale result, if the new cause is more important. Unlike
-// addCause, it leaves a.source and a.stalled unchanged.
+// reportCause makes cause the reported reason for a stale result, if it has a higher priority than the current reason.
+// Unlike addCause, it leaves a.source and a.stalled unchanged.
 func (a *age) reportCause(cause monitor.Wait, query string) {
 	if cause.Precedes(a.cause) {
 		a.cause, a.query = cause, query
@@ -90,7 +88,7 @@ type ageReader struct {
 	topics         Topics
 	docs           catalogue.Documents
 	catalogue      *catalogue.Catalogue
-	sourceProgress func(name string) (source.Progress, error) // nil if no result is reported as stale
+	sourceProgress func(name string) (source.Progress, error) // nil disables staleness checks of sources
 	health         Health                                     // may be nil
 	mirrors        *mirrors.Reader
 	cache          ageCache
@@ -131,7 +129,7 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 		return a
 	}
 	saved, version, err := checkpoint.Load(g.docs, q.Shard, q.ID)
-	if err != nil || version == 0 || saved.Completed { // err is reported by reads of the view and the status
+	if err != nil || version == 0 || saved.Completed { // view reads and status requests report err themselves
 		return a
 	}
 	a.asOfMs = g.now.UnixMilli()
@@ -190,8 +188,8 @@ type input struct {
 	read  *checkpoint.SourceProgress
 }
 
-// followsCuts reports whether the query reads this input from cut to cut, so that its results reflect only whole
-// database transactions.
+// followsCuts reports whether the query reads this input only up to the current cut, so that the query's results
+// reflect only whole database transactions.
 func (in *input) followsCuts() bool { return in.Table && in.saved.FollowsSource() }
 
 // applied returns the offset of the first change that the result does not reflect. The input must have exactly one
@@ -207,9 +205,8 @@ func (in *input) applied() log.Offset {
 	return p.Offset
 }
 
-// addInput updates a, the age of a query's result, to account for one of the query's inputs. If the input is stale, it
-// also records the cause. It returns the time of the first change in the input that the query has not applied, or 0 if
-// there is none.
+// addInput updates the age a to account for one input of the query. If the input is stale, addInput also records the
+// cause. It returns the time of the input's first unapplied change, or 0 if there is none.
 func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
 	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
@@ -305,8 +302,8 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 	if t, err := time.Parse(time.RFC3339Nano, string(committed)); err == nil {
 		return min(first.TimeMs, p.LocalMs(t.UnixMilli())), nil
 	}
-	// The record has no commit time. If the table dropped out of the source's cuts after the query's last round, the
-	// record comes from a new copy of the whole table.
+	// The record has no commit time. If the source stopped including the table in its cuts after the query's last round,
+	// then the source has copied the whole table again, and the record is part of that copy.
 	if ms := in.saved.WholeMs; ms != 0 && ms <= table.LeftMs {
 		return min(first.TimeMs, leftMs), nil
 	}
@@ -411,7 +408,7 @@ func failedRebuildCause(
 	var renames []string
 	for i := range writer.Tables {
 		now, _ := catalogue.SourceTables{Topics: topics, Docs: docs}.SourceTable(writer.Tables[i].Topic)
-		if now == nil { // the hint about renamed columns is optional
+		if now == nil { // skip the table: it is needed only for a hint about renamed columns
 			continue
 		}
 		for _, former := range slices.Sorted(maps.Keys(now.NewNames)) {

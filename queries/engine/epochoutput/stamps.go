@@ -16,8 +16,8 @@ type stamper struct {
 	headers    log.Headers
 }
 
-// add appends the selected rows of b, which must have event times, to results. partition is the source partition of the
-// rows, or -1 for grouped or joined rows.
+// add appends the selected rows of b to results. The rows must have event times. partition is the input partition that
+// they came from, or -1 for grouped or joined rows.
 func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	if len(b.Keys) > 0 {
 		for _, row := range b.Selected {

@@ -21,7 +21,7 @@ type Config struct {
 	Topics  Topics
 	Logs    *epochstore.Store
 	Account *statebudget.Account
-	Version feature.Source // the version of the cluster, which decides what may spill
+	Version feature.Source // the cluster's feature version, which determines the kinds of state that may spill
 	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
 	HoldCopy  func() Copy
 	IsBehind  func() bool // reports whether the job has unread records, or the operators hold more output
@@ -44,7 +44,7 @@ type env struct {
 	options       Options
 	graph         *dataflow.Graph
 	crew          *crew.Crew
-	spilledValues []*aggregates.SpilledValues // per operator, the values collected by aggregates that can spill
+	spilledValues []*aggregates.SpilledValues // per operator, the spillable values that its aggregates collect
 }
 
 // State is the state of a job's operators. Only the job's goroutine may use it.
@@ -89,8 +89,8 @@ func (s *State) Restore(ctx context.Context) error {
 	return nil
 }
 
-// Snapshot saves the changes of the state, and records the state's log offsets in the checkpoint next. The caller has
-// to commit the returned transaction together with that checkpoint.
+// Snapshot saves the state's changes, and records the resulting log offsets in next. The caller must commit the
+// returned transaction together with that checkpoint.
 func (s *State) Snapshot(ctx context.Context, next *checkpoint.Checkpoint) (bus.Txn, error) {
 	return s.log.snapshot(ctx, next)
 }
@@ -111,7 +111,7 @@ func (s *State) Spill() (canEvict, unsaved bool, err error) {
 // compaction.
 func (s *State) NeedsCommit() bool { return s.log.compacting || s.Keyed.needsCommit() }
 
-// BufferBytes returns the memory that FreeBuffers frees.
+// BufferBytes returns the size of the snapshot buffers, which FreeBuffers releases.
 func (s *State) BufferBytes() int { return cap(s.Keyed.block.Bytes) + cap(s.log.memory) }
 
 // FreeBuffers frees the buffers that are kept for the next snapshot.

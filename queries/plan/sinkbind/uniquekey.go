@@ -75,7 +75,7 @@ func (b *binder) elementsOf(key spec.Field) (fields []spec.Field) {
 		return []spec.Field{key}
 	}
 	e, err := expr.Parse(key.Expr, &expr.Fields{})
-	if err != nil || len(e.Elements()) < 2 { // bindKey reports problems
+	if err != nil || len(e.Elements()) < 2 { // bindKey reports the parse error
 		return []spec.Field{key}
 	}
 	for _, element := range e.Elements() {
@@ -96,8 +96,8 @@ func (b *binder) isOutsideIdentity(field spec.Field) bool {
 	})
 }
 
-// covers reports whether an output field carries the i-th of the columns that uniquely identify a row,
-// b.query.Identity()[i]. The field may be that column, or an array that contains it.
+// covers reports whether an output field includes column i of the rows' unique key, b.query.Identity(). The field may
+// be the column itself, or an array that contains it.
 func (b *binder) covers(field spec.Field, i int) bool {
 	rows, identity := b.query.Rows, b.query.Identity()
 	if rows.Members == nil || rows.WholePairs() {
@@ -126,8 +126,8 @@ func (b *binder) covers(field spec.Field, i int) bool {
 	})
 }
 
-// preserves reports whether key column c reaches the output unchanged, in a query that passes on its input rows whole.
-// A plan step, such as a lookup, may overwrite the column.
+// preserves reports whether key column c reaches the output unchanged. Even in a query that outputs whole input rows, a
+// plan step such as a lookup may overwrite the column.
 func (b *binder) preserves(c relation.Column) bool {
 	return c.IsField() && b.query.Rows.Selected().Reaches(c)
 }
@@ -217,9 +217,9 @@ func (b *binder) readsTopOne() bool {
 
 var notInNames = regexp.MustCompile(`[^\pL\d]+`)
 
-// keyFields proposes output fields that would make a unique sink key. parts lists the required columns, as indexes into
-// b.query.Identity(), and fields has one element for each. selects lists the entries that the user must add to "select"
-// so that these fields exist.
+// keyFields proposes output fields that would make a unique sink key. It returns one field for each index in parts,
+// which identifies a column of b.query.Identity(). It also returns the items that the user must add to "select" to
+// create these fields.
 func (b *binder) keyFields(to *sink.Sink, parts []int) (fields []spec.Field, selects []string) {
 	identity, members := b.query.Identity(), b.query.Rows.Members
 	for _, part := range parts {
@@ -290,9 +290,10 @@ func keyText(to *sink.Sink, fields []spec.Field) string {
 	return "[" + strings.Join(texts, ", ") + "]"
 }
 
-// testedSide returns the name of the join side that supplies the key column b.query.Identity()[part], if the query's
-// filter requires a field of that side to be null. Otherwise it returns "". The author of such a filter probably wants
-// the unmatched rows of the join, but a matched row can have a null field too.
+// testedSide detects a filter that looks like an anti-join. It finds the join side that supplies the key column
+// b.query.Identity()[part]. If the query's filter requires a field of that side to be null, testedSide returns the
+// side's name, and otherwise "". Such a filter is probably meant to select unmatched rows, but a matched row can have a
+// null field too.
 func (b *binder) testedSide(part int) string {
 	if b.query.Join == nil || b.query.Rows.Grouped || b.query.FiltersLeft() {
 		return ""

@@ -9,8 +9,9 @@ import (
 	"leat/connectors/sources/postgres/introspect"
 )
 
-// locate returns the tables to describe and their current names in the database (see cdc.Place). If one of the given
-// tables has been renamed or replaced, it returns all tables of the source, because they may have swapped names.
+// locate looks up the current database names of the given tables (see cdc.Place). It returns the tables and their
+// names. If any was renamed or replaced, locate returns all tables of the source instead, because tables may have
+// swapped names.
 func (ob *Observer) locate(ctx context.Context, conn *pgconn.PgConn, tables []*table) ([]*table, []string, error) {
 	traces, names := make([]cdc.Trace, len(tables)), make([]string, len(tables))
 	for i, t := range tables {

@@ -33,8 +33,8 @@ func (c *reader) awaitLocks(modes string) error {
 		}
 		if attempt > 0 {
 			writers = slices.DeleteFunc(writers, func(w []string) bool {
-				// Process ID 0 means a prepared transaction. It may be one of the awaited transactions, whose locks
-				// have changed owner at PREPARE TRANSACTION, so keep waiting for it.
+				// Process ID 0 means a prepared transaction. PREPARE TRANSACTION changes the owner of a transaction's locks, so
+				// this may be one of the awaited transactions. Keep waiting for it.
 				prepared := w[1] == "0"
 				return !prepared && !slices.ContainsFunc(awaited, func(a []string) bool { return a[0] == w[0] })
 			})
@@ -84,7 +84,7 @@ func (c *reader) awaitAll() error {
 	}
 }
 
-// blockingInterval is how often a copy checks whether it is blocking another transaction.
+// blockingInterval is how often the source checks whether its copying of a table is blocking another transaction.
 const blockingInterval = 100 * time.Millisecond
 
 // yieldSQL terminates the process $1 if it is blocking another one. Canceling its statement would not be enough: a
