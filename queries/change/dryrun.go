@@ -117,8 +117,8 @@ func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	return errorMessage(err)
 }
 
-// QueryProblem describes a change of a source table that the named query cannot adapt to unless the user edits it. It
-// returns "" if there is no such change, or if the query cannot be examined.
+// QueryProblem describes a source table change that is incompatible with the named query and requires the user to edit
+// the query. It returns "" if there is no such change, or if the query cannot be examined.
 func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	q, err := t.service.catalogue.Find(name)
 	if err != nil || authz.CheckQuery(ctx, q) != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {
@@ -128,7 +128,7 @@ func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	if err != nil {
 		return ""
 	}
-	// Safe to ignore: if their definitions cannot be loaded, the source tables count as unchanged.
+	// The error is safe to ignore: source tables whose definitions cannot be loaded count as unchanged.
 	present, _ := old.PresentTables(t.service.compiler.currentTables(ctx))
 	change := old.ChangeOfTables(present, false)
 	if change.Effect == tablechange.Relabeled {

@@ -67,10 +67,10 @@ func (cl *Cleaner) scheduleOrphans(ctx context.Context, stored []catalogue.Clean
 	})
 }
 
-// versionsWithData returns the query versions that have logs or documents in a shard that this node leads. A version
-// with data in several such shards is listed once, with any one of them.
+// versionsWithData returns the query versions that have logs or documents in a shard that this node leads. Each version
+// is listed once. If several of those shards hold its data, the Shard field names an arbitrary one.
 func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
-	shards := make(map[string]uint64) // by version ID
+	shards := make(map[string]uint64) // maps a version ID to a shard that holds its data
 	for topic, shard := range cl.Topics.InternalTopics() {
 		if _, id, _ := strings.Cut(topic, "/"); cl.Node.Leads(shard) && slices.Contains(logTopics(id), topic) {
 			shards[id] = shard

@@ -36,7 +36,7 @@ const (
 	maxPreviewBytes = 4 << 20 // maximum size of the returned rows
 	maxPreviewState = 1 << 30 // maximum memory for state, which is taken from the budget of running queries
 
-	maxPreviewFailures = 20 // maximum number of returned late rows, and of dead letters
+	maxPreviewFailures = 20 // a preview returns at most this many late rows, and this many dead letters
 )
 
 // Result is the output of a spec for the last records of its inputs.
@@ -51,8 +51,8 @@ type Result struct {
 	Truncated bool
 	// Gaps has one sentence for each reason why Rows may differ from the results of a real query.
 	Gaps []string
-	// Mistakes are the warnings about likely errors in the spec, as creating the query would report them. Warnings
-	// about a stalled watermark are left out.
+	// Mistakes holds the warnings about likely errors in the spec. Creating the query would report the same warnings, plus
+	// any about a stalled watermark.
 	Mistakes spec.Warnings
 }
 
@@ -65,7 +65,7 @@ type Config struct {
 	Writers    *writers.Index
 	Options    engine.Options
 	Budget     *statebudget.Budget // shared with the jobs of queries; nil if there is no common limit
-	StateBytes int64               // limit of the state of one job
+	StateBytes int64               // limit on the state size of one job
 	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
 	// ctx ends.
 	Values func(ctx context.Context) engine.Values
@@ -229,7 +229,7 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (notice st
 		return "", err
 	}
 	s.Start = spec.Start{Kind: spec.StartOffset, Offsets: start}
-	var skipped int64 // an upper bound, because compaction may have removed some
+	var skipped int64 // an upper bound: compaction may have removed some of the skipped records
 	for number, offset := range start {
 		p, err := topics.Partition(s.Topic, number)
 		if err != nil {

@@ -12,7 +12,7 @@ const (
 	// Busy jobs may use 1/jobShare of the node's query buffer pool, and busy sinks 1/sinkShare. The rest is for idle
 	// jobs and sinks, for feeds, and for the on-disk state stores.
 	jobShare, sinkShare = 2, 8
-	// minBufferBytes is a floor for the limit on job buffers, which is otherwise derived from Config.StateBytes.
+	// Job buffers are limited to Config.StateBytes or minBufferBytes, whichever is larger.
 	minBufferBytes = 32 << 20
 	maxFeedBytes   = 64 << 20
 )

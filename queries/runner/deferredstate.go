@@ -31,9 +31,9 @@ func originOf(q *catalogue.Query) json.RawMessage {
 // saveJobSuffix is appended to the name (engine.Config.Owner) of a job that only recomputes and saves unsaved state.
 const saveJobSuffix = "-save"
 
-// saveDeferred recomputes the state that an earlier job of version q did not save, and saves it. origin is the spec
-// that the earlier job ran with. The query's limits on state size are ignored: it may have failed by reaching one, and
-// the recomputed state is no larger than the original.
+// saveDeferred recomputes and saves the state that an earlier job of version q left unsaved. origin is the spec of that
+// job. saveDeferred ignores the query's state size limits, because the earlier job may have failed by reaching one.
+// This is safe: the recomputed state is no larger than the original.
 func (u *Runner) saveDeferred(
 	ctx context.Context, q *catalogue.Query, config engine.Config, origin json.RawMessage,
 ) error {
@@ -96,13 +96,13 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 		return err
 	}
 	saved, _, err := checkpoint.Load(u.docs, q.Shard, q.ID)
-	// The save itself may have crashed the node, so an interrupted save is not started again.
+	// Avoid a crash loop: do not retry an interrupted save, which may itself have crashed the node.
 	if err != nil || saved.Deferred == nil || q.Crashes != nil && q.Crashes.Paused ||
 		attempt == 1 && strings.HasSuffix(saved.Owner, saveJobSuffix) {
 		return err
 	}
-	// Do not start a job if the query failed because unread records were deleted. A new job would invalidate the stored
-	// failure, which tells the next resume to skip those records.
+	// Do not start a job if the query failed because unread records were deleted. When the query is resumed, the stored
+	// failure status makes it skip those records. A new job would invalidate that status.
 	if failed, err := failurestatus.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
 		return err
 	}

@@ -26,7 +26,7 @@ const (
 type Run struct {
 	*supervisor.Group
 	query   *catalogue.Query
-	current atomic.Bool // set once the version is the query's current version, which starts its sinks
+	current atomic.Bool // set when this version becomes the current one; the sinks start then
 	// generationBeforeClaim is the checkpoint's generation (its fencing token) before this run's job claimed the query.
 	generationBeforeClaim atomic.Uint64
 	admitted              chan struct{} // closed when the job and the sinks may start; crashGuard may delay that
@@ -36,8 +36,8 @@ type Run struct {
 	markRead              func()
 	monitor               *monitor.Monitor
 	ticket                *turns.Ticket
-	// earlier holds the versions, replaced by rebuilds, whose remaining rows the sinks still have to write. Only the
-	// supervisor's goroutine accesses this field.
+	// earlier holds the query's previous versions whose results the sinks have not yet drained. Only the supervisor's
+	// goroutine accesses this field.
 	earlier []*catalogue.Query
 
 	mu      sync.Mutex
@@ -56,8 +56,8 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	}
 }
 
-// hasMoved reports whether a replaced version whose rows r's sinks write has moved to another shard since those sinks
-// started. The argument is the catalogue's current list of replaced versions.
+// hasMoved reports whether any version in r.earlier has moved to another shard since r's sinks started. The argument
+// lists the query's previous versions as the catalogue has them now.
 func (r *Run) hasMoved(now []*catalogue.Query) bool {
 	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
 		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })

@@ -83,7 +83,7 @@ type Runner struct {
 	turns   *turns.Allowance
 	guard   *crashGuard
 	runs    *supervisor.Supervisor[*Run]
-	saves   *supervisor.Supervisor[struct{}] // tasks that save the deferred state of paused queries
+	saves   *supervisor.Supervisor[struct{}] // tasks that recompute and save the unsaved state of paused queries
 	// tablesChanged is signaled when a job finds that its source tables have changed.
 	tablesChanged chan struct{}
 }
@@ -164,7 +164,7 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
-	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // an error is retried at the next catalogue change
+	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // on error, the next catalogue change retries
 		r.markRead()
 	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {
@@ -178,9 +178,9 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 // publishInterval is how often a run's report is stored, if it has changed.
 const publishInterval = 2 * time.Second
 
-// publish periodically stores the monitor.Report of run r for other nodes to read, until r is stopped. If the query has
-// a latency-sensitive sink (sink.Sink.Urgent), publish also keeps renewing the job's priority under the node's limit on
-// epoch commits per second.
+// publish periodically stores r's monitor.Report for other nodes to read, until r is stopped. If the query has a
+// latency-sensitive sink (sink.Sink.Urgent), publish also renews the job's priority in the node's rate limiter for
+// epoch commits.
 func (u *Runner) publish(r *Run) {
 	p := monitor.Publisher{Docs: u.docs, Shard: r.query.Shard, ID: r.query.ID, Owner: u.ownerOf(r.query.ID)}
 	node := u.node
@@ -211,7 +211,7 @@ func (u *Runner) supervise(r *Run) {
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.shouldReclaim(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
-			// Retry at once. The job has already waited a while for the change of its source tables to be undone.
+			// Skip the backoff: the job has already waited in case the change to its source tables was reverted.
 			if errors.Is(err, engine.ErrTablesChanged) {
 				return 0
 			}
@@ -243,9 +243,8 @@ func shouldReport(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }
 
-// shouldReclaim reports whether err means that another node has fenced this node's job, in which case the job is
-// retried in order to claim the query back. If the other node is now the shard's leader, the supervisor stops the run
-// instead.
+// shouldReclaim reports whether err means that another node has fenced off this node's job. The caller then restarts
+// the job, which claims the query again. If the other node now leads the shard, the supervisor stops the run instead.
 func (u *Runner) shouldReclaim(err error) bool {
 	return u.node.Leaders != nil && bus.IsFenced(err)
 }

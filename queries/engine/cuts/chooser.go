@@ -9,8 +9,9 @@ import (
 	"leat/queries/moments"
 )
 
-// A job usually advances to the newest cut of its inputs. But whoever reads its results can pin a moment. The job then
-// first stops at the cut of that moment, so that its checkpoint can record the result offset at which the moment ends.
+// A job usually advances to the newest cut of its inputs. A reader of its results can pin a moment, which acts as a
+// barrier: the job stops at that moment's cut before it advances further. The job's checkpoint can then record which
+// offset in the results corresponds to the moment.
 //
 // Invariants:
 //
@@ -39,7 +40,7 @@ type chooser struct {
 
 	doneMs   int64        // the last pinned moment that the job has chosen as a cut, or abandoned
 	last     *moments.Cut // the cut that chooser.next found most recently
-	unusable *moments.Cut // the most recently found cut if it is incomplete or was refused; otherwise nil
+	unusable *moments.Cut // the latest cut found, if it is incomplete or the job cannot advance to it; else nil
 }
 
 // pending returns the pinned moments that the job has neither chosen as a cut nor abandoned.
@@ -84,15 +85,15 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	switch {
 	case !c.aligns:
 		return finder.Newest(c.seeker.Topics)
-	case c.hasTimedOut(): // the job now ignores cuts, so it cannot stop at the moment that it has pinned
+	case c.hasTimedOut(): // the job now reads without cuts, so release its pin
 		c.seeker.Unpin()
 		return finder.At(ctx, c.seeker.Topics, 0)
 	}
 	return c.seeker.Try(ctx)
 }
 
-// pinnedBefore returns the cut of the earliest pinned moment that may precede the cut newest. The returned cut may
-// still be incomplete. If there is no such moment, pinnedBefore returns newest.
+// pinnedBefore returns the cut of the earliest pending pinned moment, if that moment may be earlier than newest.
+// Otherwise it returns newest. The returned cut may be incomplete: the offsets of some inputs may not be known yet.
 func (c *chooser) pinnedBefore(
 	ctx context.Context, newest *moments.Cut, canTake func(*moments.Cut) bool,
 ) (*moments.Cut, error) {
@@ -127,8 +128,8 @@ func (c *chooser) hasTimedOut() bool {
 	return c.unusable.Ms == 0 || !slices.Contains(c.pending(), c.unusable.Ms)
 }
 
-// await returns the channels and the timeout with which to wait for a newer cut. A timeout of 0 means none. If outdated
-// is true, there may be a newer cut already.
+// await returns channels that signal a newer cut, and a timeout for waiting on them (0 for none). If outdated is true,
+// a newer cut may already exist.
 func (c *chooser) await(ctx context.Context) (list []<-chan struct{}, timeout time.Duration, outdated bool, err error) {
 	switch {
 	case c.unusable != nil && (c.aligns || c.stream):

@@ -20,8 +20,8 @@ import (
 //
 //  1. The end offset of the state log is read only after the claim and a read barrier. By then, no earlier job can
 //     append any more.
-//  2. The operators get exactly the entries of the committed epochs from Checkpoint.StateFrom on, in log order. Failed
-//     jobs may have left other entries in the log, even between two committed epochs.
+//  2. The operators get exactly the records of the committed epochs from Checkpoint.StateFrom on, in log order. Failed
+//     jobs may have left other records in the log, even between two committed epochs.
 //  3. The keyed log is read last, because a marker in the state log says whether the query has a keyed log.
 
 // restorer restores the state of new operators. It is used once.
@@ -29,7 +29,7 @@ type restorer struct {
 	store     *epochstore.Store
 	topics    Topics
 	keyed     *Keyed
-	apply     func(key, value []byte) error // passes an entry of the state log to its operator
+	apply     func(key, value []byte) error // passes a record of the state log to its operator
 	readBytes int
 
 	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs
@@ -41,7 +41,7 @@ func (r *restorer) run(ctx context.Context) error {
 	if err := r.findEpochs(ctx); err != nil {
 		return err
 	}
-	// The query's limits are not checked yet, because later entries of the log may remove earlier ones.
+	// Do not enforce the query's state size limits yet: later records in the log may delete state restored so far.
 	var restored headroom.Meter
 	restore := func(record *log.Record) error {
 		restored.Add(len(record.Key) + len(record.Value))

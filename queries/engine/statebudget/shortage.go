@@ -20,18 +20,18 @@ const (
 	// checksPerState limits how often a growing state checks the free memory of the process: at most once each time it
 	// grows by 1/checksPerState of its size. A check is costly, because it may run the garbage collector.
 	checksPerState = 32
-	// pebbleReserveBytes is the memory kept free for Pebble, the on-disk store of spilled keyed state, in addition to a
-	// third of the state's size in memory. Pebble allocates in bursts that no limit covers, however small that state
-	// is: a compaction reads blocks of many SSTables, and the first and last keys of all SSTables are encoded in one
-	// buffer.
+	// pebbleReserveBytes is the fixed part of the memory reserved for Pebble, which stores spilled keyed state on disk.
+	// The variable part is a third of the in-memory size of keyed state. Even with little state, Pebble allocates in
+	// bursts that no limit covers: a compaction reads blocks from many SSTables, and the key bounds of all SSTables are
+	// encoded in one buffer.
 	pebbleReserveBytes = 64 << 20
 )
 
 // growthWatch tracks the growth of a job's state, to decide when to check the free memory of the process again.
 type growthWatch struct{ held, grown int64 }
 
-// due records held as the current size of the state. If it is time to check the free memory of the process, due returns
-// how many bytes the state may grow before the following check. Otherwise it returns 0.
+// due takes the current size of the state, in bytes, and returns 0 unless a check of the process's free memory is due.
+// If one is due, the result is the number of bytes that the state may grow before the next check.
 func (w *growthWatch) due(held int64) (next int64) {
 	w.held, w.grown = held, w.grown+max(0, held-w.held)
 	if next = max(headroom.Step, held/checksPerState); held < minWatchedBytes || w.grown < next {
@@ -41,7 +41,8 @@ func (w *growthWatch) due(held int64) (next int64) {
 	return next
 }
 
-// checkHeadroom fails if state that has to stay in memory grows, and the process has no room for more of it.
+// checkHeadroom returns an error if unspillable state is growing and the process is low on memory. The argument is the
+// current size of that state, in bytes.
 func (a *Account) checkHeadroom(held int64) error {
 	grows := held/overdrawnStep > a.watch.held/overdrawnStep
 	next := a.watch.due(held)
@@ -67,8 +68,8 @@ type Ceiling struct {
 	watch growthWatch
 }
 
-// Adjust records held as the bytes of keyed state in memory, and returns the new limit for that state. The limit drops
-// to two thirds of held whenever the process is short of memory, and rises slowly otherwise.
+// Adjust takes the in-memory size of keyed state, in bytes, and returns the new limit. The limit drops to two thirds of
+// that size whenever the process is short of memory, and rises slowly otherwise.
 func (c *Ceiling) Adjust(held int64) int64 {
 	switch next := c.watch.due(held); {
 	case next == 0:

@@ -60,9 +60,8 @@ func (b *Binding) bindFormat(s *topicSource) {
 	}
 }
 
-// formatID returns a string that identifies how a topic is decoded. If the stored identifier of the format, f.Pin(),
-// names a schema registry subject, then the subject alone determines the format. The "format" and "schema" options are
-// then left out of the string.
+// formatID returns a string that identifies how a topic is decoded. The string omits the "format" and "schema" options
+// if f is tied to a schema registry subject (see Format.Pin), because the subject then determines the format.
 func formatID(f codecs.Format, q codecs.FormatSpec) string {
 	id := []string{codecs.FormatJSON}
 	if f != nil && f.String() != codecs.FormatJSON {

@@ -46,25 +46,26 @@ type Config struct {
 	KeySchemas                     []string
 	KeySubjects                    map[string]recordkey.Subjects
 
-	// Details says whether the decoders have to keep extra information about values (codecs.Detail), such as the
-	// sub-millisecond digits of times.
+	// Details determines whether the decoders keep extra information about values (codecs.Detail), such as the
+	// sub-millisecond digits of timestamps.
 	Details DetailUse
 	// UnpackAny makes the decoders unpack each Protobuf Any.
 	UnpackAny bool
-	// NamedFields returns the fields that the spec names, by topic. It is only called to infer a Protobuf message.
+	// NamedFields returns the fields that the spec refers to, by topic. It is called only to infer which Protobuf message
+	// type a topic contains.
 	NamedFields func() map[string][]codecs.Path
 	// DescribesTable means that the query will not run: it is compiled only to find the columns of a SQL table.
 	DescribesTable bool
-	// Request is used only if DescribesTable is set. It names the SQL query for which the table is being described, and
-	// the columns that the SQL query uses. It may be nil.
+	// Request identifies the SQL query that needs the table's columns, and lists the columns that it uses. Request may be
+	// nil, and is ignored unless DescribesTable is set.
 	Request *sqltable.Request
 }
 
 // DetailUse says what kind of destination the results are written to. That determines which extra information about
 // values (codecs.Detail) is worth decoding.
 type DetailUse struct {
-	Records bool // Avro or Protobuf records, which can store every codecs.Detail
-	Columns bool // typed columns, which can store the extra precision of times and floats
+	Records bool // the destination has Avro or Protobuf records, which can store every codecs.Detail
+	Columns bool // the destination has typed columns, which can store the extra precision of times and floats
 }
 
 // Binding is a query whose sources have been bound. In its tree, each relation.Scan.From is a *Source.
@@ -80,9 +81,9 @@ type Binding struct {
 	topics  []*spec.Source       // the sources that read topics, in all stages
 	sources map[int]*topicSource // by index in topics
 
-	// These fields serve ResultTypeWithoutEnvelopes, and concern the column types that change data capture envelopes
-	// supply to the last stage. withoutRowTypes makes the binding ignore those types. hasRowTypes records whether the
-	// binding has used any.
+	// Change data capture envelopes can declare column types for the inputs of the last stage. withoutRowTypes makes the
+	// binding ignore those types, and hasRowTypes records whether it used any. Both fields exist for
+	// ResultTypeWithoutEnvelopes.
 	withoutRowTypes, hasRowTypes bool
 }
 
