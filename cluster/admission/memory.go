@@ -195,8 +195,8 @@ func headroomFor(cause fsm.Cause, total int64) int64 {
 	return total / 32
 }
 
-// margin returns how many more bytes of memory the node has for writes of the same kind as g. Memory that these writes
-// will free is not included.
+// margin returns the node's free memory, in bytes, for writes of the same kind as g. It does not count memory that such
+// writes will free.
 func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	free := r.limit - r.used
 	switch {
@@ -208,8 +208,8 @@ func (r *memoryRoom) margin(g fsm.Growth) int64 {
 	return r.retainable()
 }
 
-// retainable returns how many more bytes of key-value data fit in the node's memory, counting the overwritten values
-// that a snapshot or backup still keeps alive (r.retained).
+// retainable returns how many more bytes of key-value data, live or overwritten, the node can hold. Overwritten values
+// take up memory for as long as a snapshot or backup refers to them.
 func (r *memoryRoom) retainable() int64 {
 	return max(0, r.limit-r.used) + r.total/retainedShare - r.retained
 }

@@ -120,7 +120,7 @@ func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, n
 		return ""
 	}
 	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) {
-		return "" // a source table has changed and stopped q, and only a rebuild lets q continue
+		return "" // q was stopped by a change to a source table, and can continue only after a rebuild
 	}
 	return notRebuilt + ", because the spec is unchanged and a rebuild may lose or repeat rows: " +
 		strings.Join(losses, "; ") + "; to rebuild it anyway, add " + howto.AllowLoss
@@ -148,13 +148,13 @@ func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan
 // tablesHaveChanged reports whether a migration of a source table has changed keys, column types or enum labels that p
 // relies on.
 func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
-	// Safe to ignore: if their definitions cannot be loaded, the source tables count as unchanged.
+	// Ignore the error: a source table whose definition cannot be loaded counts as unchanged.
 	present, _ := p.PresentTables(ed.compiler.currentTables(ctx))
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
-// rebuildOf returns the version of q that counts as being rebuilt, or nil. That is normally q.Rebuild. A rebuild is not
-// finished until the old version's logs are closed, so between the switch and that point the result is q itself.
+// rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. Before the switch, that version
+// is q.Rebuild. After the switch it is q itself, until closing the old version's logs finishes the rebuild.
 func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	parts, err := results.PartsOf(ed.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {

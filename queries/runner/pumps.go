@@ -107,7 +107,8 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 }
 
-// rounds implements sink.Rounds. It reads from a version's checkpoint where the last complete round of results ends.
+// rounds implements sink.Rounds. It uses a version's checkpoint to find the result offset at which the last complete
+// round ends.
 type rounds struct {
 	docs    catalogue.Documents
 	version *catalogue.Query

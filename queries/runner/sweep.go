@@ -13,8 +13,8 @@ import (
 	"leat/queries/sink"
 )
 
-// addSweep enables sweeps in config, the configuration of a sink of version v. It does so only if the sink's target
-// should hold exactly the keys that are in v's view, so that all other keys that the query wrote are stale.
+// addSweep enables sweeps in the configuration of a sink of version v, if the sink's target should hold exactly the
+// keys in v's view. Only then is every other key that the query wrote known to be stale.
 func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	if config.Sink.Log != output.Results || !v.Sweeps() {
 		return

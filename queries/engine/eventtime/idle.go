@@ -41,7 +41,7 @@ type idleDetector struct {
 	topics   Topics
 	clock    Clock
 	mirrors  *mirrors.Reader
-	openedMs int64 // when the readers were created
+	openedMs int64 // when the partition readers were created
 	// stateful is true if the operators keep state, or another query reads the results. Otherwise nothing waits for a
 	// watermark.
 	stateful  bool
@@ -76,7 +76,7 @@ func (d *idleDetector) check(ctx context.Context) error {
 		left, end, err := d.topics.Quiet(ctx, r.Topic, r.Partition, r.Source.IdleTimeout)
 		switch {
 		case err != nil && fault.Retryable(err) && ctx.Err() == nil:
-			// It is unknown whether the partition is quiet, so treat it as active.
+			// It is unknown whether the partition has had recent appends, so treat it as active.
 		case err != nil:
 			return fmt.Errorf("ask since when %s is quiet: %w", r, err)
 		case end != r.Next:
@@ -100,8 +100,8 @@ func (d *idleDetector) atEnd(r *timedPartition) (bool, error) {
 	return p.End() == r.Next, nil
 }
 
-// newMarkers returns the new idle markers, indexed like Sources.Readers. An element is nil if that partition has no new
-// marker, and the slice is nil if none has.
+// newMarkers returns the new idle markers, one element for each partition reader in Sources.Readers. The element is nil
+// for a partition without a new marker. The slice is nil if there are no new markers at all.
 func (d *idleDetector) newMarkers(ctx context.Context) ([]*checkpoint.IdleMarker, error) {
 	if !slices.ContainsFunc(d.timed, d.mayIdle) {
 		return nil, nil

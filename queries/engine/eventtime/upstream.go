@@ -34,31 +34,31 @@ import (
 //  2. The offset noted in step 2 is not replaced until the job has read up to it. A partition therefore gets markers
 //     even if it keeps growing.
 
-// Writers finds the queries that write the topics of a job.
+// Writers finds the upstream queries that write a job's input topics.
 type Writers interface {
 	// Writer returns the upstream query that writes the topic of the given input, or nil unless there is exactly one.
 	// It returns the same value as long as that query is unchanged.
 	Writer(ctx context.Context, source int) (Writer, error)
-	// Progress returns the inputs of a query whose results the job reads, directly or indirectly, and how far that
-	// query had got at its latest checkpoint. The results up to that checkpoint can be read on this node.
+	// Progress returns the inputs of a direct or indirect upstream query, and its progress as of its latest checkpoint.
+	// The results up to that checkpoint can be read on this node.
 	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
 }
 
-// Writer is a query whose sink writes the topic of a source.
+// Writer is an upstream query whose sink writes one of the job's input topics.
 type Writer interface {
 	// Unordered reports whether the rows may be out of order in event time, see plan.Upstream.
 	Unordered() bool
-	// Earliest returns, for each partition, a lower bound for the event times of the rows that the query has yet to
-	// compute, or nil if no bound is known. No bound exceeds the parameter seen, which is the highest watermark that
-	// the caller has derived from the topic's rows.
+	// Earliest returns a lower bound on the event times of the query's future rows in each partition, or nil if no bound
+	// is known. The caller passes in seen the highest watermark that it has derived from the topic's rows. The bounds are
+	// capped at that watermark.
 	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
-	// Computed returns the number of rows that the query has computed. The count is at least as recent as the call.
+	// Computed returns the number of rows that the query has computed, including all rows computed before the call.
 	Computed(ctx context.Context) (log.Offset, error)
 	// Written reports whether the sink has written the given number of rows to the topic, and local reads can see them.
 	Written(ctx context.Context, rows log.Offset) (bool, error)
 }
 
-// The bounds of the interval at which an upstream query is polled. The interval grows while the answers change nothing.
+// The minimum and maximum interval between polls of an upstream query. Polling backs off while there is no progress.
 const (
 	minWriterCheck = 200 * time.Millisecond
 	maxWriterCheck = 2 * time.Second
@@ -80,7 +80,7 @@ type upstream struct {
 
 // link connects the partitions of one input to the upstream query that writes them.
 type link struct {
-	source   int // its index in Plan.Sources
+	source   int // the input's index in Plan.Sources
 	from, to int // the input's partitions are upstream.timed[from:to]
 	writer   Writer
 	bounds   []dataflow.Time // lower bounds on future event times, by partition; nil until they are fetched
@@ -93,10 +93,11 @@ type watermarkBound struct {
 	watermark dataflow.Time
 }
 
-// follows reports whether the given input gets its idle markers from an upstream query. A topic with "idle_timeout"
-// does not. Otherwise it depends on whether anything needs the watermark: an operator, or a downstream query.
+// follows reports whether the given input gets its idle markers from an upstream query. An input that reads a query's
+// results directly always does. A topic does only if it has no "idle_timeout", and an operator or a downstream query
+// needs its watermark.
 //
-// A grouping without windows counts too. It needs no watermark itself, but a query that reads its output topic does.
+// A GROUP BY without windows is treated as needing the watermark, because a query that reads its output topic does.
 func (c *Config) follows(source int) bool {
 	waits, _ := c.Plan.Waits()
 	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
@@ -114,7 +115,7 @@ func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
 		if !c.follows(i) || c.Plan.Sources[i].WatermarkDelay() > 0 {
 			continue
 		}
-		w, _ := c.Writers.Writer(ctx, i) // safe to ignore: start even if the upstream query's shard is down
+		w, _ := c.Writers.Writer(ctx, i) // ignore errors, so that the job starts even if the upstream shard is down
 		for p := range first.Sources[i].Partitions {
 			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
 		}
@@ -136,7 +137,7 @@ func (c *Config) newUpstream(of *timedSources) upstream {
 	return u
 }
 
-// release lets the event times of rows move the watermark of input l, even if only idle markers could move it so far.
+// release clears Guided for input l, so that the event times of its rows advance its watermark, as idle markers do.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
 		u.timed[i].Guided = false
@@ -151,10 +152,11 @@ func (u *upstream) position() (sum log.Offset) {
 	return sum
 }
 
-// check polls the upstream queries, if it is time to. After an error, an input gets no new bound until the next poll.
+// check polls the upstream queries if a poll is due. After an error, an input gets no new event-time bound until the
+// next poll.
 //
-// isLarge reports whether the job's state should stop growing. If so, inputs whose watermark only the upstream query
-// could move switch to watermarks computed from their rows.
+// isLarge reports whether the job's state has grown too large. If so, check clears Guided for all inputs, so that their
+// rows advance their watermarks too.
 func (u *upstream) check(ctx context.Context, isLarge func() bool) {
 	if u.links == nil {
 		return
@@ -227,7 +229,8 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 	return u.noteEnds(l)
 }
 
-// raisesWatermark reports whether bounds would raise the watermark of a partition of a source.
+// raisesWatermark reports whether the event-time bounds would raise the watermark of any unfinished partition of input
+// l.
 func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	for p, bound := range bounds {
 		if i := l.from + p; !u.timed[i].Finished() && bound > u.Times[i].Watermark(i) {
@@ -237,9 +240,9 @@ func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	return false
 }
 
-// noteEnds stores each event-time bound in l.bounds with its partition's current end offset, from which it applies. An
-// earlier bound is kept until the job has read up to its offset. Otherwise the job might never reach any bound of a
-// growing partition.
+// noteEnds turns each event time in l.bounds into a watermarkBound that applies from its partition's current end
+// offset. It does not replace a watermarkBound whose offset the job has yet to reach. Otherwise a partition that keeps
+// growing might never get an idle marker.
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
 		r := u.timed[l.from+p]
@@ -256,9 +259,10 @@ func (u *upstream) noteEnds(l *link) error {
 	return nil
 }
 
-// addMarkers adds an idle marker for each partition that has been read up to the offset from which its watermarkBound
-// applies. If event times of rows also move the partition's watermark, the marker waits until no records are unread,
-// because a worker may already have checked those records for lateness against the previous marker.
+// addMarkers adds an idle marker for each partition that has been read up to the offset of its watermarkBound.
+//
+// Unless Guided is set, the partition must also have been read to its end. A worker may already have checked the
+// remaining records for lateness against the previous marker.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.timed {
 		if r.bound == nil || r.Next < r.bound.from || r.bound.watermark <= u.Times[i].Watermark(i) {

@@ -5,14 +5,14 @@ import (
 	"leat/log"
 )
 
-// Batch holds consecutive records of one partition. Its values point into the buffer of the reader.
+// Batch holds consecutive records of one partition. Its values point into the partition reader's buffer.
 type Batch struct {
-	from    log.Cursor // the reader's position before the batch
+	from    log.Cursor // the partition reader's position before the batch
 	Values  [][]byte
 	Offsets []log.Offset
 	times   []dataflow.Time // append times
-	headers []log.Headers   // nil if the plan reads none
-	keys    [][]byte        // nil if the plan reads none
+	headers []log.Headers   // record headers; nil if the query does not use them
+	keys    [][]byte        // record keys; nil if the query does not use them
 	Bytes   int
 	shared  bool // the slices point into a feed's memory, so they must not be overwritten
 	Rows    dataflow.Batch

@@ -10,8 +10,10 @@ import (
 	"leat/queries/spec"
 )
 
-// FirstCheckpoint decides where a new query begins to read, and where a bounded run ends. If atCuts is true, inputs
-// that follow cuts get no end offset yet; package cuts sets it at the first complete cut.
+// FirstCheckpoint decides where a new query begins to read, and where a bounded run ends.
+//
+// If atCuts is true, it leaves the end offset unset for inputs that are read only up to the current cut. Package cuts
+// sets that offset at the first complete cut.
 func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}

@@ -10,14 +10,13 @@ import (
 	"leat/queries/spec"
 )
 
-// TableGaps finds the stream-table joins of a running query in which the table has no valid rows at the event times of
-// the stream. l.Topics and l.Records must be set.
+// TableGaps checks the stream-table joins of a running query. It reports each join in which the stream's event times
+// lie outside the validity period of the table's rows. l.Topics and l.Records must be set.
 func (l *Linter) TableGaps(ctx context.Context) []sample.TableGap {
 	return l.tableGaps(ctx, l.reader().Outer, false)
 }
 
-// gapWarnings returns one warning for each distinct table gap, which is a stream-table join whose table has no valid
-// rows at the stream's event times.
+// gapWarnings converts gaps to warnings, without duplicates.
 func gapWarnings(gaps []sample.TableGap) (warnings spec.Warnings) {
 	for _, g := range gaps {
 		if !slices.Contains(warnings, g.String()) {

@@ -113,9 +113,9 @@ func sameRanking(old, next *Ranking) bool {
 	return true
 }
 
-// sameOutputInputs reports whether the rows that the old stage's top-N operator has stored contain every column that
-// the new stage needs for its output. This matters only for a top-N over a stream, and only for rows that have not been
-// emitted yet.
+// sameOutputInputs reports whether the new stage can compute its output from the old stage's stored top-N rows. Those
+// rows must have every column that the output needs. This matters only for a top-N over a stream, and only for rows
+// that have not been emitted yet.
 func sameOutputInputs(old, next *Stage) bool {
 	if !next.Rows.RanksStream() {
 		return true

@@ -41,8 +41,8 @@ type table struct {
 	selection introspect.Selection
 }
 
-// NewObserver returns an Observer without tables. It uses d only to open a session that reads the decimal places of the
-// type money.
+// NewObserver returns an Observer without tables. It uses d only to look up the scale of the Postgres type "money", in
+// a separate session.
 func NewObserver(d *pgsession.Dialer, c *pgsession.Control, s cdc.Source, p *publications.Set) *Observer {
 	return &Observer{control: c, publications: p, currency: &currency{dialer: d, connection: s.Connection}, source: s.Name}
 }

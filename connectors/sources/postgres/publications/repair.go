@@ -38,8 +38,8 @@ func (p *Set) members(ctx context.Context) (members []member, err error) {
 type State struct {
 	OID     uint32 // of the main publication; 0 if it does not exist
 	Altered bool   // the main publication's options differ from those that the source has set
-	// InsertsDropped is true if the publication for insert-only tables no longer exists, and InsertsAltered if its
-	// options have been changed.
+	// InsertsDropped is true if the publication for insert-only tables no longer exists. InsertsAltered is true if that
+	// publication's options have been changed.
 	InsertsDropped, InsertsAltered bool
 }
 
@@ -105,8 +105,9 @@ type alterations struct {
 	*Set
 	refusals map[uint32]error // errors of the statements that Postgres has rejected, by table OID
 	changed  bool
-	waited   bool  // a lock wait has timed out, so later statements do not wait: all tables may be locked
-	err      error // the first error other than a rejected statement; no statement runs after it
+	// waited is true after a lock timeout. The other tables may be locked too, so later statements fail fast.
+	waited bool
+	err    error // the first error other than a rejected statement; no statement runs after it
 }
 
 // vacuumedSQL reports whether autovacuum has locked the table $1. An autovacuum process is recognized by having no
