@@ -55,8 +55,8 @@ func (p *Peers) Replicas() int {
 
 // Use replaces the member list of this node if the given one is newer.
 //
-// A node starts with a list of version 0, which it got when it joined or has saved in its identity file. While it
-// replays the metadata shard, it sees older lists that lack some of those members. Use ignores these lists. Otherwise
+// A node starts with a bootstrap list of version 0, received on joining or loaded from its identity file. Replaying the
+// metadata shard can yield stale lists that lack some members of the bootstrap list. Use ignores stale lists. Otherwise
 // the node could refuse connections from the current leader, and would never receive the next list.
 func (p *Peers) Use(list membership.List, version uint64) {
 	p.useMu.Lock()
@@ -91,7 +91,7 @@ func (p *Peers) Use(list membership.List, version uint64) {
 	}
 	for replica, other := range old.Others {
 		if next.Others[replica] == nil {
-			p.Network.Drop(other.ID, replica) // when the node connects again, it receives the reason for the refusal
+			p.Network.Drop(other.ID, replica) // if the removed node reconnects, it is refused and told why
 		}
 	}
 }

@@ -24,9 +24,9 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 	return seen, err
 }
 
-// editedLabelsSeen returns the new value of v.LabelsSeen, the enum label changes that no longer stop the query, for an
-// edit from plan old to plan next. If the edit does not adapt the spec to a renamed label, the value is unchanged, and
-// the query stays stopped.
+// editedLabelsSeen returns the value of v.LabelsSeen after an edit of the query's spec. LabelsSeen records the
+// acknowledged changes of enum labels; any other label change stops the query. The value advances only if the edit
+// adapts the spec to the renamed labels. The arguments old and next are the plans before and after the edit.
 func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {
@@ -37,14 +37,14 @@ func (c *compiler) editedLabelsSeen(
 	return c.labelsSeen(ctx, next)
 }
 
-// formerLabels returns a warning if version v uses an enum label that has since been renamed in the database, and the
-// new plan next still uses the old label.
+// formerLabels returns a warning if the database has renamed an enum label that version v uses, and the new plan still
+// uses the old name.
 func (c *compiler) formerLabels(ctx context.Context, v *catalogue.Query, next *plan.Plan) []string {
 	old, err := c.catalogue.Compile(ctx, v)
 	if err != nil {
 		return nil
 	}
-	// Safe to ignore: if their definitions cannot be loaded, the source tables count as unchanged.
+	// The error is safe to ignore: source tables whose definitions cannot be loaded count as unchanged.
 	present, _ := old.PresentTables(c.currentTables(ctx))
 	if kept := old.LabelsKeptBy(next, present); kept != "" {
 		return []string{kept + ", but the spec has not been adapted to that"}

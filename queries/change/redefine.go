@@ -34,9 +34,8 @@ import (
 // Redefinition is a change of a table, a view or a query. Exactly one of Declare, Spec and Erase is set.
 type Redefinition struct {
 	Name string
-	// Declare returns the new declaration of a table or a view, given the existing one, which is nil if there is none.
-	// Unless Replace is set, Name must not be in use. Declare and Erase are called again if the catalogue transaction
-	// is retried.
+	// Declare returns the new declaration of a table or a view. Its argument is the existing declaration, or nil. Unless
+	// Replace is set, Name must not be in use. Declare and Erase are called again if the catalogue transaction is retried.
 	Declare func(present *sqltable.Definition) (*sqltable.Definition, error)
 	Replace bool
 	// Check is an optional precondition for Declare: an error aborts the change. Check is called inside each attempt of
@@ -44,14 +43,14 @@ type Redefinition struct {
 	Check func() error
 	// Spec is the new spec of an existing query.
 	Spec []byte
-	// Erase deletes the records of Topic. It is called after the queries that read Topic have been checked.
+	// Erase deletes the records of Topic. Redefine calls it after checking the effect on the queries that read Topic.
 	Erase func() error
 	Topic string
 
 	// Lenient makes the change succeed even if a dependent would break or cannot be rebuilt. The result then has a
 	// warning about that dependent.
 	Lenient bool
-	// AllowLoss permits rebuilds that cannot compute all rows again, or that write them to a sink a second time.
+	// AllowLoss permits a rebuild that would lose rows, or write duplicates to a sink.
 	AllowLoss bool
 	// FromNow says whether the new Spec may be applied to future records only, which avoids a rebuild.
 	FromNow FromNow
@@ -61,8 +60,8 @@ type Redefinition struct {
 // may read.
 type Redefined struct {
 	Rebuilt []string // the queries that are computed again because of the change
-	// Awaited is Rebuilt plus the affected queries that were already being rebuilt. The change is complete when all of
-	// them have switched to their new versions.
+	// Awaited lists the queries that must switch to their new versions before the change is complete. It includes all of
+	// Rebuilt, and any affected query whose rebuild was already in progress.
 	Awaited  []string
 	Warnings spec.Warnings
 }
@@ -120,9 +119,9 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	return result, err
 }
 
-// declare returns the existing declaration of change.Name, and the new declaration to store. The parameters replaced
-// and declared are the results of the previous call, or nil. They are reused if the existing declaration has not
-// changed since.
+// declare returns the existing declaration of change.Name, and the new declaration to store. On a retry, pass the
+// previous results as replaced and declared; otherwise pass nil. The previous results are reused unless the existing
+// declaration has changed.
 func (r *redefiner) declare(
 	ctx context.Context, change *Redefinition, replaced, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {
@@ -188,8 +187,8 @@ func (c *cascade) replaceSpec() error {
 		return err
 	}
 	cmp.Or(e.Rebuild, &e.Version).Text = originalText(body)
-	// An edit in place increments Resumes. Such an edit needs no rebuild, and has already updated q's downstream
-	// queries.
+	// An incremented Resumes counter marks an in-place edit. Such an edit needs no rebuild, and has already updated q's
+	// downstream queries.
 	if e.Resumes != q.Resumes {
 		return catalogue.Put(c.txn, e)
 	}
@@ -214,7 +213,7 @@ func (c *cascade) entryWithSpec(q *catalogue.Query, text []byte) (e catalogue.En
 	}
 	e = c.editor.withoutRebuild(c.txn, q)
 	own, same := reworded(q)
-	if same { // text is the current version's spec, so only cancel any rebuild in progress
+	if same { // the edit reverts to the current version's spec, so just cancel any rebuild in progress
 		e.Spec = own
 		return e, nil
 	}

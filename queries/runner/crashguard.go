@@ -39,8 +39,7 @@ type CrashLog interface {
 const (
 	isolateAfter = 2
 	pauseAfter   = 3
-	// pauseAllAfter is the number of node crashes after which a query is paused even if other queries were catching up
-	// at the same time, and so may be the cause.
+	// pauseAllAfter is the number of node crashes after which a query is paused even if it is not the only suspect.
 	pauseAllAfter = 6
 )
 
@@ -48,11 +47,11 @@ const (
 	// settleInterval is how often the crashGuard checks whether a query has caught up with its inputs. For one more
 	// interval after that, a crash of the node is still blamed on the query.
 	settleInterval = 250 * time.Millisecond
-	// maxCatchUpTime is how long after its start a query can be blamed for a crash of the node, if it never catches up.
+	// maxCatchUpTime is the timeout for catching up. After it, node crashes are no longer blamed on the query.
 	maxCatchUpTime = 10 * time.Minute
-	// isolationWait limits how long a query that is suspected of crashing the node waits for other queries to catch up,
-	// so that it can start alone. The time counts from the latest start of any query on the node. The limit doubles
-	// with each further crash, up to 16 times this value.
+	// isolationWait is the timeout for starting a query in isolation. A query that is suspected of crashing the node waits
+	// at most this long for other queries to catch up. The timeout restarts whenever a query starts on the node. It
+	// doubles with each further crash, up to 16 times this value.
 	isolationWait = 30 * time.Second
 )
 
@@ -207,8 +206,8 @@ func (g *crashGuard) watch(r *Run) {
 	for {
 		select {
 		case <-r.crashCounted:
-			// The query has caught up, so reset its count. The count may arrive late, from another node's earlier
-			// crash.
+			// The query has caught up, so reset its crash count. Another node may still report an earlier crash, so this can
+			// happen more than once.
 			g.retry(r.Context(), func() error { return g.clearCrashes(r) })
 		case <-r.Context().Done():
 			return
@@ -252,8 +251,8 @@ func (g *crashGuard) admit(r *Run) bool {
 	return false
 }
 
-// register adds a query version to the CrashLog, the list of versions that are catching up, and returns true. If the
-// list is not empty and its latest addition was less than maxWait ago, register does nothing and returns false.
+// register adds a query version to the CrashLog, and reports whether it did. It refuses while other versions are
+// catching up, unless maxWait has passed since the last successful call.
 func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

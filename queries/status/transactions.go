@@ -70,9 +70,8 @@ func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blocking
 	return in
 }
 
-// writersOf returns the queries that feed q: those whose results q reads, and those whose sink writes to a topic that q
-// reads without an end offset. It omits a query whose catalogue entry cannot be read, because that query's own status
-// reports the error.
+// writersOf returns q's upstream queries, and the queries whose sink writes to an unbounded input topic of q. It omits
+// a query whose catalogue entry cannot be read; that query's own status reports the error.
 func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 	if q.Parsed == nil {
 		return nil

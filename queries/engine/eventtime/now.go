@@ -12,8 +12,9 @@ import (
 )
 
 // The SQL function now() returns the time up to which the job has read all changes of all its inputs. The job asks each
-// input for that time before it emits changes. It also polls while it has nothing to read and rows wait for now() to
-// advance. An input that lags or is unavailable therefore holds now() back. The node's clock only decides when to ask.
+// input for that time before it emits changes. An idle job also polls its inputs while it has pending rows, which can
+// be emitted only at a later now(). An input that lags or is unavailable therefore holds now() back. The node's clock
+// only decides when to ask.
 //
 // In a bounded run, now() stays at the log time at which the run started. A query without now() never asks.
 //
@@ -27,7 +28,7 @@ type timeEnv struct {
 	operators timedOperators                 // nil if the query does not use now()
 	sources   timeSources                    // nil if now() is fixed or unused
 	positions func() [][]checkpoint.Position // returns how far the job has read each source
-	noteDue   func()                         // called when now() has reached the time that a row waits for
+	noteDue   func()                         // called when now() has advanced enough to emit a pending row
 	clock     Clock
 }
 
@@ -41,13 +42,12 @@ type timedOperators interface {
 type NowKeeper struct {
 	dataflow.Now
 	env    timeEnv
-	paused time.Time     // after a failed poll, NowKeeper.Follow does not poll again before this time
-	wait   time.Duration // the delay for NowKeeper.Timer; 0 if no row waits for now() to advance
+	paused time.Time     // end of the backoff after a failed poll of the inputs; only Follow observes it
+	wait   time.Duration // the delay for NowKeeper.Timer; 0 if no row is pending
 }
 
-// NewNowKeeper returns a NowKeeper for operators that use now(). It restores now() from the checkpointed value saved,
-// if that is not nil. The keeper calls noteDue when now() reaches the time that a row waits for, to tell the job that
-// the operators have changes to emit.
+// NewNowKeeper returns a NowKeeper for operators that use now(). If saved is not nil, now() resumes from that
+// checkpointed value. The keeper calls noteDue when now() reaches the timestamp at which a pending row can be emitted.
 func (t *Tracker) NewNowKeeper(operators timedOperators, saved *checkpoint.NowProgress, noteDue func()) NowKeeper {
 	c := &t.config
 	env := timeEnv{operators: operators, positions: t.sources.Positions, clock: c.Clock, noteDue: noteDue}
@@ -98,8 +98,8 @@ func (k *NowKeeper) Follow(ctx context.Context) error {
 	return err
 }
 
-// pass gives the value of now() to the operators, and returns the earliest time that any of their rows waits for. If
-// now() has reached that time, it calls noteDue.
+// pass gives the value of now() to the operators, and returns the earliest timestamp at which a pending row can be
+// emitted. If now() has reached that timestamp, pass calls noteDue.
 func (k *NowKeeper) pass() (due dataflow.Time, err error) {
 	k.env.operators.SetNow(k.Now)
 	if due, err = k.env.operators.Due(); err == nil && due <= k.Time {
@@ -125,8 +125,8 @@ func (k *NowKeeper) Limit() dataflow.Time {
 	return k.Time
 }
 
-// Await is called when the job has nothing to read. If a row waits for now() to advance, Await polls the inputs and
-// reports whether the row's time has come. If not, it sets the delay of Timer.
+// Await reports whether now() has advanced enough to emit a pending row, polling the inputs if necessary. If rows are
+// pending but none is due, Await schedules the next poll; see Timer. The job calls Await when it has nothing to read.
 func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	k.wait = 0
 	if k.env.sources == nil {
@@ -153,7 +153,7 @@ func (k *NowKeeper) Await(ctx context.Context) (isDue bool, err error) {
 	return false, err
 }
 
-// Timer returns a channel that fires when a row may be due, or nil if no row waits for the time.
+// Timer returns a channel that fires when a pending row may be due for emission. It returns nil if no row is pending.
 func (k *NowKeeper) Timer() <-chan time.Time {
 	if k.wait == 0 {
 		return nil

@@ -69,8 +69,8 @@ func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	return all, nil
 }
 
-// watermarkAt returns the lowest watermark in checkpoint c. If apart is false, it considers the inputs that hold back
-// the query's watermark. If apart is true, it considers the other inputs.
+// watermarkAt returns the lowest watermark of a group of inputs in checkpoint c. The group is the inputs that hold back
+// the query's watermark or, if apart is true, those that do not.
 func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {
@@ -83,7 +83,8 @@ func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.T
 	return w
 }
 
-// CheckTopics returns an error if a source topic has been deleted or replaced, or the checkpoint does not fit the plan.
+// CheckTopics returns an error if a source topic has been deleted or replaced, or if the checkpoint is incompatible
+// with the plan.
 func (g *TopicWatch) CheckTopics() error {
 	p := g.Plan
 	for i := range p.Sources {

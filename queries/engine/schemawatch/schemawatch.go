@@ -1,4 +1,4 @@
-// Package schemawatch notices when the tables of a source no longer fit the plan of a running job.
+// Package schemawatch detects when the schemas of source tables become incompatible with the plan of a running job.
 package schemawatch
 
 import (
@@ -14,14 +14,14 @@ import (
 	"leat/queries/spec"
 )
 
-// Checking schemas at cuts does not protect a job from every schema change. A job may read a table as a stream, and so
-// follow no cuts. Or its query may mention an enum label of a column that it reads through an upstream query.
+// Checking schemas only at cuts would miss some schema changes. A job that reads a table as a stream does not stop at
+// cuts. A query may also use an enum label of a column that it reads indirectly, through an upstream query.
 //
 // A source stores a table's new schema no later than the first record that uses it. The job can therefore read without
-// checks, and compare the schemas with its plan before each epoch commit. If they do not fit, the job aborts the epoch,
-// and waits until the query gets another plan or the change is undone.
+// checks, and validate the schemas before each epoch commit. If a schema is incompatible with the plan, the job aborts
+// the epoch. It then waits until the query gets another plan or the change is undone.
 //
-// That comparison would miss an enum label that is renamed and renamed back within one epoch. Every change of a label
+// That validation would miss an enum label that is renamed and renamed back within one epoch. Every change of a label
 // therefore ends the job. The next job begins at a newer cut, and waits until its upstream queries have processed the
 // change.
 
@@ -32,8 +32,8 @@ type Watch struct {
 	docs   moments.Documents
 	tables []watchedTable
 	Change string // describes the mismatch that the last Check found; "" if there was none
-	// fitted is true once a Check has found that the tables fit the plan, and that the upstream queries have the
-	// current enum labels.
+	// fitted is true once a Check has found that the schemas are compatible with the plan, and that the upstream queries
+	// have the current enum labels.
 	fitted bool
 }
 
@@ -54,9 +54,8 @@ func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
 	return w
 }
 
-// Check reports whether the job has to abort its epoch because a table's schema has changed. A schema that does not fit
-// the plan is compared again at every call, because the plan's requirements can shrink: some come from sinks, which can
-// be deleted.
+// Check reports whether the job has to abort its epoch because a table's schema has changed. An incompatible schema is
+// rechecked at every call, even if unchanged: deleting a sink can make it compatible with the plan again.
 func (w *Watch) Check() (changed bool, _ error) {
 	compare, relabeled := !w.fitted || w.Change != "", false
 	for i := range w.tables {
@@ -117,15 +116,15 @@ func (w *Watch) laggingWriter() (string, error) {
 	return "", nil
 }
 
-// leftForLabels reports whether table t may have been excluded from its source's cuts to be copied again after a change
-// of enum labels, and has rows to copy. Only then will the queries that read t certainly finish another round after the
-// exclusion, so that it is safe to wait for them.
+// leftForLabels reports whether it is safe to wait for the queries that read t to process a change of enum labels. Two
+// conditions must hold: the source may have excluded t from its cuts in order to recopy it with the new labels, and t
+// has rows to copy. Only then are those queries certain to finish another round after the exclusion.
 func leftForLabels(t *tablestore.Table) bool {
 	changed := t.LastStateFits != nil && !*t.LastStateFits
 	return t.LabelChanges != nil && changed && (t.State != tablestore.Following || t.Copied > 0)
 }
 
-// load reloads the description of a table, and reports whether it has changed.
+// load reloads the stored schema of a source table, and reports whether its document has changed.
 func (w *Watch) load(t *watchedTable) (newer bool, err error) {
 	// Ignore a topic that has been replaced: the query that reads it fails anyway.
 	if now, _ := w.topics.Topic(t.topic.Name); now.ID != t.topic.ID {

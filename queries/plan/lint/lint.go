@@ -41,9 +41,9 @@ type Linter struct {
 	Sinks   []sink.Sink
 	Stages  []*Stage  // in dependency order
 	Sources []*Source // the topic sources of all stages, indexed by sourcebind.Source.Index
-	// CouldPairOnArrival means that the query could avoid waiting for the watermark, by having its joins emit each
-	// match as soon as both rows have arrived. It is set if inner joins are the only operators that wait for the
-	// watermark, and no join emits early yet.
+	// CouldPairOnArrival means that eager joins would remove the query's wait for the watermark. An eager join emits each
+	// match as soon as both rows have arrived. The field is set if only inner joins wait for the watermark, and no join is
+	// eager yet.
 	CouldPairOnArrival bool
 }
 
@@ -81,8 +81,8 @@ type Source struct {
 	EventTimes func(ctx context.Context, records []log.Record) []dataflow.Time
 }
 
-// PlanWarnings returns the warnings about a new plan that can be found without reading records, from the spec and the
-// offsets of the topics alone. It inserts sinkWarnings before the warnings about the last stage.
+// PlanWarnings checks a new plan using only its spec and the offsets of its topics; it reads no records. It inserts
+// sinkWarnings before the warnings about the last stage.
 func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (warnings spec.Warnings) {
 	query := l.subject()
 	remedy := sync.OnceValue(func() string { return l.WaitRemedy(ctx) })
@@ -102,7 +102,7 @@ func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (
 	return append(warnings, unemittedGroupWarnings(l.Query)...)
 }
 
-// RecordWarnings returns the warnings about a new plan that follow from the records of its topics.
+// RecordWarnings returns the warnings about a new plan that require sampling the records of its topics.
 func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
 	if l.Records == nil {
 		return l.CheckNewQuery(ctx)
@@ -114,7 +114,7 @@ func (l *Linter) subject() advice.Subject {
 	return advice.For(l.Query.Name, l.Query.Query, l.Query.SQLPins())
 }
 
-// sourceWarnings warns if a stage reads a query that never writes rows.
+// sourceWarnings warns if a stage reads an upstream query that never emits rows.
 func sourceWarnings(q *lower.Query) (warnings spec.Warnings) {
 	if w := q.Writer(); w != nil && w.Silent {
 		warnings = append(warnings, fmt.Sprintf(`query %q writes no rows, because without "ttl" none of its groups ends: `+

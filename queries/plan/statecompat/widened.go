@@ -65,8 +65,8 @@ func (p *Plan) aggregateStates() (list []string) {
 	return list
 }
 
-// If a numeric quotient has at most quotientWhole digits before the decimal point, division computes at least
-// quotientScale digits after the point, whatever the scale of the operands.
+// Numeric division yields at least quotientScale fractional digits if the quotient has at most quotientWhole integer
+// digits. This holds whatever the scale of the operands.
 const quotientWhole, quotientScale = 16, 4
 
 // canRetract reports whether p computes exactly the same results from the stored rows as the old plan did. Otherwise p
