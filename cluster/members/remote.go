@@ -24,12 +24,12 @@ type Remote struct {
 	// a new one; a refused connection alone could be caused by a firewall. It is cleared when the node answers a poll,
 	// or when a poll times out.
 	exited atomic.Bool
-	// silentSince is the time of the first poll in the current series of failed ones, nil if the node answers.
+	// silentSince is the time at which polls of the node began to fail. It is nil while the node answers.
 	silentSince atomic.Pointer[time.Time]
 	// MissedIndex is the raft index of the last entry of the metadata shard that the node failed to apply in time.
 	// routing.Router.AwaitMetadata does not wait for the node again until it has applied that entry.
 	MissedIndex atomic.Uint64
-	polling     singleflight.Group // merges the status requests of concurrent writes, see PollNow
+	polling     singleflight.Group // deduplicates the polls that concurrent writes trigger, see PollNow
 
 	roundTrip roundTrip
 	// services has the service addresses from the node's last status. They are retained while the node is unreachable.
@@ -50,7 +50,7 @@ func (r *Remote) Services() map[string]string {
 	return nil
 }
 
-// SilentSince returns the time of the first poll in the current series of failed ones, or nil if the node answers.
+// SilentSince returns the time at which polls of the node began to fail, or nil if the node answers.
 func (r *Remote) SilentSince() *time.Time { return r.silentSince.Load() }
 
 // HasExited reports whether the node's process is known to have exited.

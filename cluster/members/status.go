@@ -17,7 +17,7 @@ type Status struct {
 	Digests map[uint64][]fsm.Digest
 	WallMs  int64 // wall clock, in ms since the Unix epoch
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards that it leads
-	Lack    int64 // disk bytes that should be freed so that the node need not refuse writes; 0 if none
+	Lack    int64 // the disk space to free, in bytes, to keep accepting writes; 0 if there is enough
 	// ContinuesSinks is always true, and exists for compatibility: without it, a node of release 0.5 would assume that
 	// the sender runs release 0.1.
 	ContinuesSinks bool
@@ -26,18 +26,18 @@ type Status struct {
 	ClusterVersion feature.Version // the cluster version known to the node; 0 for release 0.6 and earlier
 	Damaged        []uint64        // shards with damaged records
 	Services       map[string]string
-	// Leads has the raft term of each shard that the node leads. Settled has, for the same shards, the version of the
-	// cluster's member list with which the shard's raft membership was last brought in line.
+	// Leads maps each shard that the node leads to its raft term. Settled maps the same shards to a version of the
+	// cluster's member list: the latest one with which the shard's raft membership has been reconciled.
 	Leads, Settled map[uint64]uint64
 	Replicas       int                 // the node's configured replication factor
 	Numbers        map[uint64]uint64   // the raft replica ID of each of the node's replicas, by shard
 	Sizes          map[uint64]int64    // the size in bytes of each shard that the node leads
-	Arriving       bus.Arriving        // what has yet to be moved into a newly added shard that the node leads
+	Arriving       bus.Arriving        // the progress of rebalancing into a newly added shard that the node leads
 	Follows        map[uint64]Leader   // the leader of each shard in which the node is a follower
 	Led            map[uint64]LedShard // details of each shard that the node leads
 	Obstacles      []bus.Obstacle
 	Refusing       bool // the node refuses entries and snapshots for lack of disk space, see package followeradmission
-	Backups        int  // backups that the node is writing, or for which it holds a snapshot
+	Backups        int  // the number of backups that the node is writing or holds a snapshot for
 	// ProposesID is true if the node has a random ID to propose as the cluster's public ID, see
 	// membership.Identity.PublicID. Data directories created by release 0.4 or earlier have no such ID.
 	ProposesID bool
@@ -47,7 +47,7 @@ type Status struct {
 	// empty.
 	Unserved map[uint64]bus.Reason
 
-	localApplied map[uint64]uint64 // the polling node's own raft indexes when the status arrived
+	localApplied map[uint64]uint64 // the polling node's applied raft index when the status arrived, by shard
 	arrived      time.Time         // when the status arrived, by the clock of the polling node
 	admitted     atomic.Int64      // disk bytes of the writes that the polling node has admitted since the status arrived
 }
@@ -55,8 +55,8 @@ type Status struct {
 // RefusesEntries reports whether the node refuses entries for lack of disk space or memory.
 func (s *Status) RefusesEntries() bool { return s.Refusing || s.Memory != nil && s.Memory.Refusing }
 
-// AddAdmitted records that this node, as a leader, has accepted a write that will take the given number of bytes on the
-// disk of the member that sent the status. It returns the total recorded since the status arrived.
+// AddAdmitted reserves disk space on the member that sent the status, for a write that this node has admitted as
+// leader. It returns the total bytes reserved since the status arrived.
 func (s *Status) AddAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
 
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
@@ -66,7 +66,7 @@ type Leader struct{ Member, Term uint64 }
 type LedShard struct {
 	Checkpointed uint64
 	DocBytes     int64
-	Lag          map[uint64]int64 // the raft entries that each reachable replica lacks, by member
+	Lag          map[uint64]int64 // the replication lag of each reachable replica in raft entries, by member
 }
 
 // MemoryReport is what a node tells the others about its memory. Sizes are in bytes.

@@ -60,9 +60,9 @@ func (r *Router) AwaitReachable(ctx context.Context, s *shards.Shard) (missing [
 // metadataTimeout is how long AwaitMetadata waits for a node.
 const metadataTimeout = time.Second
 
-// AwaitMetadata waits until the other nodes have applied the same metadata as this node. Appends use their node's topic
-// metadata without checking that it is current, because that would cost a round trip each time. So code that changes
-// something on which appends depend, such as the number of partitions, calls AwaitMetadata before it replies.
+// AwaitMetadata waits until the other nodes have applied the same metadata as this node. To save a round trip, appends
+// use their node's local topic metadata, which may be stale. So a request that changes such metadata, for example the
+// number of partitions, calls AwaitMetadata before it replies.
 //
 // AwaitMetadata skips unreachable nodes. It also skips a node for which an earlier call has timed out, until that node
 // has applied the earlier change.

@@ -16,13 +16,13 @@ type FromNow uint8
 
 // The values of FromNow.
 const (
-	FromNowUnavailable FromNow = iota // always rebuild; the user's command cannot ask for future records only
-	FromNowOffered                    // rebuild; if that is refused, suggest "future records only" where it would work
-	FromNowRequested                  // keep the existing rows; rebuild only if the state does not fit the new spec
+	FromNowUnavailable FromNow = iota // always rebuild; the user's command has no "future records only" option
+	FromNowOffered                    // rebuild; if the rebuild is refused, suggest an in-place edit when possible
+	FromNowRequested                  // keep the existing rows; rebuild only if the state is incompatible with the spec
 )
 
-// editInPlace tries to give q the spec in text without a rebuild, and returns the resulting catalogue entry. ok is
-// false if q has to be rebuilt instead. sameRows is true if the old and the new spec compute the same rows.
+// editInPlace tries to replace q's spec without a rebuild, and returns the resulting catalogue entry. text is the new
+// spec. sameRows is true if the old and the new spec compute the same rows. ok is false if q has to be rebuilt instead.
 func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e catalogue.Entry, ok bool, err error) {
 	if !sameRows && c.change.FromNow == FromNowUnavailable {
 		return e, false, nil
@@ -43,8 +43,8 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 	return e, fits, err
 }
 
-// planEdit returns the catalogue entry that q would have after an edit to the spec in text. It adds the updated entries
-// of the downstream queries to t. fits is false if q or one of its dependents cannot keep its state.
+// planEdit returns the catalogue entry that q would have after an in-place edit. text is the new spec. planEdit adds
+// the updated entries of the downstream queries to t. fits is false if q or a dependent cannot keep its state.
 func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catalogue.Entry, fits bool, err error) {
 	e = q.Entry
 	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {

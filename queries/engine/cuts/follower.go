@@ -16,35 +16,36 @@ import (
 )
 
 // The inputs of a job are consistent only at the offsets of a cut. The job's partition readers therefore stop at the
-// current cut, and the job emits changes only while all of them are there. Its results then have cuts too, see Rounds.
+// current cut, and the job emits changes only when every partition reader has reached it. The job's results then have
+// cuts too, see Rounds.
 //
 // A job whose result is a stream writes its rows as they come. It stops at cuts only to tell downstream queries where
 // those cuts are in its results. It skips cuts while it has a large backlog, or if it has waited too long for one.
 //
-// Log compaction may remove a record before the cut because a record after the cut has the same key. A cut is therefore
-// invalid if a partition reader finds a gap in the offsets on its way there, and compaction may be the cause. The cut
-// of a pinned moment may also be affected by gaps that were passed before the cut was chosen. Such a cut is therefore
-// invalid whenever the partition has been compacted beyond it.
+// Log compaction can invalidate a cut: a record after the cut may replace one before it that has the same key. An
+// ordinary cut is invalid if a partition reader finds an offset gap before the cut, and compaction may be the cause.
+// For a pinned moment, gaps found before the cut was chosen matter too. So the cut of a pinned moment is invalid
+// whenever a partition has been compacted beyond it.
 //
 // Invariants:
 //
 //  1. A partition reader never passes Reader.Limit. Only Follower.take and Follower.takeBacklog move that limit.
-//  2. A cut counts as reached only if it is complete, and each partition has been read exactly to its offset in the
-//     cut.
+//  2. A cut counts as reached only if each partition has been read exactly to its offset in the cut, and no table is
+//     incomplete at that offset.
 //  3. The source database's time at a cut is used only while the job is at that cut.
 
 // CheckInterval is the longest time that a job waits to be notified of a new cut. The job then reloads the cut anyway,
 // because the document that stores it may have moved to another shard.
 const CheckInterval = time.Second
 
-// Follower stops a job's partition readers at one cut after another. A nil *Follower follows no cuts.
+// Follower stops a job's partition readers at one cut after another. A nil *Follower never stops them.
 type Follower struct {
 	topics   input.Topics
 	docs     moments.Documents
 	chooser  chooser
 	stream   bool // the job's result is a stream, not a table
 	members  []*cutMember
-	byReader []*cutMember // indexed like input.Sources.Readers; nil for partitions that follow no cuts
+	byReader []*cutMember // indexed like input.Sources.Readers; nil if the partition reader does not stop at cuts
 	sources  []*sourceCut
 
 	taken *moments.Cut // the current cut; nil before the first one, and while the job skips cuts
@@ -53,9 +54,9 @@ type Follower struct {
 // cutMember is a partition reader that stops at cuts. Several cutMembers may read the same topic.
 type cutMember struct {
 	*input.Reader
-	number  int // its index in input.Sources.Readers
+	number  int // the partition reader's index in input.Sources.Readers
 	topicID uint64
-	of      *sourceCut // the database source whose table it reads; nil for other inputs
+	of      *sourceCut // the source connector that writes the partition; nil if there is none
 	table   describedTable
 }
 
@@ -84,7 +85,7 @@ type FollowerConfig struct {
 }
 
 // NewFollower returns a Follower that stops partition readers at cuts. scope selects the inputs to which this applies.
-// The readers must have been created from the given checkpoint.
+// The partition readers must have been created from the given checkpoint.
 func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *checkpoint.Checkpoint) *Follower {
 	all := &Follower{topics: c.Topics, docs: c.Docs, stream: scope.Stream, byReader: make([]*cutMember, len(readers))}
 	all.chooser = chooser{seeker: moments.Seeker{Finder: c.Finder, Clock: c.Clock}, stream: scope.Stream, pinned: c.Pinned}
@@ -98,9 +99,9 @@ func NewFollower(c FollowerConfig, scope Scope, readers []*input.Reader, from *c
 	return all
 }
 
-// skipPinsBeforeTrims abandons all currently pinned moments if the job reads a view whose oldest results have been
-// deleted. Rows that the view has since replaced may then be missing, so the job could not compute the state at those
-// moments. It is called only for a query that has not finished its first round.
+// skipPinsBeforeTrims skips all currently pinned moments if the job reads a view whose result log has been trimmed.
+// The trimmed log may lack the rows that the view had at those moments, so the job cannot compute its state for them.
+// The method is called only for a query that has not finished its first round.
 func (c *Follower) skipPinsBeforeTrims() {
 	isTrimmed := func(m *cutMember) bool { return m.Source.Writer != nil && m.Source.Table && m.First != 0 }
 	if pending := c.chooser.pending(); pending != nil && slices.ContainsFunc(c.members, isTrimmed) {
@@ -108,8 +109,8 @@ func (c *Follower) skipPinsBeforeTrims() {
 	}
 }
 
-// take advances to the next cut, if there is one, by moving the Limit of each partition reader. It also stores the
-// limits in ends.
+// take advances to the next cut, if there is one. It sets the offset at which each partition reader stops, and also
+// stores those offsets in the slice ends.
 func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 	if c == nil {
 		return nil
@@ -155,7 +156,7 @@ func (c *Follower) storeLimits(ends []log.Offset) {
 	}
 }
 
-// endIn returns the reader's offset in a cut. ok is false if the cut lacks the reader's partition.
+// endIn returns the offset of m's partition in a cut. ok is false if the cut does not include that partition.
 func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 	if m.of != nil {
 		return cut.Sources[m.of.name].Topics[m.topicID].End, true
@@ -168,9 +169,8 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 
 // canTake reports whether the job can use a cut. No job can use a cut that it has already passed.
 //
-// A job whose result is a stream also refuses a cut at which it already stands, if an upstream query has written
-// further results and the cut belongs to no moment. Otherwise the job could wait indefinitely for the upstream query to
-// finish a round.
+// A job whose result is a stream must not wait indefinitely for an upstream query to finish a round. So while such a
+// job has unread upstream results, it rejects a cut that lets it read nothing new. The cut of a moment is exempt.
 func (c *Follower) canTake(cut *moments.Cut) bool {
 	if !c.canReach(cut) {
 		return false
@@ -185,9 +185,9 @@ func (c *Follower) canTake(cut *moments.Cut) bool {
 	return !waits
 }
 
-// canReach reports whether the job has not yet read past the cut in any partition. Two cases do not count as past. A
-// table that is being copied is read beyond the newest cut of its source. And a query may have been told to start
-// beyond the current end of a topic.
+// canReach reports whether the job is at or before the cut in every partition. A partition reader may be ahead only if
+// the cut belongs to no moment and the input is not an upstream query. This exception covers a table whose snapshot is
+// still being copied, and a query whose start offset is beyond the end of its topic.
 func (c *Follower) canReach(cut *moments.Cut) bool {
 	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		end, ok := m.endIn(cut)
@@ -195,7 +195,7 @@ func (c *Follower) canReach(cut *moments.Cut) bool {
 	})
 }
 
-// moveTo sets the limits of the readers to a cut.
+// moveTo makes cut the current cut, and sets the offset at which each partition reader stops.
 func (c *Follower) moveTo(cut *moments.Cut) error {
 	c.taken = cut
 	for _, s := range c.sources {
@@ -218,7 +218,7 @@ func (c *Follower) moveTo(cut *moments.Cut) error {
 	return nil
 }
 
-// moveToEnds sets the readers' limits to the ends of their partitions. The job then has no cut.
+// moveToEnds lets each partition reader read to the current end of its partition. The job then has no cut.
 func (c *Follower) moveToEnds() {
 	c.taken = nil
 	for _, m := range c.members {
@@ -226,8 +226,8 @@ func (c *Follower) moveToEnds() {
 	}
 }
 
-// checkGaps checks whether the offsets that partition readers have skipped invalidate the cut. They do not if the
-// partition has not been compacted beyond the cut, and checkGaps then clears Reader.Gap.
+// checkGaps clears Reader.Gap for each partition reader whose offset gaps are harmless. A gap invalidates the cut only
+// if the partition has been compacted beyond the cut.
 func (c *Follower) checkGaps() error {
 	for i := 0; c != nil && i < len(c.members); i++ {
 		if m := c.members[i]; m.Gap && m.of == nil {
@@ -251,7 +251,7 @@ func (c *Follower) checkCompaction(m *cutMember) error {
 	return nil
 }
 
-// IsReached reports whether the cut is complete, and the readers have read exactly up to it.
+// IsReached reports whether every partition reader is exactly at the current cut, and no table is incomplete there.
 func (c *Follower) IsReached() bool {
 	return c == nil || c.taken != nil && haveReached(c.members)
 }
@@ -275,10 +275,10 @@ func (c *Follower) MomentMs() int64 {
 	return c.taken.Ms
 }
 
-// HasNextMoment reports whether the job has taken the cut of a pinned moment, and another pinned moment is waiting.
+// HasNextMoment reports whether the current cut belongs to a moment, and another pinned moment is pending.
 func (c *Follower) HasNextMoment() bool { return c.MomentMs() != 0 && c.chooser.pending() != nil }
 
-// endBounded stops the readers of inputs with "until": "end" at the current cut. The job must have reached that cut.
+// endBounded ends each bounded input ("until": "end") at the current cut. The job must have reached that cut.
 func (c *Follower) endBounded() {
 	if c == nil {
 		return
@@ -314,7 +314,7 @@ func (c *Follower) wantsCut() bool {
 // changes returns the channels and the timeout with which to wait for a newer cut. A timeout of 0 means none. If
 // outdated is true, there may be a newer cut already.
 //
-// A job that is at a complete cut and has no unread records gets no channels, so that the checkpoints of other queries
+// A job that has reached its cut and has no unread records gets no channels, so that the checkpoints of other queries
 // do not wake it.
 func (c *Follower) changes(
 	ctx context.Context,
@@ -329,7 +329,7 @@ func (c *Follower) changes(
 	return c.chooser.await(ctx)
 }
 
-// Wait returns the reason why the job has no complete cut, for its status. It does not block.
+// Wait returns the reason why the job is waiting for a cut, to be shown in the query's status. It does not block.
 func (c *Follower) Wait() (partial activity.CutWait) {
 	if c == nil {
 		return partial

@@ -8,7 +8,7 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// A job that follows cuts works in rounds: it reads to a cut, and then emits all changes. Emitting may take several
+// A job whose inputs have cuts works in rounds: it reads to a cut, and then emits all changes. That may take several
 // epochs, so Checkpoint.Whole tells downstream queries the result offset at which the last complete round ends. If a
 // job fails within a round, the remaining changes stay in the state, and the next job emits them in its first round.
 //
@@ -23,7 +23,7 @@ import (
 // RoundsEnv is what Rounds needs to know about its job.
 type RoundsEnv struct {
 	Results  func() int  // number of results in the current epoch
-	Draining func() bool // the operators have begun to emit their pending output, and have more
+	Draining func() bool // reports whether the operators are partway through emitting their pending output
 	// Held reports whether the operators have changes that they have not emitted. For a job whose result is a stream,
 	// it reports whether the job is between two cuts.
 	Held   func() bool
@@ -32,7 +32,7 @@ type RoundsEnv struct {
 	Tables string               // identifies the schemas of the plan's tables, see Checkpoint.WholeTables
 }
 
-// Rounds tracks where the rounds of a job end in its results. It is nil for a job that follows no cuts.
+// Rounds tracks where the rounds of a job end in its results. It is nil if the job's inputs have no cuts.
 type Rounds struct {
 	env     RoundsEnv
 	first   log.Offset // the offset of the first result of the current epoch
@@ -63,8 +63,8 @@ func (r *Rounds) End() {
 	r.clockMs, r.tables = max(r.clockMs, int64(r.env.Clock())), r.env.Tables
 }
 
-// noteWhole records the current end of the results as the end of a complete round, unless the operators have more to
-// emit. This can also happen between cuts, when a watermark has released rows and no other changes are pending.
+// noteWhole marks the current result offset as the end of a round, unless the operators have more to emit. The mark can
+// also advance between cuts, when a watermark has caused rows to be emitted and no other changes are pending.
 func (r *Rounds) noteWhole(completed bool) {
 	if completed || !r.env.Draining() && !r.env.Held() {
 		r.whole = r.first + log.Offset(r.env.Results())
@@ -74,8 +74,8 @@ func (r *Rounds) noteWhole(completed bool) {
 	}
 }
 
-// NoteMoment records where a pinned moment ends in the results. It is called when the job has reached a cut and has
-// emitted what is due. momentMs is 0 if the cut belongs to no moment.
+// NoteMoment records the result offset that corresponds to a pinned moment. The job calls it after reaching a cut and
+// emitting the changes up to that cut. momentMs is 0 if the cut belongs to no moment.
 func (r *Rounds) NoteMoment(momentMs int64) {
 	if r == nil || momentMs == 0 || r.env.Pinned == nil || r.env.Held() {
 		return
@@ -86,8 +86,8 @@ func (r *Rounds) NoteMoment(momentMs int64) {
 	}
 }
 
-// Describe records in the checkpoint next the result offset at which each pinned moment ends, and forgets moments that
-// are no longer pinned. Unlike Commit, it may be called for an epoch that will not be committed.
+// Describe stores the result offset of each pinned moment in next.Moments, and drops moments that are no longer pinned.
+// Unlike Commit, it may be called for an epoch that will not be committed.
 func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	if r == nil || len(r.moments) == 0 {
 		return

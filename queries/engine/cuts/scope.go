@@ -7,25 +7,25 @@ import (
 	"leat/queries/plan"
 )
 
-// Scope says which inputs of a job follow cuts. In the zero value, none does.
+// Scope says which inputs of a job are read only up to the current cut. The zero value selects no input.
 type Scope struct {
-	// aligned means that all inputs share one cut. That requires every node of the cluster to support moments. Without
-	// it, only source tables and the queries over them follow cuts, and each source or query has its own cuts.
+	// aligned means that all inputs share one cut. That requires every node of the cluster to support moments. If aligned
+	// is false, cuts apply only to database tables and the queries over them, and each source or query has its own cuts.
 	aligned bool
-	// AwaitsMoments means that the inputs cannot share one cut yet, only because some node does not support moments.
+	// AwaitsMoments means that the inputs would share one cut if every node supported moments.
 	AwaitsMoments bool
 
-	Some   bool // at least one input follows cuts
-	others bool // inputs that do not come from a database follow cuts too, unless they are bounded
-	Total  bool // all inputs follow cuts, and share the same cut
+	Some   bool // at least one input is read only up to the current cut
+	others bool // cuts also apply to unbounded inputs that do not come from a database
+	Total  bool // all inputs are read only up to one shared cut
 	Stream bool // the result is a stream, so the job writes its rows without waiting for a cut
 }
 
-// has reports whether the given input of the plan follows cuts. It is meaningful only if s.Some is true.
+// has reports whether the given input is read only up to the current cut. It is meaningful only if s.Some is true.
 func (s Scope) has(source *plan.Source) bool { return source.Cuts || s.others && !source.UntilEnd }
 
-// ScopeOf returns which inputs of a plan follow cuts. If mayAlign is false, the inputs are never aligned at a common
-// moment.
+// ScopeOf returns which inputs of a plan are read only up to the current cut. If mayAlign is false, the inputs are
+// never aligned at a common moment.
 func ScopeOf(ctx context.Context, p *plan.Plan, finder *moments.Finder, mayAlign bool) (s Scope) {
 	if !p.FollowsCuts() && !p.FollowsSource() {
 		return s

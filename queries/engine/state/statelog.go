@@ -29,10 +29,10 @@ const (
 	// epochEnd is the last record of an epoch. Its value is the epoch number as a uvarint. Records after the last epochEnd
 	// were never committed.
 	epochEnd = "\xff"
-	// epochBegin marks a record whose value is the epoch's first offset, encoded as the byte 1 and a uvarint. Records
-	// between the previous epoch and that offset were never committed. The marker is written if there are such records,
-	// and at the end of an incremental compaction. Release 0.3 would misread such a log, but it mistakes this key for
-	// keyedMark, and so refuses the query.
+	// epochBegin is the key of a record that holds the epoch's first offset, encoded as the byte 1 and a uvarint. Any
+	// records between the previous epoch and that offset were never committed. An epoch writes epochBegin if it follows
+	// uncommitted records, or if it completes an incremental compaction. Release 0.3 cannot read such a log correctly.
+	// That release takes this key for keyedMark, and so safely refuses the query.
 	epochBegin = "\xfe\x01"
 	// spilledMark is written at the end of a log compaction if operators have spilled state to disk. Releases up to 0.5
 	// would run the query without that state. To them the key looks like the state of an unknown operator, so they
@@ -80,9 +80,9 @@ func (s *stateLog) resume(uncommitted int64) {
 	*s = stateLog{env: s.env, keyed: s.keyed, restored: true, uncommitted: uncommitted}
 }
 
-// snapshot appends the changed entries to the state log, continues any compaction of that log, and records the log's
-// position in the checkpoint next. Whenever ChunkBytes have accumulated, they are sent in a separate transaction. txn
-// holds the remainder, and has to be committed together with the checkpoint.
+// snapshot appends the changed state entries to the state log, and continues any log compaction. It stores the log's
+// position in next, the epoch's checkpoint. Each full batch of Options.ChunkBytes is sent in its own transaction. The
+// caller must commit txn, which holds the remaining entries, atomically with the checkpoint.
 func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,

@@ -11,9 +11,9 @@ import (
 	"leat/queries/sql/sqltable"
 )
 
-// DecoderOf returns a new decoder for the given fields of the records. Some decoders must load schemas, through a call
-// of Prepare before each batch. For those, the second result is the same decoder as a FramedDecoder; otherwise it is
-// nil.
+// DecoderOf returns a new decoder for the given fields of the records. If the decoder needs to load schemas, it is also
+// returned as the second result, and the caller must call its Prepare method before each batch. Otherwise the second
+// result is nil.
 func (s *Source) DecoderOf(paths []codecs.Path) (codecs.Decoder, codecs.FramedDecoder) {
 	return s.decoderWith(paths, codecs.Prefilter{})
 }
@@ -28,8 +28,8 @@ func (s *Source) PrefilteredDecoder(paths []codecs.Path, p codecs.Prefilter) (co
 	return d, d
 }
 
-// decoderWith returns a new decoder for the given fields. If the decoder converts values to SQL types, it saves that
-// work for the rows that filter p rejects. p may be the zero value.
+// decoderWith returns a new decoder for the given fields. If the decoder converts values to SQL types, it skips the
+// conversion of rows that filter p rejects. p may be the zero value.
 func (s *Source) decoderWith(paths []codecs.Path, p codecs.Prefilter) (codecs.Decoder, codecs.FramedDecoder) {
 	var d codecs.Decoder
 	var framed codecs.FramedDecoder

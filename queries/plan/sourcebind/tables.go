@@ -52,7 +52,7 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 	fields.Envelope = &expr.Changes{OfSource: true, OfTables: true, Milliseconds: true, Zone: fields.Zone}
 }
 
-// bindQueryResults binds a source that reads the results of another query.
+// bindQueryResults sets the format of s, an input that reads the results of an upstream query.
 func (b *Binding) bindQueryResults(s *topicSource) {
 	w := s.Writer
 	s.Format = rowformat.Results(b.ctx, w, b.PresentRows, b.PresentTypes)

@@ -31,7 +31,7 @@ type Set struct {
 	slot    string
 	tables  int    // number of tables of the source
 	named   bool   // the source's spec names a publication that the user manages
-	isOwn   string // SQL condition for the publications that the source has created
+	isOwn   string // an SQL predicate that matches the publications created by the source
 
 	publication string // the name of the main publication
 	own         uint32 // the OID of the main publication; 0 if the user manages it
@@ -48,8 +48,8 @@ func New(c *pgsession.Control, s cdc.Source, slot string, logger *slog.Logger) *
 	}
 }
 
-// FirstName returns the publication that the spec names, or else the name of the first publication that the source
-// creates.
+// FirstName returns the initial name of the source's main publication. It is the name given in the source's options,
+// and defaults to the name of the replication slot.
 func FirstName(s cdc.Source, slot string) string { return cmp.Or(s.Options[Option], slot) }
 
 // Name returns the name of the main publication.
