@@ -39,8 +39,8 @@ func NewBuffers(budget *memory.Budget, shards *Set, raftLog *host.RaftLog) *Buff
 }
 
 // Limit returns the current limit in bytes for each buffer of a shard. A shard has three buffers: its queue of raft
-// proposals, its unapplied raft entries, and the old values that it keeps for watchers of keys. The three are rarely
-// full at the same time.
+// proposals, its unapplied raft entries, and the old values that it keeps for watchers of keys. The limit overcommits
+// the memory pool, because the three buffers are rarely full at the same time.
 func (b *Buffers) Limit() int64 {
 	dataShards := int64(-1)
 	for _, s := range b.shards.All() {
@@ -78,8 +78,8 @@ func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	return bytes <= minUnappliedBytes || bytes <= b.Limit()
 }
 
-// awaitApply polls done until it returns true or applyWait elapses, and reports whether done returned true. A blocking
-// wait could overrun the timeout, because the replica may hold its store's lock throughout a disk stall.
+// awaitApply polls done until it returns true or applyWait elapses, and reports whether done returned true. It polls
+// because a blocking wait needs the store's lock, and the replica may hold that lock throughout a disk stall.
 func (s *Local) awaitApply(ctx context.Context, done func() bool) bool {
 	for began := time.Now(); !done(); {
 		if time.Since(began) >= applyWait || s.Machine.Unpacking().Index != 0 || tick.Sleep(ctx, applyPoll) != nil {
@@ -98,8 +98,8 @@ func (b *Buffers) paceRead(shard, first uint64) {
 }
 
 // AcceptsEntries reports whether a replica has buffer space for more raft entries from its leader. If the buffer is
-// full, it waits briefly. After one timeout, later calls fail fast until there is space again, because waiting blocks
-// all shards on the same network connection.
+// full, AcceptsEntries waits up to applyWait. Waiting blocks all shards on the same network connection, so after one
+// timeout, calls fail fast until there is space again.
 func (b *Buffers) AcceptsEntries(ctx context.Context, s *Local) bool {
 	hasRoom := func() bool { return b.hasRoom(s, math.MaxUint64) }
 	accepts := hasRoom() || !s.stalled.Load() && s.awaitApply(ctx, hasRoom)

@@ -111,9 +111,9 @@ func (set *Set) moveTargets(id uint64) []*Shard {
 	return slices.DeleteFunc(added, func(other *Shard) bool { return other.ID <= id })
 }
 
-// mayHaveMoved reports whether a partition may have moved from one shard to another; from and to are their IDs. It
-// returns true if the old shard still has a copy of a partition that the topic metadata assigns to the new shard, or if
-// the old shard cannot be read.
+// mayHaveMoved reports whether a partition may have moved between two shards, given their IDs. It looks in the old
+// shard for leftover data of the partitions that are now assigned to the new shard. If the old shard cannot be read,
+// mayHaveMoved assumes a move.
 func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 	var placed []state.PartitionID
 	for _, t := range set.Meta().Store.Topics() {
@@ -132,7 +132,8 @@ func (set *Set) mayHaveMoved(ctx context.Context, from, to uint64) bool {
 func (set *Set) TryConfirm(ctx context.Context, id uint64) {
 	ctx = set.withMoveTargets(ctx, id)
 	try := func(id uint64) {
-		_ = set.Retry(ctx, id, func(in *Shard, leader uint64) error { // after an error, the read may be stale
+		// Ignore the error: the caller tolerates a stale read.
+		_ = set.Retry(ctx, id, func(in *Shard, leader uint64) error {
 			if leader == 0 || set.Health.IsLeaderUnreachable(in) {
 				return nil
 			}
@@ -148,9 +149,9 @@ func (set *Set) TryConfirm(ctx context.Context, id uint64) {
 	}
 }
 
-// WithinQuota returns the result of check, which compares the state of a shard with a quota. If the quota is exhausted,
-// it catches up with the shard's leader and calls check again, because a write through another node may have just freed
-// part of the quota.
+// WithinQuota calls check, which tests a shard's state against a quota, and returns the result. An exhausted quota may
+// be a stale result: a write through another node may have just freed capacity. In that case WithinQuota runs a read
+// barrier and retries check once.
 func (set *Set) WithinQuota(ctx context.Context, id uint64, check func() error) error {
 	if err := check(); fault.KindOf(err) != fault.Exhausted {
 		return err

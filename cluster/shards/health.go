@@ -14,7 +14,7 @@ type Health struct {
 	shards   *Set
 	Watchdog disk.Watchdog
 	started  time.Time
-	changed  atomic.Pointer[chan struct{}] // closed when the monitor sees the state of a shard change
+	changed  atomic.Pointer[chan struct{}] // closed when Monitor detects a change in any shard's health
 }
 
 // shardHealth holds the results of the background health checks of one shard, see healthMonitor.
@@ -22,8 +22,8 @@ type shardHealth struct {
 	// isolated is true if this node is cut off from the other nodes. An unresponsive leader is then reported as
 	// bus.CutOff instead of bus.NoLeader.
 	isolated atomic.Bool
-	// outage says why and since when this node cannot serve the shard, or is nil. A successful raft ReadIndex request
-	// clears it.
+	// outage holds the cause and start time of the current outage, or nil if there is none. A successful raft ReadIndex
+	// request clears it.
 	outage atomic.Pointer[bus.Serving]
 }
 

@@ -20,17 +20,18 @@ const (
 	// BehindAfter is how long a replica may take to apply a raft entry that its leader has already applied. After that,
 	// the replica's health is reported as bus.CatchingUp.
 	BehindAfter = 15 * time.Second
-	// pollAge bounds how stale this node's view of another node can be: it is the longest time from the last successful
-	// status poll until a poll fails.
+	// pollAge is the maximum staleness of another node's polled status. Within this time, the next poll either refreshes
+	// the status or fails.
 	pollAge = 3 * members.PollEvery
 )
 
 // healthMonitor checks in the background whether this node can serve each shard. It signals and logs each change of
 // Health.Serving.
 //
-// Nodes poll each other's status. A failed poll of the leader does not prove an outage, because polls are late on a
-// busy machine. So the monitor then probes with a raft ReadIndex request, which succeeds only if messages pass in both
-// directions and the replica applies entries. It sends no probes while polls succeed and there is no outage.
+// Nodes poll each other's status. Polls can time out on a busy machine, so a failed poll of the leader does not prove
+// an outage. The monitor therefore probes the leader with a raft ReadIndex request. A probe succeeds only if messages
+// pass in both directions and the local replica applies entries. The monitor probes only after a failed poll or during
+// an outage.
 type healthMonitor struct {
 	health *Health
 	peers  *members.Peers
@@ -46,8 +47,8 @@ type observation struct {
 
 	unanswered   time.Duration // how long the leader has answered neither status polls nor ReadIndex; 0 if it answers
 	ledElsewhere time.Duration // how long another member has been serving the shard; 0 if none is
-	lacking      time.Duration // how long the local applied index has been below the field target; 0 if caught up
-	target       uint64        // a raft index that the leader has applied
+	lagging      time.Duration // how long the local applied index has been below leaderIndex; 0 if caught up
+	leaderIndex  uint64        // the leader's applied raft index, sampled when the local replica was last caught up
 
 	probing, confirmed atomic.Bool
 }
@@ -102,8 +103,8 @@ func (m *healthMonitor) observeOthers(o *observation) {
 			served = served || status.Leads[s.ID] != 0 || status.Follows[s.ID].Member != 0
 		}
 	}
-	// Allow a grace period before this node counts as partitioned: other members may learn of a new leader one status poll
-	// earlier.
+	// If other members serve the shard and this node cannot, this node is probably partitioned. Allow a grace period of
+	// pollAge, because the others may learn of a new leader one status poll before this node does.
 	o.ledElsewhere = heldFor(o.ledElsewhere, served)
 	voters, unknown := members.Voters(bus.MetaShard), 0 // unknown counts the voters that are unreachable but may be up
 	for _, member := range voters {
@@ -127,9 +128,9 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	status := m.peers.Status(leader)
 	silent := leader != 0 && leader != s.Self && status == nil
 	o.unanswered = heldFor(o.unanswered, silent && !confirmed)
-	o.lacking = heldFor(o.lacking, s.Store.Applied() < o.target && leader != 0)
-	if o.lacking == 0 && status != nil {
-		o.target = status.Applied[s.ID]
+	o.lagging = heldFor(o.lagging, s.Store.Applied() < o.leaderIndex && leader != 0)
+	if o.lagging == 0 && status != nil {
+		o.leaderIndex = status.Applied[s.ID]
 	}
 	now := m.health.Serving(s)
 	begin := func(reason bus.Reason, ago time.Duration) {
@@ -140,14 +141,14 @@ func (m *healthMonitor) observeReplica(ctx context.Context, o *observation) {
 	}
 	switch {
 	case now.Reason == bus.DiskHangs, now.Reason == bus.CutOff && s.IsDown():
-		// Record CatchingUp for the time after the failure, when the other replicas may be ahead. While the disk or network
-		// failure lasts, Health.Serving reports that failure instead.
+		// The replica may be behind when the disk or network recovers, so record CatchingUp now. Until the recovery,
+		// Health.Serving reports the disk or network failure instead.
 		begin(bus.CatchingUp, 0)
 		return
 	case o.unanswered > DownAfter:
 		begin(s.health.unreachableReason(), o.unanswered+pollAge)
-	case s.Store.Restoring(), o.lacking > BehindAfter:
-		begin(bus.CatchingUp, o.lacking+pollAge)
+	case s.Store.Restoring(), o.lagging > BehindAfter:
+		begin(bus.CatchingUp, o.lagging+pollAge)
 	case confirmed:
 		s.health.outage.Store(nil)
 	case s.health.outage.Load() != nil && status != nil:

@@ -10,29 +10,29 @@ import (
 // correctLeaders updates the recorded leader of each local shard from the status polls of the other members. This is
 // needed because raft reports no leader changes while it is blocked on the disk.
 //
-// This node stops acting as a leader once another member claims to lead in a later term. The caller sets abstains while
-// the local disk hangs. This node then leads no shard, and learns all leaders from the polls.
-func (set *Set) correctLeaders(abstains bool) {
-	set.peers.Network.Abstain(abstains)
+// This node stops acting as a leader once another member claims to lead in a later term. If diskHangs is true, this
+// node leads no shard, and learns all leaders from the polls.
+func (set *Set) correctLeaders(diskHangs bool) {
+	set.peers.Network.Abstain(diskHangs)
 	for _, s := range set.Locals() {
-		if s.correctLeader(abstains, set.peers.ClaimedLeader(s.ID)) {
+		if s.correctLeader(diskHangs, set.peers.ClaimedLeader(s.ID)) {
 			set.announceLeaderChange()
 		}
 	}
 }
 
-// correctLeader corrects the recorded leader of one shard, see Set.correctLeaders. claim is the other member that
-// claims to lead the shard, if any. It reports whether the recorded leader has changed.
-func (s *Shard) correctLeader(abstains bool, claim members.Leader) bool {
+// correctLeader corrects the recorded leader of one shard, and reports whether it has changed; see Set.correctLeaders.
+// The claim argument names another member that reports itself as the leader, if there is one.
+func (s *Shard) correctLeader(diskHangs bool, claim members.Leader) bool {
 	// Do not block: the lock's holder may be stuck waiting for the shard's store. The next call tries again.
 	if !s.leaderMu.TryLock() {
 		return false
 	}
 	defer s.leaderMu.Unlock()
-	old, resumes := s.Leader(), s.abstains && !abstains
-	s.abstains = abstains
+	old, resumes := s.Leader(), s.abstains && !diskHangs
+	s.abstains = diskHangs
 	switch {
-	case abstains, old.ID == s.Self && claim.Term > old.Term:
+	case diskHangs, old.ID == s.Self && claim.Term > old.Term:
 		return s.changeLeader(claim.Member, max(claim.Term, old.Term))
 	case resumes && s.reported.Term >= old.Term:
 		return s.changeLeader(s.reported.Member, s.reported.Term)
@@ -47,7 +47,8 @@ func (set *Set) LeaderUpdated(info raftio.LeaderInfo) {
 		return
 	}
 	if info.LeaderID == 0 && s.Reader.IsLacking() && !s.Leads() {
-		// A replica that is not in the raft group learns the leader from status polls instead, see hearOfLeader.
+		// Raft knows no leader because the local replica is not in the raft group. Keep the leader that hearOfLeader has
+		// learned from status polls.
 		return
 	}
 	if s.setLeader(peer.MemberOf(info.LeaderID), info.Term) {

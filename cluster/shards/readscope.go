@@ -63,8 +63,8 @@ func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
 	return n.shards.Get(shard).confirmOnce(ctx)
 }
 
-// Start runs the read barrier of a shard in the background, and passes the result to done. It reports every failure as
-// NoQuorum, so that a caller that needs the shard retries on its own.
+// Start runs the read barrier of a shard in the background, and passes the result to done. Every failure of the barrier
+// is reported as the retryable error NoQuorum, so that a request that reads the shard retries the barrier.
 func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
 	started := n.shards.scope.Start(func(life context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)

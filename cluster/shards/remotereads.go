@@ -97,7 +97,7 @@ func (set *Set) SeenLogMs() int64 {
 // HighWater is a high-water mark: a number that only increases. It is safe for concurrent use.
 type HighWater struct{ atomic.Int64 }
 
-// Raise sets the mark to the given value if that is higher.
+// Raise sets the high-water mark to the maximum of its current value and the argument.
 func (w *HighWater) Raise(to int64) {
 	for old := w.Load(); old < to && !w.CompareAndSwap(old, to); old = w.Load() {
 	}

@@ -53,7 +53,7 @@ func NewSet(peers *members.Peers) *Set {
 	return set
 }
 
-// Close cancels Context, and waits for the goroutines that Start has launched.
+// Close cancels the context returned by Set.Context, and waits for the goroutines that Start has launched.
 func (set *Set) Close() { set.scope.Close() }
 
 // Start runs task in a goroutine that Close waits for. It does nothing after Close.
@@ -62,8 +62,8 @@ func (set *Set) Start(task func(life context.Context)) { set.scope.Start(task) }
 // Context returns a context that ends when the node stops. It is for reads whose caller has no context.
 func (set *Set) Context() context.Context { return set.scope.Context() }
 
-// Put replaces the Shard that has the same ID as changed, and wakes the goroutines that wait on the old Shard. Only one
-// goroutine at a time may call Put and Add.
+// Put installs a Shard in place of the one with the same ID, and wakes the goroutines that wait on the old Shard. Only
+// one goroutine at a time may call Put and Add.
 func (set *Set) Put(changed *Shard) {
 	all := slices.Clone(set.All())
 	old := all[changed.ID-1]

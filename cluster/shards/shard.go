@@ -37,8 +37,8 @@ type Shard struct {
 	// pinned is the raft term in which an administrator chose this node as the leader. It is reset to 0 when another
 	// node is elected.
 	pinned atomic.Uint64
-	// ComparedIndex is the last raft index at which the divergence check found this replica's state equal to that of a
-	// majority.
+	// ComparedIndex is the last raft index at which this replica passed the divergence check: its state matched that of a
+	// majority of the replicas.
 	ComparedIndex atomic.Uint64
 	host          *dragonboat.NodeHost
 	sessions      sessions
@@ -61,19 +61,20 @@ type Shard struct {
 
 // Leadership is the last known leader of a shard.
 type Leadership struct {
-	ID, Term uint64        // the leader's member ID, 0 if none is known, and the raft term
-	since    time.Time     // when ID last changed
-	Began    time.Time     // when ID or Term last changed
-	Changed  chan struct{} // closed when the leader changes
+	ID      uint64        // the leader's member ID, or 0 if none is known
+	Term    uint64        // the raft term
+	since   time.Time     // when ID last changed
+	Began   time.Time     // when ID or Term last changed
+	Changed chan struct{} // closed when the leader changes
 }
 
 // DownAfter is how long a shard has to be without a leader to count as down. It allows for an election, which takes at
 // most 1.5 s, and for the status poll by which a node without a replica learns the result.
 const DownAfter = 3 * time.Second
 
-// newShard returns a shard without a leader. earlier is the Reader of the Shard value being replaced, or nil.
+// newShard returns a shard without a leader. oldReader is the Reader of the Shard value being replaced, or nil.
 func (set *Set) newShard(
-	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, earlier *reads.Reader,
+	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, oldReader *reads.Reader,
 ) *Shard {
 	s := &Shard{ID: id, Self: self, ReplicaID: replica, Store: store, Clock: clock, Replaced: make(chan struct{})}
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
@@ -82,7 +83,7 @@ func (set *Set) newShard(
 	own := &reads.Replica{
 		Shard: id, Store: store, Clock: clock, Places: set.partitionShards, Added: set.AddedIndex(s) >= 0,
 	}
-	s.Reader = reads.NewReader(set.scope, own, leader, earlier)
+	s.Reader = reads.NewReader(set.scope, own, leader, oldReader)
 	s.leader.Store(&Leadership{since: time.Now(), Changed: make(chan struct{})})
 	s.Coalescer = batch.NewCoalescer(s, clock.ProposalMs)
 	s.Growth = admission.NewGrowthInFlight(id)
@@ -106,7 +107,7 @@ func (set *Set) NewLocal(
 	return s
 }
 
-// readerOf returns the reader of a shard, nil if this node does not know the shard yet.
+// readerOf returns the Reader field of a shard, or nil if this node does not know the shard yet.
 func (set *Set) readerOf(id uint64) *reads.Reader {
 	if s := set.Find(id); s != nil {
 		return s.Reader
@@ -129,11 +130,11 @@ func (s *Shard) IsPinned() bool { return s.pinned.Load() != 0 }
 // Leads reports whether this node is the leader of the shard.
 func (s *Shard) Leads() bool { return s.Leader().ID == s.Self }
 
-// Pin records that an administrator has chosen this node as the shard's leader, so that the node keeps the leadership
-// even if another member has a higher leader priority. Pin may be called shortly before the node becomes the leader. It
-// asks raft for the term, because s.leader may be outdated.
+// Pin records that an administrator has chosen this node as the shard's leader. The node then keeps the leadership even
+// if another member has a higher leader priority. Pin may be called shortly before the node becomes the leader.
 func (s *Local) Pin() {
-	_, term, _, _ := s.host.GetLeaderID(s.ID) // an error means that the node is stopping
+	// Ask raft for the term, because s.leader may be stale. An error only means that the node is stopping.
+	_, term, _, _ := s.host.GetLeaderID(s.ID)
 	s.pinned.Store(max(term, 1))
 }
 
@@ -158,20 +159,20 @@ func (s *Shard) setLeader(id, term uint64) bool {
 	return s.changeLeader(id, term)
 }
 
-// hearOfLeader updates the shard's leader from a status poll. from is the ID of the polled member, and leader and term
-// are what it reported; leader is 0 if it knows none. The report is ignored if this node has a replica in the raft
-// group, because raft then reports the leader.
+// hearOfLeader updates the shard's leader from the reply to a status poll. The arguments are the sender's member ID,
+// and the leader (0 if unknown) and term that the sender reported. If this node has a replica in the raft group,
+// hearOfLeader is a no-op, because raft reports the leader.
 //
-// Only first-hand reports count: a member says that it leads, or the known leader says that it no longer does. A poll
+// Only first-hand reports count: a member says that it leads, or the known leader says that it has stepped down. A poll
 // never makes this node itself the leader.
-func (s *Shard) hearOfLeader(from, leader, term uint64) {
+func (s *Shard) hearOfLeader(sender, leader, term uint64) {
 	if !s.Reader.IsLacking() || leader == s.Self {
 		return
 	}
 	s.leaderMu.Lock()
 	defer s.leaderMu.Unlock()
 	old := s.Leader()
-	claims, resigns := leader == from && term >= old.Term, old.ID == from && leader != from
+	claims, resigns := leader == sender && term >= old.Term, old.ID == sender && leader != sender
 	if old.ID != s.Self && (claims || resigns) {
 		s.changeLeader(leader, max(term, old.Term))
 	}
@@ -237,7 +238,7 @@ func (s *Shard) Propose(ctx context.Context, term uint64, p []byte, ordered func
 	}
 }
 
-// Call submits one command for the present term and waits for its result.
+// Call submits one command in the current raft term and waits for its result.
 func (s *Shard) Call(ctx context.Context, size int, encode func([]byte) []byte) (batch.Result, error) {
 	return s.CallInTerm(ctx, s.Leader().Term, size, encode)
 }
@@ -304,9 +305,9 @@ func (s *Shard) ReadIndex(ctx context.Context) error {
 	}
 }
 
-// expireOverdue proposes an empty raft entry, which advances log time and so deletes expired documents. It does so only
-// if the background expiry task is late, as it is right after a start: a read must not return a document that expired
-// while the node was stopped. Errors are ignored, because a full disk must not block reads.
+// expireOverdue deletes expired documents before a read if the background expiry task is late. For example, documents
+// may have expired while the node was stopped. It proposes an empty raft entry, which advances log time and so triggers
+// the deletion. It ignores errors, because a full disk must not block reads.
 func (s *Shard) expireOverdue(ctx context.Context) {
 	if at := s.Store.NextExpiryMs(); at == 0 || !s.Leads() || at+maxExpiryDelay.Milliseconds() > s.Clock.NowMs() {
 		return
