@@ -28,7 +28,7 @@ import (
 const (
 	// PollEvery is the interval at which a node polls the status of the others.
 	PollEvery = 500 * time.Millisecond
-	// hungAfter is how old a node's last status and its last raft message must be for the node to count as hung. It is
+	// hungAfter is the timeout after which a node counts as hung if it has sent neither a status nor a raft message. It is
 	// shorter than an election timeout.
 	hungAfter = PollEvery + 150*time.Millisecond
 	// unreachedWarningPolls is the number of failed polls before Peers warns about a node that has never answered. This
@@ -140,16 +140,16 @@ func (p *Peers) Close() error {
 	return nil
 }
 
-// Probe asks the other nodes whether they would accept this node as a member. The optional map ends holds this node's
-// last durable raft index for each shard. If a node refuses permanently, Probe returns that node's reason. Probe also
-// fails if ctx has ended, because it may then have missed a refusal.
-func (p *Peers) Probe(ctx context.Context, timeout time.Duration, ends map[uint64]uint64) error {
+// Probe asks the other nodes whether they would accept this node as a member. lastIndexes holds this node's last
+// durable raft index for each shard, and may be nil. If a node refuses permanently, Probe returns that node's reason.
+// Probe also fails if ctx has ended, because it may then have missed a refusal.
+func (p *Peers) Probe(ctx context.Context, timeout time.Duration, lastIndexes map[uint64]uint64) error {
 	call, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	others := p.Members().Others
 	refused := make(chan error, len(others))
 	for _, other := range others {
-		p.probes.Go(func() { refused <- p.Network.Probe(call, other.ID, ends) })
+		p.probes.Go(func() { refused <- p.Network.Probe(call, other.ID, lastIndexes) })
 	}
 	for range others {
 		// Ignore other errors: a node may not be running yet, or not know yet that this node was added.
@@ -377,7 +377,7 @@ func (p *Peers) suspectsLink(node string, err error) bool {
 	if errors.As(err, new(rpc.ServerError)) || fault.CodeOf(err) == "not_a_member" { // the node has answered
 		return false
 	}
-	// A link that is merely congested delays polls, but keeps its connections and delivers raft's messages.
+	// Rule out congestion: on a congested link polls are late, but connections stay open and raft messages arrive.
 	return errors.Is(err, peer.ErrNotSent) || !p.Network.HeardWithin(node, hungAfter)
 }
 

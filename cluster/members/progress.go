@@ -14,7 +14,7 @@ func (p *Peers) ClaimedLeader(shard uint64) (claim Leader) {
 }
 
 // MostCurrent returns the reachable member whose replica of a shard has applied the most entries. It returns 0 if no
-// reachable member has applied the entry at index.
+// reachable member has applied at least the given raft index.
 func (p *Peers) MostCurrent(shard, index uint64) (member uint64) {
 	most := max(index, 1) - 1
 	for _, other := range p.Members().OthersIn(shard) {
@@ -36,8 +36,8 @@ func (p *Peers) HasSettled(shard, version uint64) bool {
 	return false
 }
 
-// HasCaughtUp reports whether a member's replica of a shard was at most maxLag entries behind this node's replica when
-// the member sent status.
+// HasCaughtUp reports whether the given status shows that a member's replica of a shard has caught up. The replica must
+// have been at most maxLag raft entries behind this node's replica when the status arrived.
 func (m *View) HasCaughtUp(member, shard uint64, status *Status) bool {
 	applied, keeps := status.Applied[shard]
 	wanted, _ := m.ReplicaIn(member, shard)

@@ -26,8 +26,8 @@ type Remote struct {
 	exited atomic.Bool
 	// silentSince is the time at which polls of the node began to fail. It is nil while the node answers.
 	silentSince atomic.Pointer[time.Time]
-	// MissedIndex is the raft index of the last entry of the metadata shard that the node failed to apply in time.
-	// routing.Router.AwaitMetadata does not wait for the node again until it has applied that entry.
+	// MissedIndex is the raft index, in the metadata shard, at which routing.Router.AwaitMetadata last timed out waiting
+	// for the node. AwaitMetadata skips the node until the node has applied that index.
 	MissedIndex atomic.Uint64
 	polling     singleflight.Group // deduplicates the polls that concurrent writes trigger, see PollNow
 

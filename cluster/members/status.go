@@ -17,7 +17,7 @@ type Status struct {
 	Digests map[uint64][]fsm.Digest
 	WallMs  int64 // wall clock, in ms since the Unix epoch
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards that it leads
-	Lack    int64 // the disk space to free, in bytes, to keep accepting writes; 0 if there is enough
+	Lack    int64 // bytes of disk space that must be freed for the node to accept writes; 0 if it has enough
 	// ContinuesSinks is always true, and exists for compatibility: without it, a node of release 0.5 would assume that
 	// the sender runs release 0.1.
 	ContinuesSinks bool
@@ -26,8 +26,8 @@ type Status struct {
 	ClusterVersion feature.Version // the cluster version known to the node; 0 for release 0.6 and earlier
 	Damaged        []uint64        // shards with damaged records
 	Services       map[string]string
-	// Leads maps each shard that the node leads to its raft term. Settled maps the same shards to a version of the
-	// cluster's member list: the latest one with which the shard's raft membership has been reconciled.
+	// Leads maps each shard that the node leads to its raft term. Settled maps each of these shards to the newest version
+	// of the cluster's member list that the shard's raft membership reflects.
 	Leads, Settled map[uint64]uint64
 	Replicas       int                 // the node's configured replication factor
 	Numbers        map[uint64]uint64   // the raft replica ID of each of the node's replicas, by shard
@@ -49,7 +49,7 @@ type Status struct {
 
 	localApplied map[uint64]uint64 // the polling node's applied raft index when the status arrived, by shard
 	arrived      time.Time         // when the status arrived, by the clock of the polling node
-	admitted     atomic.Int64      // disk bytes of the writes that the polling node has admitted since the status arrived
+	admitted     atomic.Int64      // disk bytes that the polling node has reserved for writes since the status arrived
 }
 
 // RefusesEntries reports whether the node refuses entries for lack of disk space or memory.
@@ -77,7 +77,7 @@ type MemoryReport struct {
 	Refusing       bool                  // the node refuses raft entries for lack of memory
 
 	arrived  time.Time    // when the polling node received the report
-	admitted atomic.Int64 // memory for the writes that the polling node has admitted since the report arrived
+	admitted atomic.Int64 // bytes of memory that the polling node has reserved for writes since the report arrived
 }
 
 // Age returns the time since the report arrived.

@@ -116,21 +116,21 @@ func (p *Peers) Refresh() {
 	p.Use(list, version)
 }
 
-// save writes the member list from the metadata shard to the identity file, for the next start of the node. The
-// argument saved is the version already in the file; save does nothing unless the list is newer. It returns the version
-// that the file has afterwards, so after an error the next call tries again.
+// save writes the member list from the metadata shard to the identity file, for the next start of the node. fileVersion
+// is the version of the list that is already in the file; save is a no-op unless the shard's list is newer. save
+// returns the file's new version, or fileVersion if nothing was written.
 //
 // Only one goroutine may call save, because all calls use the same temporary file.
-func (p *Peers) save(saved uint64) uint64 {
+func (p *Peers) save(fileVersion uint64) uint64 {
 	list, version, err := p.StoredList()
-	if err != nil || version <= saved {
-		return saved
+	if err != nil || version <= fileVersion {
+		return fileVersion
 	}
 	id := *p.Identity
 	id.Last = &list
 	if err := id.Save(p.config.Settings); err != nil {
 		p.config.Logger.Warn("the list of members was not saved for the next start", "error", err)
-		return saved
+		return fileVersion
 	}
 	return version
 }

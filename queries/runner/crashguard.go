@@ -44,14 +44,14 @@ const (
 )
 
 const (
-	// settleInterval is how often the crashGuard checks whether a query has caught up with its inputs. For one more
-	// interval after that, a crash of the node is still blamed on the query.
+	// settleInterval is how often the crashGuard checks whether a query has caught up with its inputs. A query stays in
+	// the CrashLog for one more interval after catching up, so a node crash in that time still counts against it.
 	settleInterval = 250 * time.Millisecond
 	// maxCatchUpTime is the timeout for catching up. After it, node crashes are no longer blamed on the query.
 	maxCatchUpTime = 10 * time.Minute
-	// isolationWait is the timeout for starting a query in isolation. A query that is suspected of crashing the node waits
-	// at most this long for other queries to catch up. The timeout restarts whenever a query starts on the node. It
-	// doubles with each further crash, up to 16 times this value.
+	// isolationWait is how long a query that is suspected of crashing the node waits for other queries to catch up, before
+	// it starts anyway. The timer resets whenever another query starts on the node. The wait doubles with each crash
+	// beyond isolateAfter, up to 16 times isolationWait.
 	isolationWait = 30 * time.Second
 )
 
@@ -141,7 +141,7 @@ func (g *crashGuard) retry(ctx context.Context, try func() error) bool {
 		Name: "counting crashes",
 		Try:  func() (bool, error) { return false, try() },
 		Failed: func(err error, backoff time.Duration) time.Duration {
-			if backoff == supervisor.MaxBackoff { // earlier errors are usual while the cluster elects its leaders
+			if backoff == supervisor.MaxBackoff { // log only persistent errors; brief ones are normal during elections
 				g.node.Logger.Warn("queries: the count of crashes could not be stored, which is tried again", "err", err)
 			}
 			return backoff
@@ -183,9 +183,9 @@ func (g *crashGuard) addCrash(t *bus.Txn, _ *catalogue.IDs) (done bool, err erro
 	return len(t.Puts) == 0, nil
 }
 
-// watch lets run r start, after a delay if its query is suspected of crashing the node. It keeps r in the CrashLog
-// until r has caught up with its inputs. From then on, it resets any crash count that the catalogue has for the query.
-// It returns when r is stopped. The caller must call unregister after r has ended.
+// watch lets run r start, after a delay if r's query is suspected of crashing the node. It keeps the query in the
+// CrashLog until the query has caught up with its inputs, and then resets the query's crash count in the catalogue.
+// watch returns when r is stopped. The caller must call unregister after r has ended.
 func (g *crashGuard) watch(r *Run) {
 	if g.crashes == nil {
 		close(r.admitted)
@@ -251,8 +251,8 @@ func (g *crashGuard) admit(r *Run) bool {
 	return false
 }
 
-// register adds a query version to the CrashLog, and reports whether it did. It refuses while other versions are
-// catching up, unless maxWait has passed since the last successful call.
+// register tries to add a query version to the CrashLog, and reports whether it succeeded. It fails if other versions
+// are still catching up and the most recent registration was less than maxWait ago.
 func (g *crashGuard) register(id string, maxWait time.Duration) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()

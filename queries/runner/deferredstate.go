@@ -28,7 +28,8 @@ func originOf(q *catalogue.Query) json.RawMessage {
 	return bus.EncodeDoc(catalogue.Version{}.WithSpecOf(&q.Version))
 }
 
-// saveJobSuffix is appended to the name (engine.Config.Owner) of a job that only recomputes and saves unsaved state.
+// saveJobSuffix marks a job whose only purpose is to recompute and save state that an earlier job left unsaved. It is
+// appended to engine.Config.Owner.
 const saveJobSuffix = "-save"
 
 // saveDeferred recomputes and saves the state that an earlier job of version q left unsaved. origin is the spec of that

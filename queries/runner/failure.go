@@ -35,9 +35,9 @@ func (u *Runner) recordFailure(r *Run, err error) {
 	}
 }
 
-// generation returns the fencing token with which to record a failure of r: the generation in the query's checkpoint.
-// Each job increments the generation when it claims the query. The token thus belongs to this node's last job, or
-// predates r if no job of r has claimed the query. own is false if another node has since claimed the query.
+// generation returns the fencing token under which to record a failure of r. The token is the generation number in the
+// query's checkpoint, which each job increments when it claims the query. If r never claimed the query, the number is
+// the one from before r started. own is false if another node has claimed the query in the meantime.
 func (u *Runner) generation(r *Run) (generation uint64, own bool) {
 	beforeClaim := r.generationBeforeClaim.Load()
 	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)

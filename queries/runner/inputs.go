@@ -32,16 +32,17 @@ func (u *Runner) AwaitWriters(ctx context.Context, reads spec.Pinned) error {
 	return nil
 }
 
-// awaitCaughtUp waits until the upstream queries of version v have caught up with their inputs. It visits them in
-// dependency order, so that each query's backlog includes the output of its own upstream queries. It skips a paused or
-// failed query that has caught up before. The set done holds the IDs of the versions already visited.
-func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, done map[string]bool) error {
+// awaitCaughtUp waits until the upstream queries of version v have caught up with their inputs. It works in dependency
+// order: it measures a query's backlog only after all queries upstream of that one have caught up. It does not wait for
+// a paused or failed query that has finished its initial catch-up. The set visited holds the IDs of the versions
+// already checked.
+func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, visited map[string]bool) error {
 	for i := range v.Reads {
 		w := &v.Reads[i]
-		if done[w.ID] {
+		if visited[w.ID] {
 			continue
 		}
-		done[w.ID] = true
+		visited[w.ID] = true
 		var backlog [][]log.Offset
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
@@ -52,7 +53,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 				return saved.CatchUp == nil, nil
 			}
 			if backlog == nil {
-				if err = u.awaitCaughtUp(ctx, r, q, done); err == nil {
+				if err = u.awaitCaughtUp(ctx, r, q, visited); err == nil {
 					backlog, err = u.backlogOf(ctx, q)
 				}
 				r.monitor.AwaitsWriter(w.Name)
@@ -118,15 +119,15 @@ func errOutdated(writer string) error {
 	return fault.New(fault.Unavailable, "not_ready", "query %q has just been rebuilt or restarted", writer)
 }
 
-// openSources waits until the upstream queries of r have started, and returns the job's handles on its input topics and
-// on those queries. The parameter starts is true if the version has no checkpoint yet.
+// openSources waits until the upstream queries of r have started. It returns the interfaces through which the job
+// accesses its input topics and its upstream queries. firstStart is true if the version has no checkpoint yet.
 //
-// In two cases it also waits until the upstream queries have caught up:
+// In two cases openSources also waits until the upstream queries have caught up:
 //   - The query reads tables, and must not emit results for a partly loaded table.
-//   - The job is the first of a rebuild, which must not replace the current version before it has all rows.
-func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, eventtime.Writers, error) {
+//   - A rebuild is starting. The new version must have all rows before it replaces the current one.
+func (u *Runner) openSources(r *Run, p *plan.Plan, firstStart bool) (engine.Topics, eventtime.Writers, error) {
 	ctx := r.Context()
-	if p.Tables || starts && r.query.Role == catalogue.Building {
+	if p.Tables || firstStart && r.query.Role == catalogue.Building {
 		if err := u.awaitCaughtUp(ctx, r, r.query, map[string]bool{}); err != nil {
 			return nil, nil, err
 		}
@@ -134,7 +135,7 @@ func (u *Runner) openSources(r *Run, p *plan.Plan, starts bool) (engine.Topics, 
 	if err := u.AwaitWriters(ctx, r.query.Reads); err != nil {
 		return nil, nil, err
 	}
-	topics, found, err := u.config.Writers.Open(ctx, p, starts)
+	topics, found, err := u.config.Writers.Open(ctx, p, firstStart)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -165,8 +166,9 @@ func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	return context.Cause(r.Context())
 }
 
-// tablesFingerprint returns a hash of the keys and columns of the database tables that version v reads at consistent
-// cuts, directly or through other queries. It returns "" if there are no such tables.
+// tablesFingerprint returns a hash of the schemas (keys and columns) of the database tables that version v reads. It
+// covers tables that are read at consistent cuts, directly or through upstream queries. It returns "" if there are no
+// such tables.
 func tablesFingerprint(v *catalogue.Query) string {
 	var shapes []any
 	for _, s := range v.Parsed.Topics() {
@@ -184,9 +186,9 @@ func tablesFingerprint(v *catalogue.Query) string {
 	return fmt.Sprintf("%016x", hash.Sum64())
 }
 
-// awaitMirrors waits until the mirrors that p reads have caught up with their Kafka topics. It waits for a mirror only
-// if the query starts at its latest offset or at a timestamp, or stops at its end. It is called before the query's
-// first checkpoint.
+// awaitMirrors waits until the mirrors that p reads have caught up with their Kafka topics. It skips a mirror unless
+// the query depends on where the topic ends: the query starts at the latest offset, starts at a timestamp, or stops at
+// the end of the topic. awaitMirrors is called only before the query's first checkpoint.
 func (u *Runner) awaitMirrors(r *Run, p *plan.Plan) error {
 	defer r.monitor.AwaitsMirror(bus.Topic{})
 	for i := range p.Sources {

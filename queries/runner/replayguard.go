@@ -40,9 +40,9 @@ const maxCommitGap = 3 * time.Second
 // Replayed returns the offset ranges in the given topics that queries would have to reread after a crash, in order to
 // recompute their unsaved state.
 //
-// A query that has stopped committing epochs needs the records after its checkpoint to save its state. So if it has
-// unsaved state, its ranges include those records too. If a query's checkpoint cannot be read, its ranges include all
-// records.
+// A range normally ends at the query's checkpoint. It has no upper bound if the query has stopped committing epochs,
+// because such a query also needs the later records to save its state. If a query's checkpoint cannot be read, its
+// ranges cover all records.
 func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
 	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
@@ -76,8 +76,8 @@ func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.Top
 	return ranges
 }
 
-// replaysOf returns the offset ranges that version v has to reread to recompute its unsaved state. A partition occurs
-// once for each input of v that reads it.
+// replaysOf returns the offset ranges that version v has to reread to recompute its unsaved state. If several inputs of
+// v read the same partition, the sequence yields that partition once per input.
 func replaysOf(
 	topics catalogue.Topics, v *catalogue.Query, saved *checkpoint.Checkpoint,
 ) iter.Seq2[bus.TopicPartition, bus.OffsetRange] {

@@ -30,7 +30,7 @@ type Run struct {
 	// generationBeforeClaim is the checkpoint's generation (its fencing token) before this run's job claimed the query.
 	generationBeforeClaim atomic.Uint64
 	admitted              chan struct{} // closed when the job and the sinks may start; crashGuard may delay that
-	crashCounted          chan struct{} // signaled when the catalogue blames a node crash on this version
+	crashCounted          chan struct{} // signaled when the catalogue shows a crash count for this version
 	ended                 chan struct{} // closed when the query has completed or failed
 	read                  chan struct{} // closed by markRead once a downstream query reads this query
 	markRead              func()
@@ -56,11 +56,11 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	}
 }
 
-// hasMoved reports whether any version in r.earlier has moved to another shard since r's sinks started. The argument
-// lists the query's previous versions as the catalogue has them now.
-func (r *Run) hasMoved(now []*catalogue.Query) bool {
+// hasMoved reports whether any version in r.earlier has moved to another shard since r's sinks started. latest holds
+// the same versions, freshly read from the catalogue.
+func (r *Run) hasMoved(latest []*catalogue.Query) bool {
 	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
-		return slices.ContainsFunc(now, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
+		return slices.ContainsFunc(latest, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
 	})
 }
 
@@ -101,8 +101,9 @@ func (r *Run) State() (state string, err error) {
 }
 
 // Notify returns a channel that is closed when the result at offset next is available, or when the run ends. The caller
-// signals availability by closing grown. Calls for the same offset share one channel and one goroutine.
-func (r *Run) Notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
+// supplies the channel appended, which must be closed once the result is in the log. Calls for the same offset share
+// one returned channel and one goroutine.
+func (r *Run) Notify(next log.Offset, appended <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if ch := r.waiters[next]; ch != nil {
@@ -111,7 +112,7 @@ func (r *Run) Notify(next log.Offset, grown <-chan struct{}) <-chan struct{} {
 	ch := make(chan struct{})
 	started := r.Go(func(context.Context) {
 		select {
-		case <-grown:
+		case <-appended:
 		case <-r.ended:
 		case <-r.Context().Done():
 		}

@@ -159,7 +159,8 @@ func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
 	}
 }
 
-// update applies the current catalogue entry q to run r. The sinks start once q is the current version.
+// update applies q, the query's latest catalogue entry, to run r. It starts the sinks once r's version has become the
+// current one.
 func (u *Runner) update(r *Run, q *catalogue.Query) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
@@ -211,7 +212,7 @@ func (u *Runner) supervise(r *Run) {
 		},
 		Permanent: func(err error) bool { return !fault.Retryable(err) && !u.shouldReclaim(err) },
 		Failed: func(err error, backoff time.Duration) time.Duration {
-			// Skip the backoff: the job has already waited in case the change to its source tables was reverted.
+			// Retry without backoff: the job has already waited a grace period for the table change to be reverted.
 			if errors.Is(err, engine.ErrTablesChanged) {
 				return 0
 			}
@@ -237,8 +238,8 @@ func (u *Runner) supervise(r *Run) {
 	}
 }
 
-// shouldReport reports whether an error that will be retried should be logged and shown in the status. Errors caused by
-// a move to another shard are expected, so they are reported only once the backoff has reached its maximum.
+// shouldReport reports whether to log a retryable error and show it in the query's status. Errors are expected while
+// data moves between shards, so those are reported only once the backoff has reached its maximum.
 func shouldReport(err error, delay time.Duration) bool {
 	return !bus.IsMoving(err) || delay >= supervisor.MaxBackoff
 }

@@ -13,8 +13,8 @@ import (
 	"leat/queries/sink"
 )
 
-// addSweep enables sweeps in the configuration of a sink of version v, if the sink's target should hold exactly the
-// keys in v's view. Only then is every other key that the query wrote known to be stale.
+// addSweep enables sweeps in config, which configures a sink of version v. It does so only if the sink's target is
+// meant to hold exactly the keys of v's view. Otherwise, a key that is missing from the view might not be stale.
 func (u *Runner) addSweep(config *sink.Config, r *Run, v *catalogue.Query) {
 	if config.Sink.Log != output.Results || !v.Sweeps() {
 		return
