@@ -33,8 +33,8 @@ type cascade struct {
 	// rootPlan is the plan of the changed query's new version. It is nil unless the change starts a rebuild of that
 	// query.
 	rootPlan *plan.Plan
-	// rootEditable is true if the changed query could have been edited without a rebuild, by applying its new spec to
-	// future records only (FromNowRequested). It selects a hint for the user.
+	// rootEditable is true if the changed query could avoid a rebuild with FromNowRequested, which applies the new spec to
+	// new records only. The user may then get a hint that suggests this option.
 	rootEditable bool
 
 	// repeated is true if the caller repeats a change that is already stored. Only missing or failed rebuilds are then
@@ -202,9 +202,9 @@ func (c *cascade) retries(q *catalogue.Query) bool {
 	return q == c.root || c.repeated && spec.Differences(q.Spec, q.Rebuild.Spec) == nil
 }
 
-// keep handles a query q that needs no new rebuild; e is q's catalogue entry. It makes q's newest version current in
-// the simulated catalogue. If q is already being rebuilt, keep adds q to c.rebuilding, so that downstream queries wait
-// for the rebuild. If that rebuild has failed, keep is a no-op.
+// keep records that the change starts no rebuild of q; e is q's catalogue entry. It makes q's newest version current in
+// the simulated catalogue. If an earlier rebuild of q is in progress, keep adds q to c.rebuilding, so that downstream
+// queries wait for that rebuild. If the earlier rebuild has failed, keep is a no-op.
 func (c *cascade) keep(q *catalogue.Query, e catalogue.Entry, failed bool) error {
 	if failed {
 		return nil
@@ -256,10 +256,10 @@ func (c *cascade) withTableDefs(q *catalogue.Query, tableDefs *sqltable.Pins) (e
 }
 
 // replan compiles the newest spec of q with the SQL table definitions in tableDefs, and makes the result q's current
-// version in the simulated catalogue. The parameter caused is true if this change is the reason for the rebuild. If q
-// cannot be rebuilt, replan adds the reason to c.obstacles and returns a nil plan.
+// version in the simulated catalogue. If q cannot be rebuilt, replan adds the reason to c.obstacles and returns a nil
+// plan. dueToChange is false if q needs the rebuild only because of an earlier change.
 func (c *cascade) replan(
-	q *catalogue.Query, tableDefs *sqltable.Pins, caused bool,
+	q *catalogue.Query, tableDefs *sqltable.Pins, dueToChange bool,
 ) (*catalogue.Version, *plan.Plan, error) {
 	v, ctx := newest(q), authz.Unrestricted(c.ctx)
 	next := successor(v, c.ids.Next())
@@ -280,7 +280,8 @@ func (c *cascade) replan(
 		return nil, nil, err
 	}
 	obstacles := len(c.obstacles)
-	if err := c.rebuild(q, q.WithVersion(*next, catalogue.Building), caused); err != nil || len(c.obstacles) > obstacles {
+	err = c.rebuild(q, q.WithVersion(*next, catalogue.Building), dueToChange)
+	if err != nil || len(c.obstacles) > obstacles {
 		return nil, nil, err
 	}
 	return next, p, nil
@@ -309,15 +310,17 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	return err
 }
 
-// rebuild records in the simulated catalogue that q is rebuilt as version next. The parameter caused is true if this
-// change is the reason for the rebuild. Such a rebuild is refused, by adding to c.obstacles, if the user may not change
-// q, or if it would lose rows and AllowLoss is not set.
-func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
-	if caused && !c.isAuthorized(q) {
+// rebuild records in the simulated catalogue that q is rebuilt as version next. dueToChange is false if q needs the
+// rebuild only because of an earlier change.
+//
+// If dueToChange is true, the user must have permission to change q, and the rebuild must lose no rows unless AllowLoss
+// is set. If either check fails, rebuild only adds the reason to c.obstacles.
+func (c *cascade) rebuild(q, next *catalogue.Query, dueToChange bool) error {
+	if dueToChange && !c.isAuthorized(q) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
 		return nil
 	}
-	if caused {
+	if dueToChange {
 		switch loss := c.editor.losses.Of(q, next, c.change.Topic); {
 		case loss == "":
 		case c.change.AllowLoss:
@@ -327,7 +330,7 @@ func (c *cascade) rebuild(q, next *catalogue.Query, caused bool) error {
 			return nil
 		}
 	}
-	c.rebuilding[q.Name], c.caused[q.Name] = true, caused
+	c.rebuilding[q.Name], c.caused[q.Name] = true, dueToChange
 	return c.future.switchTo(c.ctx, q, next.Version)
 }
 
@@ -360,9 +363,8 @@ func (c *cascade) isAuthorized(q *catalogue.Query) bool {
 	return authz.CheckQuery(c.ctx, q) == nil
 }
 
-// skip excludes the named query from the change, so that the query keeps running with the old definition. Rebuilding an
-// upstream query would force the named query to be rebuilt too, so skip also excludes the upstream queries that the
-// change would rebuild.
+// skip excludes the named query from the change, so that it keeps running with the old definition. skip also excludes
+// the upstream queries that the change would rebuild, because their rebuilds would force a rebuild of this query.
 func (c *cascade) skip(affected []*catalogue.Query, name string) {
 	at := slices.IndexFunc(affected, func(q *catalogue.Query) bool { return q.Name == name })
 	c.skipped[name] = true

@@ -82,7 +82,7 @@ func (ed *editor) Create(
 			return true, err
 		}
 		return false, catalogue.Put(t, catalogue.Entry{
-			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(), Claim: ed.claim(ctx, plan.Name), Version: v,
+			Name: plan.Name, CreatedMs: ed.clock.Now().UnixMilli(), Claim: ed.nameClaim(ctx, plan.Name), Version: v,
 		})
 	})
 	if err != nil {
@@ -97,8 +97,8 @@ func (ed *editor) Create(
 // newVersion returns the version and the plan for a new spec. It must be called inside a catalogue transaction. The
 // caller sets the version's ID and shard.
 //
-// The caller compiles body before the transaction, and passes the results as p and text. newVersion recompiles body if
-// p may be stale. It detects that with sequence, the catalogue's change counter from before the compilation.
+// The caller compiles body before the transaction, and passes the results as p and text. sequence is the catalogue's
+// change counter, read before that compilation. newVersion recompiles body if p may be stale.
 func (ed *editor) newVersion(
 	ctx context.Context, p *plan.Plan, text, body []byte, sequence uint64,
 ) (v catalogue.Version, _ *plan.Plan, err error) {
@@ -115,9 +115,9 @@ func (ed *editor) newVersion(
 	return v, p, err
 }
 
-// claim returns a record of the existing topic, if any, that has the same name as a new query. If a query and a topic
-// share a name, SQL uses this record to resolve the name to whichever was created first.
-func (ed *editor) claim(ctx context.Context, name string) *catalogue.Claim {
+// nameClaim returns the catalogue.Claim for a query that takes the given name. The Claim identifies the topic, if any,
+// that already has this name. SQL needs it to resolve a name shared by a query and a topic: the older one wins.
+func (ed *editor) nameClaim(ctx context.Context, name string) *catalogue.Claim {
 	topic, _ := ed.topics.Topic(name)
 	return &catalogue.Claim{Topic: topic.ID, Foreign: authz.CheckTable(ctx, name) != nil}
 }

@@ -19,8 +19,8 @@ import (
 )
 
 // Edit replaces the spec of a query, and keeps its state, results and sinks. The new spec processes the rows after the
-// last committed epoch. existing is true if the query already had this spec. Then only its comments and white space are
-// updated, and its job keeps running.
+// last committed epoch. If the query already has this spec, Edit updates only the spec's comments and white space,
+// leaves the job running, and returns existing == true.
 //
 // Errors have a fault.Kind. Besides errors in the spec, Edit returns NotFound "unknown_query", and Conflict
 // "state_incompatible" if the query cannot keep its state with the new spec. The error's detail "differences" then

@@ -16,9 +16,14 @@ type FromNow uint8
 
 // The values of FromNow.
 const (
-	FromNowUnavailable FromNow = iota // always rebuild; the user's command has no "future records only" option
-	FromNowOffered                    // rebuild; if the rebuild is refused, suggest an in-place edit when possible
-	FromNowRequested                  // keep the existing rows; rebuild only if the state is incompatible with the spec
+	// FromNowUnavailable rebuilds the query. The user's command has no option to apply the spec to new records only.
+	FromNowUnavailable FromNow = iota
+	// FromNowOffered rebuilds the query. The user's command could apply the spec to new records only, but that option is
+	// not set. If the rebuild is refused and an in-place edit would work, the error suggests the option.
+	FromNowOffered
+	// FromNowRequested keeps the existing rows, and applies the spec to new records only. The query is rebuilt only if it
+	// cannot be edited in place.
+	FromNowRequested
 )
 
 // editInPlace tries to replace q's spec without a rebuild, and returns the resulting catalogue entry. text is the new
@@ -28,24 +33,27 @@ func (c *cascade) editInPlace(q *catalogue.Query, text []byte, sameRows bool) (e
 		return e, false, nil
 	}
 	var readers bus.Txn
-	e, fits, err := c.planEdit(q, text, &readers)
+	e, compatible, err := c.planEdit(q, text, &readers)
 	switch requested := c.change.FromNow == FromNowRequested; {
 	case !sameRows && !requested:
-		c.rootEditable = fits
+		c.rootEditable = compatible
 		// Ignore err: the edit was only a trial, to find out whether to suggest it to the user.
 		return e, false, nil
-	case fits:
+	case compatible:
 		c.txn.Puts = append(c.txn.Puts, readers.Puts...)
 		c.result.Warnings = append(c.result.Warnings, oldRowsWarning(q, q.WithEntry(e))...)
 	case requested && err == nil:
 		c.warn(fmt.Sprintf("the change cannot apply from now on, so %q is computed again", q.Name))
 	}
-	return e, fits, err
+	return e, compatible, err
 }
 
-// planEdit returns the catalogue entry that q would have after an in-place edit. text is the new spec. planEdit adds
-// the updated entries of the downstream queries to t. fits is false if q or a dependent cannot keep its state.
-func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catalogue.Entry, fits bool, err error) {
+// planEdit returns the catalogue entry that q would have after an in-place edit to the spec in text. It adds the
+// updated entries of the downstream queries to t. The boolean result is false if q or a dependent is incompatible with
+// the edit and needs a rebuild.
+func (c *cascade) planEdit(
+	q *catalogue.Query, text []byte, t *bus.Txn,
+) (e catalogue.Entry, compatible bool, err error) {
 	e = q.Entry
 	if q.Rebuild != nil || c.compiler.tables.Outdated(q) != "" {
 		return e, false, nil
@@ -54,14 +62,14 @@ func (c *cascade) planEdit(q *catalogue.Query, text []byte, t *bus.Txn) (e catal
 		err = c.editor.readerGuard.editReaders(c.ctx, t, q.WithEntry(e))
 	}
 	if err == nil {
-		fits, err = c.editSuitsDependents(q, q.WithEntry(e))
+		compatible, err = c.editSuitsDependents(q, q.WithEntry(e))
 	}
 	// These errors only mean that an edit is impossible, for example because the new spec does not match the schemas
 	// stored with q. A rebuild may still work.
 	if fault.KindOf(err) == fault.Conflict || isRefusal(err) {
 		return e, false, nil
 	}
-	return e, fits, err
+	return e, compatible, err
 }
 
 // editSuitsDependents reports whether the views and queries whose SQL refers to q stay correct after an edit of q. An

@@ -8,8 +8,8 @@ import (
 	"leat/queries/plan"
 )
 
-// labelsSeen returns, for each source table of p, the schema version in which the table's enum labels last changed. The
-// result is stored with a new query version, whose job then stops only for label changes after that schema version.
+// labelsSeen returns, for each source table of p, the schema version in which the table's enum labels last changed. A
+// new query version stores the result as a baseline. Only label changes after that baseline stop its job.
 func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.LabelsSeen, _ error) {
 	present, err := p.PresentTables(c.currentTables(ctx))
 	for _, t := range present {
@@ -24,9 +24,9 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 	return seen, err
 }
 
-// editedLabelsSeen returns the value of v.LabelsSeen after an edit of the query's spec. LabelsSeen records the
-// acknowledged changes of enum labels; any other label change stops the query. The value advances only if the edit
-// adapts the spec to the renamed labels. The arguments old and next are the plans before and after the edit.
+// editedLabelsSeen returns the value that v.LabelsSeen should have after an edit; old and next are the plans before and
+// after the edit. A change of enum labels stops the query unless LabelsSeen acknowledges that change. An edit
+// acknowledges renamed labels only if it updates the spec to use the new names.
 func (c *compiler) editedLabelsSeen(
 	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
 ) (plan.LabelsSeen, error) {

@@ -70,8 +70,8 @@ func (lc *lifecycle) waitPaused(ctx context.Context, name string, r *runner.Run)
 // Resume continues a paused query, or retries a failed query from its last committed epoch. It has no effect on a query
 // in any other state.
 //
-// If a query failed because unread records were deleted, resuming it skips those records. Resume therefore does so only
-// after an explicit Pause, so that a retried Resume request never loses rows.
+// If a query failed because unread records were deleted, continuing would skip those records. Resume continues such a
+// query only after an explicit Pause. A retried Resume request therefore never loses rows.
 func (lc *lifecycle) Resume(ctx context.Context, name string) error {
 	_, err := lc.setPaused(ctx, "resume", name, false)
 	return err
@@ -88,7 +88,8 @@ func (lc *lifecycle) ResumeWarnings(name string) spec.Warnings {
 		`read them; to continue without them, run %s and %s`, howto.PauseQuery.For(name), howto.ResumeQuery.For(name))}
 }
 
-// mayRetry reports whether a job of q has failed, and a retry would skip no deleted records.
+// mayRetry reports whether q has a failed job that is safe to retry. A retry is unsafe if a job of q failed because
+// unread records were deleted.
 func (lc *lifecycle) mayRetry(q *catalogue.Query) bool {
 	return slices.ContainsFunc(q.Jobs(), lc.statuses.HasFailed) && !slices.ContainsFunc(q.Jobs(), lc.lacksRecords)
 }
@@ -104,7 +105,8 @@ func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 	if err != nil {
 		return false
 	}
-	// Safe to ignore: if the failure cannot be read, the query is not reported as failed, so it is not retried.
+	// The error is safe to ignore. A query whose failure status cannot be loaded does not count as failed, so Resume does
+	// not retry it.
 	failed, _ := failurestatus.Load(lc.docs, v, saved.Generation)
 	return failed.Deleted && failed.Resumes == v.Resumes
 }

@@ -81,7 +81,8 @@ func (c *cascade) forbiddenObstacle(dependent, outcome string) obstacle {
 // BrokenViews returns a warning for each non-materialized view that mentions the named query and no longer compiles. It
 // is called after the query has been changed or deleted. The warnings omit names that the caller may not read.
 func (r *redefiner) BrokenViews(ctx context.Context, query string) (warnings spec.Warnings) {
-	views, _ := r.compiler.tables.ViewsMentioning(query) // the change is already stored, so errors are ignored
+	// Ignore the error: the change is already stored, and this function only adds warnings.
+	views, _ := r.compiler.tables.ViewsMentioning(query)
 	if views == nil {
 		return nil
 	}

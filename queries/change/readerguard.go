@@ -49,9 +49,8 @@ func errBreaks(reader, reason string) error {
 // copies of these descriptions, which applyTo updates.
 type upstreamUpdates map[string]*spec.Writer
 
-// applyTo returns a copy of the query version v whose descriptions of upstream queries (v.Reads) are updated from r. It
-// returns nil if nothing would change. v must be a version of q. If sameID is set, applyTo skips updates whose version
-// ID differs from the stored one.
+// applyTo returns a copy of v, a version of q, with the updates in r applied to v.Reads. It returns nil if nothing
+// would change. If sameID is set, an update applies only if it describes the upstream version that v already reads.
 func (r upstreamUpdates) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.Query {
 	next, changed := v.Version, false
 	next.Reads = slices.Clone(next.Reads)

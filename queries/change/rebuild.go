@@ -153,8 +153,8 @@ func (ed *editor) tablesHaveChanged(ctx context.Context, p *plan.Plan) bool {
 	return p.ChangeOfTables(present, false).Effect > tablechange.Reshaped
 }
 
-// rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. Before the switch, that version
-// is q.Rebuild. After the switch it is q itself, until closing the old version's logs finishes the rebuild.
+// rebuildOf returns the new version of q's unfinished rebuild, or nil if there is none. A rebuild is unfinished until
+// the old version's logs are closed. The result is q.Rebuild before q switches to the new version, and q afterwards.
 func (ed *editor) rebuildOf(q *catalogue.Query) *catalogue.Query {
 	parts, err := results.PartsOf(ed.docs, q, output.Results)
 	if q.Rebuild == nil && err == nil && parts.Last().Topic != output.Results.Topic(q.ID) {

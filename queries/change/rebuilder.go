@@ -121,8 +121,9 @@ func (rb *rebuilder) retire(ctx context.Context, v *catalogue.Query, sinkVersion
 // the new version must lag by at most a second, or have read at least as far as the current version. It must also have
 // emitted the results for all records that it has read.
 //
-// A producer transaction that was already open when the rebuild began may hide any number of older records, so it
-// counts as lag. Later transactions do not count, because a busy topic always has an open transaction.
+// An open producer transaction hides the records after it from the job. If the transaction was already open when the
+// rebuild began, that backlog may be of any size, so the partition counts as lagging. Later transactions are ignored,
+// because a busy topic always has one open.
 func (rb *rebuilder) rebuildHasCaughtUp(q *catalogue.Query) (bool, error) {
 	next, err := rb.statuses.StatusOf(q.Rebuild, true)
 	if err != nil || next.Error != "" || next.Checkpoint.Generation == 0 || next.CatchingUp != nil || next.Draining {
@@ -190,7 +191,7 @@ func (rb *rebuilder) startRebuild(ctx context.Context, q *catalogue.Query) error
 	return rb.catalogue.Change(ctx, func(t *bus.Txn, ids *catalogue.IDs) (bool, error) {
 		now, err := rb.catalogue.Find(q.Name)
 		if err != nil || now.Revision != q.Revision {
-			// The query was changed concurrently. Write nothing: that change makes the rebuilder examine q again.
+			// q was modified concurrently, so store nothing. The rebuilder will notice the modification and examine q again.
 			return true, nil
 		}
 		v := newest(now)

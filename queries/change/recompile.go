@@ -72,7 +72,8 @@ func (c *compiler) recompile(
 			next.SQL = next.SQL.WithWriter(&next.Reads[i])
 		}
 	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
-		next.Tables = parsed.SourceTables // set even if compiling fails: parsing the spec needs the tables' keys
+		// Store the tables now, in case compiling fails. The stored spec cannot be parsed without their keys.
+		next.Tables = parsed.SourceTables
 	}
 	p, _, problems := names.Compile(ctx, q.Spec)
 	switch refusal := problems.Fault(); {
@@ -173,8 +174,8 @@ func (c *compiler) checkSpec(ctx context.Context, v *catalogue.Query, old *plan.
 	}
 	names.Tables, names.SQLTables = v.Tables, v.SQL
 	_, before, _ := names.Compile(ctx, v.Spec)
-	// Version v may treat a column as plain text although Postgres does not. Add the warnings about such columns
-	// separately, because compiling with the stored table definitions does not produce them.
+	// v's stored table definitions may treat a column as plain text although Postgres does not. Compiling with those
+	// definitions gives no warning about such a column, so add these warnings to v's existing ones here.
 	before = append(before, c.tables.TextWarnings(v)...)
 	for _, w := range warnings {
 		// Compare by prefix: an existing warning may end with extra advice to rebuild the query.

@@ -119,9 +119,9 @@ func (r *redefiner) Redefine(ctx context.Context, change Redefinition) (result R
 	return result, err
 }
 
-// declare returns the existing declaration of change.Name, and the new declaration to store. On a retry, pass the
-// previous results as replaced and declared; otherwise pass nil. The previous results are reused unless the existing
-// declaration has changed.
+// declare returns the existing declaration of change.Name, and the new declaration to store. On a retry, replaced and
+// declared are the results of the previous call; on the first call they are nil. declare returns those cached results
+// if the existing declaration has not changed since.
 func (r *redefiner) declare(
 	ctx context.Context, change *Redefinition, replaced, declared *sqltable.Definition,
 ) (present, next *sqltable.Definition, err error) {

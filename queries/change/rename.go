@@ -39,7 +39,7 @@ func (ed *editor) Rename(ctx context.Context, from, to string) error {
 			}
 		}
 		e := n.entry(q.Entry)
-		e.Name, e.FirstName, e.Claim = to, n.first, ed.claim(ctx, to)
+		e.Name, e.FirstName, e.Claim = to, n.first, ed.nameClaim(ctx, to)
 		t.Deletes = []string{catalogue.EntryPrefix + from}
 		return false, cmp.Or(ed.checkContinues(ctx, q, e), catalogue.Put(t, e))
 	})

@@ -20,9 +20,13 @@ import (
 type resend uint8
 
 const (
-	resendCreate  resend = iota // a Create call: the query stays as it is
-	resendEdit                  // an Edit call: stores the spec's comments and layout, and cancels any rebuild
-	resendRebuild               // a Rebuild call: stores comments and layout; cancels only a rebuild to another spec
+	// resendCreate is a Create call. It leaves the query unchanged.
+	resendCreate resend = iota
+	// resendEdit is an Edit call. It stores the spec's comments and white space, and cancels any rebuild in progress.
+	resendEdit
+	// resendRebuild is a Rebuild call. It stores the spec's comments and white space. It cancels a rebuild in progress
+	// only if that rebuild has a different spec.
+	resendRebuild
 )
 
 // handleResend finishes a Create, Edit or Rebuild whose spec failed to compile; refusal is the compile error. If the
@@ -37,7 +41,7 @@ func (ed *editor) handleResend(
 		return "", nil, false, refusal
 	}
 	name = root.Member("name").Value.Str
-	// outcome is a warning for the caller of Rebuild that explains why no rebuild is running. It is empty otherwise.
+	// outcome is a warning that explains why no rebuild is running, or "". Only a Rebuild call returns it.
 	var outcome string
 	err = ed.catalogue.Change(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		q, err := ed.catalogue.Find(name)

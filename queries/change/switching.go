@@ -19,8 +19,8 @@ func (r *redefiner) Rebuilding(names []string) (pending []string, _ error) {
 	if err != nil {
 		return nil, err
 	}
-	// Check upstream queries before their downstream queries. Then, if an upstream query switches to its new version
-	// during the loop, at least one of the two is still seen as pending.
+	// Check the queries in dependency order, to avoid a race. If an upstream query switches to its new version during the
+	// loop, either it or its downstream query is still reported as pending.
 	for _, q := range list {
 		if q, err = r.catalogue.Find(q.Name); fault.KindOf(err) == fault.NotFound || err == nil && q.Paused {
 			continue
