@@ -55,9 +55,11 @@ func nextTimeCheck(due, clock dataflow.Time) time.Duration {
 
 // timeSource tells up to which time a query has seen all changes of one of its inputs.
 type timeSource interface {
-	// completeUpTo returns the time up to which a query has seen all changes of the input. positions holds the query's
-	// read position in each partition. wanted is the timestamp that the caller needs the result to reach. Before that
-	// time, an idle input can avoid the raft writes that advance its log time. Errors have a fault.Kind.
+	// completeUpTo returns the time up to which a query has seen all changes of the input, given the query's read position
+	// in each partition. Errors have a fault.Kind.
+	//
+	// The parameter wanted is a hint: the time that the caller is waiting for. Advancing the log time of an idle shard
+	// costs a raft write, which the input can skip until that time has come.
 	completeUpTo(ctx context.Context, positions []checkpoint.Position, wanted dataflow.Time) (completeness, error)
 }
 
@@ -207,11 +209,12 @@ type queryTime struct {
 	open    func([]plan.Source) timeSources
 	sources timeSources // the upstream query's inputs; nil before the first call
 
-	ofWatermark bool // compute the watermark of the results, rather than a value for now()
+	ofWatermark bool // if true, completeUpTo returns the results' watermark instead of a time for now()
 
 	cutClock func() (ms int64) // returns the database's time at the current cut
 	reached  dataflow.Time
-	// pending is a time that becomes valid once the job has read the results up to pending.from. It may be nil.
+	// pending holds a computed time and an offset in the results. The time is not reported until the job has read up to
+	// that offset. pending may be nil.
 	pending *watermarkBound
 }
 

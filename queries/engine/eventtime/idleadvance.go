@@ -11,10 +11,12 @@ import (
 	"leat/internal/fault"
 )
 
-// idleAdvance implements "idle_advance": while all partitions are idle, event time advances with the log time. It
-// applies only if all inputs have that option. Idle markers persist each advance, so a restarted job sees the same
-// times. Event time advances in increments of at least one idle timeout, and only while something waits for the
-// watermark.
+// idleAdvance implements "idle_advance": while all partitions are idle, event time advances with the log time. The
+// option takes effect only if all inputs set it. Idle markers persist each advance, so a restarted job sees the same
+// times.
+//
+// Event time advances in increments of at least one idle timeout. It advances only while a higher watermark would free
+// state, or a downstream query depends on the watermark.
 type idleAdvance struct {
 	holds func() bool
 	ms    int64     // how long all partitions have been idle, as of the last measurement
@@ -31,8 +33,8 @@ func (s *idleAdvance) applies(d *idleDetector) bool {
 	})
 }
 
-// watermark returns the highest partition watermark, ignoring idle markers, plus the measured idle time. It returns
-// MinTime if there is no advance to apply.
+// watermark returns the watermark that "idle_advance" gives to idle partitions, or MinTime if there is none. The result
+// is the sum of the measured idle time and the highest watermark derived from the rows of any partition.
 func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.Time, error) {
 	if !s.applies(d) {
 		return dataflow.MinTime, nil
@@ -54,7 +56,8 @@ func (s *idleAdvance) watermark(ctx context.Context, d *idleDetector) (dataflow.
 	return w.Plus(s.ms), nil
 }
 
-// measure increases s.ms if all partitions have had no record for another idle timeout.
+// measure updates the idle time in s.ms, and schedules the next measurement. It changes s.ms only if the idle time has
+// grown by at least the longest idle timeout.
 func (s *idleAdvance) measure(ctx context.Context, d *idleDetector, now time.Time) error {
 	silent, wait := int64(math.MaxInt64), minIdleCheck.Milliseconds()
 	step := wait

@@ -37,8 +37,8 @@ func (d *idleDetector) reconfirm(r *timedPartition) {
 	r.confirmed = confirmedIdle{}
 }
 
-// limit holds back w, the watermark of an idle marker, until the Kafka broker confirms that the partition was still
-// idle after asOfMs. asOfMs is an upper bound on the append times of the records that produced w.
+// limit caps w, the proposed watermark of an idle marker, until the Kafka broker confirms that the partition was still
+// idle after the time asOfMs. The records from which w was derived must have been appended no later than that time.
 func (c *confirmedIdle) limit(w dataflow.Time, asOfMs int64) dataflow.Time {
 	if c.atMs == 0 {
 		return w

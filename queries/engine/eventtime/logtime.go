@@ -12,17 +12,19 @@ import (
 
 // Once the log time of a shard has passed T, none of its partitions gets a record with an append time before T. If an
 // input uses append times as event times, its watermark can therefore advance without records. The job polls the log
-// time of such inputs, and turns the answers into idle markers. This also works for the results of an upstream query
-// over such inputs, see checkpoint.LogTimeProgress.
+// time of such inputs, and turns the answers into idle markers. The same works for an upstream query whose own inputs
+// use append times; see checkpoint.LogTimeProgress.
 //
-// Invariants:
+// Invariants (a pending row is one that cannot be emitted until the watermark advances):
 //
-//  1. Such a marker never makes a record late. It only makes results come earlier, so it can take effect before it is
-//     durable.
-//  2. The job polls only while a row waits for the watermark, and no other input holds that row back.
-//  3. A marker is set only if it lets the watermark reach a waiting row, so a job without such a row writes nothing.
-//  4. A polled watermark applies from a certain offset on. If it is high enough for the waiting row, it is kept until
-//     the partition has been read up to that offset. The partition therefore gets markers even if it keeps growing.
+//  1. An idle marker derived from the log time never makes a record late. It only lets the job emit results sooner, so
+//     it can take effect before it is durable.
+//  2. The job polls only while a row is pending, and only if no other input would still block that row.
+//  3. The job sets a marker only if the marker reaches the timestamp of a pending row. A job without pending rows
+//     therefore writes no markers.
+//  4. Each poll returns a watermark and the offset from which it is valid. If that watermark reaches the pending row,
+//     later polls do not replace it before the job has read up to the offset. A partition therefore gets markers even
+//     if it keeps growing.
 
 // logTimeFollower advances the watermarks of partitions with the log time. The zero value does nothing.
 type logTimeFollower struct {
@@ -31,21 +33,21 @@ type logTimeFollower struct {
 	sources   *timedSources
 	operators waitingOperators
 	stateful  bool
-	inputs    []watermarkSource // indexed like Plan.Sources; nil for inputs that cannot follow the log time
+	inputs    []watermarkSource // indexed like Plan.Sources; nil if an input's watermark cannot advance with the log time
 	bounds    []watermarkBound  // the result of polling each partition; indexed like Sources.Readers
 
 	due     dataflow.Time // the watermark that the job needed when it last polled the inputs
 	asked   time.Time     // when the inputs were last polled
 	next    time.Time     // when to poll again; zero if no poll is scheduled
 	backoff time.Duration // the pause after a failed poll; 0 if the last poll succeeded
-	blocked bool          // an input that does not follow the log time holds the watermark back
+	blocked bool          // the watermark is held back by an input that cannot advance with the log time
 }
 
-// watermarkSource is a source whose watermark follows the log time.
+// watermarkSource is an input whose watermark advances with the log time.
 type watermarkSource interface {
-	// watermarkBounds returns a watermark for each partition, with the offset from which that watermark applies. The list
-	// is nil if the watermarks are unknown. The caller passes its read positions (at) and the watermark that it needs
-	// (wanted). The result clock is an estimate of the input's current time.
+	// watermarkBounds returns a watermark for each partition, with the offset from which that watermark is valid. It
+	// returns a nil list if the watermarks are unknown. It also returns an estimate of the input's current time. The
+	// arguments are the caller's read positions and its target watermark.
 	watermarkBounds(ctx context.Context, at []checkpoint.Position, wanted dataflow.Time) (
 		list []watermarkBound, clock dataflow.Time, err error)
 }
@@ -111,13 +113,14 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 	return max(due, s.Watermark().Plus(1)), err
 }
 
-// ceiling returns the highest watermark that the job may derive from the log time. Only inputs that do not follow the
-// log time impose a limit. The result is MinTime if such an input blocks the job from reaching the target watermark
-// (due).
+// ceiling returns the highest watermark that the job may derive from the log time. Only inputs whose watermarks do not
+// advance with the log time impose a limit:
 //
-// The limit protects such inputs if they have an "idle_timeout". Their idle partitions adopt the watermark of the other
-// partitions, so a watermark far ahead of their event times would make their next rows late. An idle input with
-// "idle_advance" accepts that risk, and imposes no limit.
+//  1. An input without "idle_timeout" blocks the job while its watermark is below the target watermark, due. The result
+//     is then MinTime.
+//  2. An input with "idle_timeout" limits the result to the highest watermark among these inputs. Its idle partitions
+//     adopt the watermark of the other partitions, so a higher result could make its next rows late. The exception is
+//     an idle input with "idle_advance", which accepts late rows and imposes no limit.
 func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
@@ -138,8 +141,8 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	return dataflow.MaxTime
 }
 
-// lags reports whether a partition follows the log time and is still behind the target watermark (due). The partition
-// is given by its index in Sources.Readers.
+// lags reports whether a partition's watermark advances with the log time and is still below the target watermark, due.
+// The partition is given by its index in Sources.Readers.
 func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
 	s := f.sources
 	r := s.timed[reader]
@@ -189,8 +192,8 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	return err
 }
 
-// keep caches the polled watermarks (list) of an input's partitions. It does not overwrite a cached watermark that has
-// reached the target (due), because the new watermark may apply only from a later offset.
+// keep caches the polled watermarks of an input's partitions. It does not overwrite a cached watermark that has already
+// reached the target watermark, due. A newer one may be valid only from a later offset, which would delay the marker.
 func (f *logTimeFollower) keep(input int, list []watermarkBound, due dataflow.Time) {
 	for i, r := range f.sources.timed {
 		if r.Input == input && list != nil && f.bounds[i].watermark < due {
@@ -207,8 +210,8 @@ func (f *logTimeFollower) timer() <-chan time.Time {
 	return f.clock.After(max(0, f.next.Sub(f.clock.Now())))
 }
 
-// progress implements Tracker.LogTimeProgress. It returns the zero value if an unfinished input does not follow the log
-// time.
+// progress implements Tracker.LogTimeProgress. It returns the zero value unless the watermarks of all unfinished inputs
+// advance with the log time.
 func (f *logTimeFollower) progress() (p checkpoint.LogTimeProgress, err error) {
 	needsRecords := func(r *timedPartition) bool { return f.inputs[r.Input] == nil && !r.Finished() }
 	if f.inputs == nil || f.sources.Finished() || slices.ContainsFunc(f.sources.timed, needsRecords) {

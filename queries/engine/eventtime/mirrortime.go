@@ -9,11 +9,12 @@ import (
 	"leat/queries/results/output"
 )
 
-// mirrorTime is the timeSource of a mirror. It relies on confirmations: each gives a time at which a partition was
-// caught up with Kafka, and its end offset at that time.
+// mirrorTime is the timeSource of a mirror. It relies on confirmations. A confirmation holds a time at which a
+// partition was caught up with Kafka, and the partition's end offset at that time.
 //
-// If the job has reached the end offset of the latest confirmation, the partition is complete up to the confirmed time.
-// Otherwise it is complete only up to the timestamp of its next unread record, if that is earlier.
+// If the job has read up to the offset of the latest confirmation, the partition is complete up to the confirmed time.
+// Otherwise the partition is complete up to the confirmed time or the timestamp of its next unread record, whichever is
+// earlier.
 type mirrorTime struct {
 	topics  Topics
 	mirrors *mirrors.Reader

@@ -11,17 +11,18 @@ import (
 	"leat/queries/plan"
 )
 
-// The SQL function now() returns the time up to which the job has read all changes of all its inputs. The job asks each
-// input for that time before it emits changes. An idle job also polls its inputs while it has pending rows, which can
-// be emitted only at a later now(). An input that lags or is unavailable therefore holds now() back. The node's clock
-// only decides when to ask.
+// The SQL function now() returns the time up to which the job has read all changes of all its inputs. An input that
+// lags or is unavailable therefore holds now() back.
 //
-// In a bounded run, now() stays at the log time at which the run started. A query without now() never asks.
+// The job polls each input for that time before it emits changes. An idle job also polls while rows are pending, that
+// is, while rows cannot be emitted until now() advances. The node's clock only schedules the polls.
+//
+// In a bounded run, now() stays at the log time at which the run started. A query without now() never polls.
 //
 // Invariants:
 //
 //  1. now() never decreases, and moves only to a time that all inputs have confirmed.
-//  2. NowKeeper.Settled, the time up to which the operators have emitted all changes, never exceeds now().
+//  2. NowKeeper.Settled never exceeds now(). Settled is the time up to which the operators have emitted all changes.
 
 // timeEnv is what a NowKeeper needs from its job.
 type timeEnv struct {
@@ -41,9 +42,9 @@ type timedOperators interface {
 // NowKeeper maintains the value of now(). The zero value serves a query that does not use now().
 type NowKeeper struct {
 	dataflow.Now
-	env    timeEnv
-	paused time.Time     // end of the backoff after a failed poll of the inputs; only Follow observes it
-	wait   time.Duration // the delay for NowKeeper.Timer; 0 if no row is pending
+	env          timeEnv
+	backoffUntil time.Time     // after a failed poll, Follow is a no-op until this time; Await still polls
+	wait         time.Duration // the delay for NowKeeper.Timer; 0 if no row is pending
 }
 
 // NewNowKeeper returns a NowKeeper for operators that use now(). If saved is not nil, now() resumes from that
@@ -79,16 +80,16 @@ func (k *NowKeeper) ask(ctx context.Context, wanted dataflow.Time) (clock datafl
 		return err
 	})
 	if !answered {
-		k.paused = k.env.clock.Now().Add(sourceTimeout)
+		k.backoffUntil = k.env.clock.Now().Add(sourceTimeout)
 		return dataflow.MinTime, err
 	}
-	k.Time, k.paused = max(k.Time, all.time), time.Time{}
+	k.Time, k.backoffUntil = max(k.Time, all.time), time.Time{}
 	return all.clock, nil
 }
 
 // Follow advances now(). It is called before changes are emitted.
 func (k *NowKeeper) Follow(ctx context.Context) error {
-	if k.env.sources == nil || !k.paused.IsZero() && k.env.clock.Now().Before(k.paused) {
+	if k.env.sources == nil || !k.backoffUntil.IsZero() && k.env.clock.Now().Before(k.backoffUntil) {
 		return nil
 	}
 	if _, err := k.ask(ctx, dataflow.MinTime); err != nil {
@@ -198,8 +199,8 @@ func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error)
 	return &checkpoint.NowProgress{Time: now, Settled: now}, err
 }
 
-// limitToCuts returns the given time, capped at the time of the newest cut of each database source that the run reads.
-// Cuts with an unknown time are ignored.
+// limitToCuts caps now so that it is not later than the newest cut of any database source that the run reads. It
+// ignores a cut whose time is unknown.
 func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
 	for _, name := range c.Plan.Topics() {
 		topic, _ := c.Topics.Topic(name)

@@ -39,13 +39,13 @@ type Tracker struct {
 	logTime  logTimeFollower
 }
 
-// timedSources are the source partitions with the tracker's state for each.
+// timedSources holds the job's input partitions and the Tracker's state for each.
 type timedSources struct {
 	*input.Sources
 	timed []*timedPartition // indexed like Sources.Readers
 }
 
-// timedPartition is a source partition with the state from which its idle markers are computed.
+// timedPartition is an input partition with the state from which its idle markers are computed.
 type timedPartition struct {
 	*input.Reader
 	idleAt log.Offset // the end offset at which the partition was found idle, or notIdle
@@ -81,7 +81,7 @@ func (t *Tracker) Open(from *input.Sources, operators waitingOperators) {
 	}
 }
 
-// NoteReader is called when another query first reads the job's results. From then on even a stateless job needs a
+// NoteReader records that the job has gained its first downstream query. From then on even a stateless job needs a
 // watermark.
 func (t *Tracker) NoteReader() { t.idle.stateful, t.upstream = true, t.config.newUpstream(t.sources) }
 

@@ -14,25 +14,27 @@ import (
 
 // When the sink of an upstream query writes a topic, some partitions may get few rows or none, and hold back the
 // watermark. But the upstream query knows which rows are still to come. The job can therefore give such a partition an
-// idle marker without a timeout, in three steps:
+// idle marker without a timeout, in three phases:
 //
 //  1. The job asks the upstream query for the earliest event time of any future row, and for the number of rows
-//     computed so far. It caps that time at the highest event time that it has seen in the topic.
-//  2. Once the sink has written those rows, the job notes the end offset of the partition.
-//  3. Once the job has read up to that offset, it commits an idle marker with the time from step 1.
+//     computed so far. The job caps that time at the highest watermark derived from the topic's rows.
+//  2. Once the sink has written the computed rows, the job records the end offset of the partition.
+//  3. Once the job has read up to that offset, it commits an idle marker with the time from phase 1.
 //
-// If the upstream query writes its rows out of event-time order, only these markers move the input's watermark. Such an
-// input is called guided. An input can become guided only when its query first starts, so the watermark never goes
-// back. It stops being guided when the upstream query is gone or the job's state has become large.
+// An input is called guided if only these markers advance its watermark, and its rows do not. This mode is for upstream
+// queries that write rows out of event-time order. An input can become guided only when the downstream query first
+// starts, because a later change could lower the watermark. An input stops being guided when the upstream query is gone
+// or the job's state exceeds its soft limit.
 //
-// An input that reads an upstream query's results directly gets its markers in the same way, at that query's watermark.
+// An input that reads an upstream query's results directly gets its markers in the same way. Those markers carry the
+// upstream query's watermark.
 //
 // Invariants:
 //
-//  1. The three steps happen in this order, and with the same upstream query. Every row that is older than a marker
+//  1. The three phases happen in this order, and with the same upstream query. Every row that is older than a marker
 //     therefore lies before the marker's offset.
-//  2. The offset noted in step 2 is not replaced until the job has read up to it. A partition therefore gets markers
-//     even if it keeps growing.
+//  2. The offset recorded in phase 2 is not replaced until the job has read up to it. A partition therefore gets
+//     markers even if it keeps growing.
 
 // Writers finds the upstream queries that write a job's input topics.
 type Writers interface {
@@ -49,10 +51,11 @@ type Writer interface {
 	// Unordered reports whether the rows may be out of order in event time, see plan.Upstream.
 	Unordered() bool
 	// Earliest returns a lower bound on the event times of the query's future rows in each partition, or nil if no bound
-	// is known. The caller passes in seen the highest watermark that it has derived from the topic's rows. The bounds are
-	// capped at that watermark.
+	// is known. No bound exceeds the parameter seen, which is the highest watermark that the caller has derived from the
+	// topic's rows.
 	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
-	// Computed returns the number of rows that the query has computed, including all rows computed before the call.
+	// Computed returns the number of rows that the query has computed. The count is never stale: it is at least the count
+	// at the start of the call.
 	Computed(ctx context.Context) (log.Offset, error)
 	// Written reports whether the sink has written the given number of rows to the topic, and local reads can see them.
 	Written(ctx context.Context, rows log.Offset) (bool, error)
@@ -93,11 +96,12 @@ type watermarkBound struct {
 	watermark dataflow.Time
 }
 
-// follows reports whether the given input gets its idle markers from an upstream query. An input that reads a query's
-// results directly always does. A topic does only if it has no "idle_timeout", and an operator or a downstream query
-// needs its watermark.
+// follows reports whether the given input gets its idle markers from an upstream query. That is always true for an
+// input that reads a query's results directly. For a topic, two conditions must hold: the input has no "idle_timeout",
+// and an operator or a downstream query needs the watermark.
 //
-// A GROUP BY without windows is treated as needing the watermark, because a query that reads its output topic does.
+// A GROUP BY without windows counts as such an operator, because a query that reads its output topic may need the
+// watermark.
 func (c *Config) follows(source int) bool {
 	waits, _ := c.Plan.Waits()
 	waits = waits || c.Plan.Window != nil && !c.Plan.Tables || c.ReaderWaits()
@@ -106,9 +110,9 @@ func (c *Config) follows(source int) bool {
 	return c.Writers != nil && (from.Writer != nil || needsWriter)
 }
 
-// Guide sets Guided in the first checkpoint of a query, for each input whose upstream query writes rows out of
-// event-time order. Only idle markers from that upstream query then move the input's watermark. Guide skips inputs with
-// "max_out_of_orderness" or "allowed_lateness", because the user has stated how far their rows are out of order.
+// Guide marks inputs as guided in the first checkpoint of a query. Only idle markers advance the watermark of a guided
+// input; its rows do not. An input is marked if its upstream query writes rows out of event-time order. Guide skips
+// inputs with "max_out_of_orderness" or "allowed_lateness", because the user has already bounded their disorder.
 func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
 	c := &t.config
 	for i := range first.Sources {
@@ -137,7 +141,8 @@ func (c *Config) newUpstream(of *timedSources) upstream {
 	return u
 }
 
-// release clears Guided for input l, so that the event times of its rows advance its watermark, as idle markers do.
+// release lets the rows of input l advance its watermark again, by clearing Guided. While Guided is set, only idle
+// markers advance the watermark.
 func (u *upstream) release(l *link) {
 	for i := l.from; i < l.to; i++ {
 		u.timed[i].Guided = false
@@ -155,8 +160,8 @@ func (u *upstream) position() (sum log.Offset) {
 // check polls the upstream queries if a poll is due. After an error, an input gets no new event-time bound until the
 // next poll.
 //
-// isLarge reports whether the job's state has grown too large. If so, check clears Guided for all inputs, so that their
-// rows advance their watermarks too.
+// isLarge reports whether the job's state exceeds its soft limit. If so, check clears Guided for all inputs. Rows then
+// advance the watermarks too, which lets the operators free state.
 func (u *upstream) check(ctx context.Context, isLarge func() bool) {
 	if u.links == nil {
 		return
@@ -183,14 +188,15 @@ func (u *upstream) check(ctx context.Context, isLarge func() bool) {
 	u.next = u.clock.Now().Add(u.interval)
 }
 
-// follow asks the upstream query of l for a lower bound on the future event times in each partition. Once that query's
-// sink has written the rows computed so far, follow stores the bounds, from which addMarkers makes idle markers.
+// follow polls the upstream query of l for a lower bound on the future event times in each partition. The bounds become
+// valid once that query's sink has written all rows computed so far. follow then stores them for addMarkers.
 func (u *upstream) follow(ctx context.Context, l *link) error {
 	seen := dataflow.MinTime
 	for i := l.from; i < l.to; i++ {
 		seen = max(seen, u.Times[i].Reached(i))
 	}
-	if u.timed[l.from].Source.Writer != nil { // the input is a query's results, so its watermark needs no cap
+	if u.timed[l.from].Source.Writer != nil {
+		// The input reads the upstream query's results directly, so it adopts that query's watermark uncapped.
 		seen = dataflow.MaxTime
 	}
 	if !u.raisesWatermark(l, slices.Repeat([]dataflow.Time{seen}, l.to-l.from)) {
@@ -240,9 +246,9 @@ func (u *upstream) raisesWatermark(l *link, bounds []dataflow.Time) bool {
 	return false
 }
 
-// noteEnds turns each event time in l.bounds into a watermarkBound that applies from its partition's current end
-// offset. It does not replace a watermarkBound whose offset the job has yet to reach. Otherwise a partition that keeps
-// growing might never get an idle marker.
+// noteEnds pairs each event time in l.bounds with its partition's current end offset, and stores the pair as the
+// partition's watermarkBound. It keeps the previous pair until the job has read up to that pair's offset. Otherwise a
+// partition that keeps growing might never get an idle marker.
 func (u *upstream) noteEnds(l *link) error {
 	for p, bound := range l.bounds {
 		r := u.timed[l.from+p]
@@ -261,8 +267,8 @@ func (u *upstream) noteEnds(l *link) error {
 
 // addMarkers adds an idle marker for each partition that has been read up to the offset of its watermarkBound.
 //
-// Unless Guided is set, the partition must also have been read to its end. A worker may already have checked the
-// remaining records for lateness against the previous marker.
+// If rows also advance the partition's watermark (Guided is false), the job must have read the partition to its end.
+// The reason is that a worker may already have checked the remaining records for lateness against the old marker.
 func (u *upstream) addMarkers(markers []*checkpoint.IdleMarker) ([]*checkpoint.IdleMarker, error) {
 	for i, r := range u.timed {
 		if r.bound == nil || r.Next < r.bound.from || r.bound.watermark <= u.Times[i].Watermark(i) {

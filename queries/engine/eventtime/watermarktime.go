@@ -66,9 +66,9 @@ func (w watermarkTime) watermarkBounds(
 	return list, clock, nil
 }
 
-// watermarkAt extrapolates the watermark of the upstream query's results to the current log time. It assumes that the
-// upstream query reads nothing beyond the positions in f. The stored watermark may be stale, because the upstream query
-// advances it only to emit a row.
+// watermarkAt computes the watermark of the upstream query's results from the log time and the read positions in f. It
+// does not use the upstream query's checkpointed watermark. That value may be stale, because a query advances its
+// watermark with the log time only when it has a row to emit.
 func (q *queryTime) watermarkAt(
 	ctx context.Context, f *checkpoint.Frontier, wanted dataflow.Time,
 ) (completeness, error) {
