@@ -25,17 +25,17 @@ type Buffer struct {
 	results, late, dead log.Block
 	rows                checkpoint.RowCounts // row counts of the batches and watermarks processed so far
 	before              int                  // bytes already in the epoch, excluding this buffer
-	full                int                  // epoch size in bytes, including this buffer, at which Full returns true
+	full                int                  // threshold for Full, in bytes of the epoch and this buffer together
 	encoder             rejectEncoder
 	// routed is the set of output logs that a sink reads. In these logs, a record's key encodes its input partition.
-	routed   map[output.Log]bool
-	origins  []plan.Origin // the stage that each plan step belongs to
-	branches bool          // several stages of the plan read the same rows
-	key      []byte
-	stamper  stamper
-	steps    stepWork // statistics of each plan step, excluding the batch or watermark in progress
-	timer    stepClock
-	atOnce   int // the number of buffers that are being filled concurrently
+	routed      map[output.Log]bool
+	origins     []plan.Origin // the stage that each plan step belongs to
+	branches    bool          // several stages of the plan read the same rows
+	key         []byte
+	stamper     stamper
+	steps       stepWork // statistics of each plan step, excluding the batch or watermark in progress
+	timer       stepClock
+	concurrency int // the number of buffers that are being filled concurrently
 
 	// These fields describe the batch or watermark that is being processed, between Begin and End.
 	records     int
@@ -99,20 +99,20 @@ func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
 	}
 	steps := newStepWork(len(origins))
 	return Buffer{
-		steps: steps, timer: stepClock{clock: c.Clock, busy: steps.busy}, atOnce: 1,
+		steps: steps, timer: stepClock{clock: c.Clock, busy: steps.busy}, concurrency: 1,
 		passed: make([]passedRows, len(steps.passed)),
 		full:   c.FullBytes, routed: routed, branches: c.Branches, origins: origins,
 		encoder: rejectEncoder{readers: c.Readers, once: c.Plan.IsOnce()},
 	}
 }
 
-// SetRoom sets the number of bytes already in the epoch (used) and the epoch size at which Full returns true (full).
-// The epoch size includes the contents of this buffer.
-func (o *Buffer) SetRoom(used, full int) { o.before, o.full = used, full }
+// SetRoom tells the buffer how many bytes the epoch already holds, and sets the threshold for Full. The buffer is full
+// once usedBytes plus its own size reaches fullBytes.
+func (o *Buffer) SetRoom(usedBytes, fullBytes int) { o.before, o.full = usedBytes, fullBytes }
 
 // SetConcurrency records that n buffers are being filled in parallel. Output.Take divides this buffer's processing
 // times by n, to approximate elapsed time.
-func (o *Buffer) SetConcurrency(n int) { o.atOnce = n }
+func (o *Buffer) SetConcurrency(n int) { o.concurrency = n }
 
 // DivideTime divides the processing time measured so far for each plan step by n.
 func (o *Buffer) DivideTime(n int) {
@@ -206,9 +206,9 @@ func (o *Buffer) End() {
 	}
 }
 
-// countRecordsOnce removes double counting from the current batch's row counts when several stages read the same
-// records. A record counts as Used if no stage has rejected it as late or as a dead letter. Each rejection counts as
-// one input row, so that In equals Used + Late + DeadLettered.
+// countRecordsOnce corrects the current batch's row counts when several stages read, and count, the same records. A
+// record adds 1 to Used if no stage rejected it. In is then recomputed as Used + Late + DeadLettered, so a record that
+// two stages rejected still adds 2 to In.
 func (o *Buffer) countRecordsOnce() {
 	var rejected int64
 	last := log.Offset(-1)
@@ -222,9 +222,9 @@ func (o *Buffer) countRecordsOnce() {
 	c.In = c.Used + c.Late + c.DeadLettered
 }
 
-// MayHaveUsedRows reports whether the rows processed so far may have changed the state of an aggregation. If several
-// stages read the same rows, it returns true after any input row. RowCounts.Used is too low in that case, because it
-// omits a record that one stage rejected and another aggregated.
+// MayHaveUsedRows reports whether the rows processed so far may have changed the state of an aggregation. It normally
+// checks RowCounts.Used. That count omits a record that one stage rejected and another aggregated. So if several stages
+// read the same rows, MayHaveUsedRows conservatively returns true after any input row.
 func (o *Buffer) MayHaveUsedRows() bool { return o.rows.Used > 0 || o.branches && o.rows.In > 0 }
 
 // Savepoint implements dataflow.Undoer.

@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MaxResultBytes is the output size up to which an epoch accepts results. It is high enough that an epoch that is
-	// already due to be committed can still take one row of the maximum size.
+	// MaxResultBytes is the output size above which an epoch refuses results. It exceeds the size that triggers an epoch
+	// commit by enough to hold one row of the maximum size.
 	MaxResultBytes = 2 << 20
 	// maxOutputBytes limits the total size of an epoch's results, late rows and dead letters. A stateful query cannot
 	// undo a batch, so it may exceed the limit by one batch of late rows and dead letters.
@@ -27,8 +27,8 @@ type Output struct {
 	committed [][3]log.Block
 	Rows      checkpoint.RowCounts // totals of the query, including this epoch
 	Read      int                  // input rows of this epoch
-	// Counted is a dirty flag for the row counts and input offsets. It is cleared when an epoch begins, and when the job
-	// postpones the epoch commit (see Extended).
+	// Counted is a dirty flag: it is set when the row counts or input offsets change. It is cleared when an epoch begins,
+	// and when the job postpones the epoch commit (see Extended).
 	Counted bool
 	// Extended is true if the job has read all input, but has postponed the epoch commit to wait for more records.
 	Extended bool
@@ -39,12 +39,11 @@ type Output struct {
 	summed []dataflow.Step
 }
 
-// NewOutput returns an empty Output for a job's first epoch. The parameter rows holds the query's row counts so far.
-// The parameter once is true for a one-shot query, whose plan step statistics are summed over all epochs; see
-// StepTotals.
-func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, once bool) Output {
+// NewOutput returns an empty Output for a job's first epoch, with rows as the initial row counts. Set oneShot for a
+// one-shot query. The Output then sums the statistics of each plan step over all epochs; see StepTotals.
+func NewOutput(rows checkpoint.RowCounts, steps []dataflow.Step, oneShot bool) Output {
 	e := Output{Rows: rows, steps: newStepWork(len(steps))}
-	if once {
+	if oneShot {
 		e.summed = steps
 	}
 	return e
@@ -78,8 +77,8 @@ func (e *Output) HasGrown() bool { return e.Bytes() > 0 || e.Counted }
 // add moves results, late rows and dead letters to the epoch.
 func (e *Output) add(from [3]*log.Block) {
 	for i, to := range [...]*log.Block{&e.Results, &e.Late, &e.Dead} {
-		// Avoid a copy by swapping buffers if the destination is empty and too small. Do not swap out a large enough
-		// destination: a smaller buffer would have to grow again in every epoch.
+		// If the destination is empty and too small, swap the buffers to avoid a copy. Keep a destination that is large
+		// enough, because a smaller replacement would have to grow again in every epoch.
 		if to.Count == 0 && cap(to.Bytes) < len(from[i].Bytes) {
 			*to, *from[i] = *from[i], *to
 			continue
@@ -98,11 +97,11 @@ func (e *Output) Take(o *Buffer) {
 	e.Read += int(o.rows.In)
 	e.Counted = e.Counted || o.rows != checkpoint.RowCounts{} || o.steps.changesUnmatched()
 	e.Rows.Add(o.rows)
-	e.steps.take(&o.steps, o.atOnce)
+	e.steps.take(&o.steps, o.concurrency)
 	o.reset()
 }
 
-// Appends returns the records of the epoch as appends to the logs of the query with the given ID.
+// Appends returns the append requests that write the epoch's records to the query's logs. id is the query's ID.
 func (e *Output) Appends(id string) (list []bus.Append) {
 	add := func(to output.Log, block log.Block) {
 		if block.Count > 0 {

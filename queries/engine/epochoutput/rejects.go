@@ -98,7 +98,7 @@ func (e *rejectEncoder) groupedRow(b *dataflow.Batch, row int, names []string) [
 	if b.Names != nil {
 		names = b.Names
 	}
-	// Skip the names that have no column yet; later operators compute those columns.
+	// The batch may have fewer columns than names, because later operators add columns. Skip the extra names.
 	for i, name := range names[:min(len(names), len(b.Columns.Cols))] {
 		if i > 0 {
 			e.row = append(e.row, ',')

@@ -30,8 +30,8 @@ func (s *stamper) add(results *log.Block, b *dataflow.Batch, partition int) {
 	}
 	s.key = output.AppendStampRoute(s.key[:0], partition)
 	route := len(s.key)
-	// stamped is the index of the row whose event time and watermark are encoded in s.key, or -1 if the next row cannot
-	// reuse that encoding.
+	// Consecutive rows often have the same stamp, so s.key caches the last one. stamped is the row whose stamp is cached,
+	// or -1 if there is no reusable stamp.
 	stamped := int32(-1)
 	for _, row := range b.Selected {
 		if stamped < 0 || !output.HaveSameStamp(b, row, stamped) {

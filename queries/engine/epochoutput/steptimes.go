@@ -49,12 +49,12 @@ func (w *stepWork) reset() {
 	clear(w.busy)
 }
 
-// take adds the statistics in o to w, and resets o. To approximate elapsed time, it divides o's processing times by
-// atOnce, the number of partitions that were processed in parallel.
-func (w *stepWork) take(o *stepWork, atOnce int) {
+// take adds the statistics in o to w, and resets o. To approximate elapsed time, it divides o's processing times by the
+// number of partitions that were processed in parallel (concurrency).
+func (w *stepWork) take(o *stepWork, concurrency int) {
 	for i := range o.passed {
 		w.passed[i].add(o.passed[i])
-		w.busy[i] += o.busy[i] / time.Duration(atOnce)
+		w.busy[i] += o.busy[i] / time.Duration(concurrency)
 	}
 	o.reset()
 }
@@ -78,9 +78,9 @@ func (e *Output) AddCommitTime(d time.Duration) { e.steps.busy[len(e.steps.busy)
 // ResetSteps clears this epoch's row counts and busy times of the plan steps.
 func (e *Output) ResetSteps() { e.steps.reset() }
 
-// RewindSteps keeps rows from being counted twice when a job replays input to recover its state. The state was last
-// saved some epochs before checkpoint c. RewindSteps subtracts the rows that each plan step counted between
-// that save and c.
+// RewindSteps prevents double counting when a job replays input to recover its state. The replay covers the epochs
+// between the last save of the state and checkpoint c. Those epochs are already counted in c, so RewindSteps subtracts
+// their rows from each plan step's counts.
 func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 	for i, step := range steps {
 		e.steps.passed[i] = passedBetween(c.Steps[step.Name], c.Deferred.Steps[step.Name])

@@ -10,8 +10,8 @@ import (
 	"leat/queries/engine/feeds"
 )
 
-// maxMinReaders caps the number of queries that must read the same part of a partition before they share decoded
-// records. Below the cap, that threshold grows with the number of workers.
+// maxMinReaders is the upper bound for feeds.Partition.MinReaders, the number of queries that must read the same
+// records before a feed is used. MinReaders is the worker count, clamped to between 2 and this bound.
 const maxMinReaders = 4
 
 // ReadShared is like Read, but takes records that the partition's feed has already decoded for several queries. It
@@ -36,7 +36,7 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 	from, _ := slices.BinarySearch(c.Offsets, r.Next)
 	to, bound := from, r.Bound()
 	if n := len(c.Values); from == 0 && n <= rows && c.ValueBytes <= bytes && c.Offsets[n-1] < bound {
-		to, b.Bytes = n, c.ValueBytes // fast path: the batch is the whole chunk
+		to, b.Bytes = n, c.ValueBytes // fast path: the batch takes all records in c
 	}
 	for ; to < len(c.Values) && to-from < rows && c.Offsets[to] < bound; to++ {
 		if to > from && b.Bytes+len(c.Values[to]) > bytes {
@@ -59,7 +59,8 @@ func (r *Reader) ReadShared(ctx context.Context, b *Batch, rows, bytes int) bool
 	return true
 }
 
-// isShared reports whether other queries need the same records, so that it is cheaper to decode them once in the feed.
+// isShared reports whether other queries need the same records as r. If so, decoding the records once in the feed is
+// cheaper than decoding them in each query.
 func (r *Reader) isShared() bool { return r.feed != nil && r.feed.Shared() }
 
 // UsesFeed reports whether r should read through the partition's feed. It should if it still holds records from the

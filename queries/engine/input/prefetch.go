@@ -18,11 +18,11 @@ func (r *Reader) Prefetch() *Prefetcher {
 	return p
 }
 
-// Resume returns the buffer of p to r. Call it after r has advanced past all batches that p has read.
+// Resume hands the read buffer and cursor back from p to r. Call it after r has advanced past all prefetched batches.
 func (r *Reader) Resume(p *Prefetcher) { r.cursor, r.buf = p.reader.cursor, p.reader.buf }
 
-// Read fills b with the next records and advances p. The limits are those of Reader.Read. Before each read from the
-// log, Read calls newBuffer, because earlier batches still refer to the current buffer.
+// Read fills b with the next records and advances p. The size limits work as in Reader.Read. Earlier batches still
+// refer to the current buffer, so Read calls newBuffer before each read from the log.
 //
 // Read returns false if no records are left, if an error occurs, or if the partition is now read through a feed. If
 // Read returns false or panics, it consumes no records.

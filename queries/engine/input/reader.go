@@ -26,8 +26,8 @@ type Reader struct {
 	Next       log.Offset  // offset of the next record to process
 	Stop       log.Offset  // the offset at which a bounded run ends; -1 for a continuous run
 	Limit      log.Offset  // the offset of the current cut; -1 if reading is not limited by cuts
-	Until      *log.Offset // end offset of the replay that recomputes unsaved state; nil if not replaying
-	Compacted  bool        // the partition was compacted, as of the last Refresh
+	Until      *log.Offset // the offset at which replay for state recovery ends; nil if not replaying
+	Compacted  bool        // whether the partition is compacted, as of the last Refresh
 	Withheld   bool        // at the last Refresh, an open transaction kept some records from being read
 	Gap        bool        // records before the current cut may be missing, for example due to compaction
 	First      log.Offset  // first offset of the partition at the last Refresh
@@ -39,23 +39,24 @@ type Reader struct {
 	chunk      *feeds.Chunk  // the decoded records from the feed that are being processed; may be nil
 	feed       *feeds.Reader // reads the partition's feed; nil if no feed is used
 	sharesFrom int           // minimum backlog at which the feed is used
-	Misfits    []string      // schema mismatch warnings from decoding in a feed or during prefetching
+	Misfits    []string      // schema mismatch warnings about records decoded by a feed or prefetched
 
-	// UnreadBytes bases its estimate on these fields: the size of the partition at the last Refresh, its growth since
-	// the Refresh before, and the average record size in the last batch.
+	// These fields are the inputs to UnreadBytes. They hold the partition's size at the last Refresh, its growth between
+	// the last two calls to Refresh, and the average record size in the last batch.
 	size, grown, recordBytes int64
 
-	// The next checkpoint stores these fields. processed is the offset after the last record of the epoch, and highest is
-	// the maximum event time before that offset. aheadSince is the append time at which event times began to be too far in
-	// the future. It is MinTime if the latest event time was not too far ahead.
-	processed  log.Offset
-	highest    dataflow.Time
+	// The next checkpoint stores these fields.
+	processed log.Offset    // the offset after the last record of the epoch
+	highest   dataflow.Time // the maximum event time of the processed records
+	// aheadSince is the append time of the first record in the current run of records whose event times are too far in
+	// the future. It is MinTime if the latest record's event time is not too far ahead.
 	aheadSince dataflow.Time
 
-	// RereadUntil is the offset at which the current reread of a table ends, or 0 if there is no reread. It is the value
-	// that Next had before the rewind. See PlanRereads.
+	// RereadUntil is nonzero while a table's partition is being reread from the start (see PlanRereads). It is the offset
+	// that r had reached before the reread, and at which the reread ends.
 	RereadUntil log.Offset
-	deletions   log.Offset // the offset below which tombstone records may be gone, as of the last check
+	// deletions is the offset below which compaction may have removed tombstone records. checkDeletions updates it.
+	deletions log.Offset
 
 	Marker *checkpoint.IdleMarker // the latest idle marker; nil if there is none
 	Guided bool                   // only idle markers move the watermark, not the event times of records
@@ -64,9 +65,9 @@ type Reader struct {
 
 	// For the scheduler.
 	Ready        bool // the partition has unread records
-	HeldBack     bool // has unread records, but is too far ahead in event time
+	HeldBack     bool // the partition has unread records, but is ahead of the query's watermark
 	chosen       bool // picked for the job's next step
-	NeedsOwnStep bool // the next record is too large for a step shared with other partitions
+	NeedsOwnStep bool // the next record is so large that the job must read no other partition in the same step
 	skipped      int  // how many times in a row the scheduler has chosen other partitions over this one
 }
 
@@ -103,8 +104,9 @@ func (r *Reader) Backlog() int {
 // RecordOverhead estimates the memory of a decoded record in bytes, excluding its text.
 const RecordOverhead = 128
 
-// UnreadBytes estimates the memory needed for the records that the job may read now. The average record size on disk is
-// too low if records are compressed or have recently become larger, so the estimate also uses recent sizes.
+// UnreadBytes estimates the memory needed for the records that the job may read now. It considers the size of recent
+// records as well as the average size on disk. The average alone would underestimate records that are compressed or
+// have recently grown.
 func (r *Reader) UnreadBytes() int64 {
 	if !r.Ready || r.HeldBack {
 		return 0
@@ -152,9 +154,9 @@ func (r *Reader) Refresh(topics Topics) (bool, error) {
 	return r.Backlog() > 0, nil
 }
 
-// Read fills b with the next records. rows and bytes limit their number and total size, but b gets at least one record
-// if there is any. If the reader's buffer is exhausted, Read fetches up to readBytes from the log. The caller then
-// calls Advance or Unread.
+// Read fills b with the next records, up to the given number of rows and bytes. It reads at least one record if any is
+// available. When r's buffer is empty, Read fetches up to readBytes from the log. The caller must then pass b to
+// Advance or Unread.
 func (r *Reader) Read(b *Batch, topics Topics, readBytes, rows, bytes int) error {
 	b.Reset()
 	if err := r.fill(b, rows, bytes); err != nil || len(b.Values) > 0 || r.Next >= r.Bound() {

@@ -49,8 +49,8 @@ func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deleti
 	return deletions, nil
 }
 
-// ResumeTables tells each table operator the offset at which its partition reader resumes. deletions is the result of
-// PlanRereads.
+// ResumeTables tells each table operator the offset at which its partition reader resumes. The deletions argument must
+// be the slice that PlanRereads returned.
 func (s *Sources) ResumeTables(built *plan.Pipeline, deletions []log.Offset) {
 	for source, t := range built.Tables {
 		r := s.Readers[source]
@@ -81,8 +81,9 @@ func (r *Reader) checkDeletions(topics Topics, committed log.Offset) error {
 	return nil
 }
 
-// EndReread ends the reread of a partition if the partition reader has regained the offset that it had before the
-// rewind. The table operator then drops the rows that did not reappear. EndReread reports whether the reread ended.
+// EndReread ends the reread of a table's partition (see PlanRereads) once the partition reader has caught up to
+// RereadUntil. The table operator then drops the rows that the reread did not find. EndReread reports whether it ended
+// a reread.
 func (s *Sources) EndReread(source int) (ended bool, err error) {
 	r := s.Readers[source]
 	if r.RereadUntil == 0 || r.Next < r.RereadUntil {

@@ -12,11 +12,11 @@ const MaxSkipped = 64
 // Scheduler chooses the partitions to read next. It prefers those with the lowest watermarks, which keeps the state
 // small, unless another partition has waited too long.
 type Scheduler struct {
-	sources               *Sources
-	topics                Topics
-	random                *rand.Rand // if not nil, partitions are picked at random
-	batchRows, sharedRows int
-	picked                []int
+	sources                    *Sources
+	topics                     Topics
+	random                     *rand.Rand // if not nil, partitions are picked at random
+	batchRows, minParallelRows int
+	picked                     []int
 	// Waiting is true if the last Pick left out a partition that is ready to be read.
 	Waiting bool
 	// behind is true if the last Pick found more than a batch of unread rows. The next Pick then always refreshes the
@@ -25,18 +25,19 @@ type Scheduler struct {
 }
 
 // NewScheduler returns a scheduler for the partitions of the given inputs. If random is not nil, the scheduler picks
-// partitions at random. batchRows is the number of rows in a batch. sharedRows is the minimum backlog, in rows, for
-// picking several partitions at once.
-func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, sharedRows int) Scheduler {
-	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, sharedRows: sharedRows}
+// partitions at random. batchRows is the number of rows in a batch. minParallelRows is the minimum backlog, in rows,
+// for picking several partitions at once.
+func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, minParallelRows int) Scheduler {
+	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, minParallelRows: minParallelRows}
 }
 
 // Pick returns up to limit partitions to read in the job's next step, in ascending order. The list is empty if there is
 // nothing to read. If onlyLowest is true, Pick skips partitions that are ahead of the query's watermark, because their
 // rows would add to the state without closing a window.
 func (s *Scheduler) Pick(limit int, onlyLowest bool) ([]int, error) {
-	// Use the cached end offsets while they show a small backlog. Live traffic leaves a few records in each of many
-	// partitions, so refreshing all end offsets on every call would take quadratic time.
+	// Refresh the cached end offsets only if the backlog is zero or exceeds one batch. Under live traffic, many partitions
+	// have a few records each, and each partition takes one call to Pick. Refreshing on every call would therefore take
+	// time quadratic in the number of partitions.
 	rows := 0
 	if !s.behind {
 		rows = s.findReady(onlyLowest)
@@ -50,7 +51,7 @@ func (s *Scheduler) Pick(limit int, onlyLowest bool) ([]int, error) {
 	s.behind = rows > s.batchRows
 	if s.random != nil {
 		limit = 1 + s.random.IntN(limit)
-	} else if rows < s.sharedRows {
+	} else if rows < s.minParallelRows {
 		limit = 1
 	}
 	picked := s.picked[:0]

@@ -15,7 +15,7 @@ type Sources struct {
 	Readers    []*Reader
 	Times      []*operators.EventTime // the watermark state of each partition; indexed like Readers
 	Partitions []plan.Partitions      // partition counts, indexed like Plan.Sources
-	tables     []table                // the operator that stores a table's rows; indexed like Readers, nil for streams
+	tables     []table                // the table operator of each partition, or nil for a stream; indexed like Readers
 }
 
 // NewSources creates the partition readers for a plan, positioned at the offsets in the given checkpoint.
@@ -60,8 +60,8 @@ func (s *Sources) SetTimes(source int, at *checkpoint.PartitionProgress) {
 	}
 }
 
-// Watermark returns the lowest watermark of the unfinished partitions. It ignores inputs whose watermark no operator
-// waits for (plan.Source.Apart).
+// Watermark returns the query's watermark, which is the minimum over the unfinished partitions. It ignores inputs that
+// are marked plan.Source.Apart, because no operator depends on their watermarks.
 func (s *Sources) Watermark() dataflow.Time { return s.lowest(false) }
 
 func (s *Sources) lowest(apart bool) dataflow.Time {
@@ -74,7 +74,7 @@ func (s *Sources) lowest(apart bool) dataflow.Time {
 	return w
 }
 
-// LowestByEvents is like Watermark, but also ignores partitions whose watermark follows the log time.
+// LowestByEvents is like Watermark, but also ignores partitions whose watermark advances with the log time.
 func (s *Sources) LowestByEvents() dataflow.Time {
 	w := dataflow.MaxTime
 	for i, r := range s.Readers {
@@ -85,8 +85,9 @@ func (s *Sources) LowestByEvents() dataflow.Time {
 	return w
 }
 
-// WatermarkApart returns the lowest watermark of the inputs that Watermark ignores (plan.Source.Apart). If only those
-// inputs have ended, it returns MinTime. Returning MaxTime would make tables emit their final rows too early.
+// WatermarkApart returns the lowest watermark of the inputs that Watermark ignores (plan.Source.Apart). If those inputs
+// have all ended while others are still being read, it returns MinTime. Returning MaxTime would make tables emit their
+// final rows too early.
 func (s *Sources) WatermarkApart() dataflow.Time {
 	if w := s.lowest(true); w < dataflow.MaxTime || s.Finished() {
 		return w
@@ -94,8 +95,8 @@ func (s *Sources) WatermarkApart() dataflow.Time {
 	return dataflow.MinTime
 }
 
-// HighestWatermark returns the highest watermark of any partition. It ignores inputs whose watermark no operator waits
-// for (plan.Source.Apart).
+// HighestWatermark returns the highest watermark of any partition. Like Watermark, it ignores inputs that are marked
+// plan.Source.Apart.
 func (s *Sources) HighestWatermark() dataflow.Time {
 	w := dataflow.MinTime
 	for i, times := range s.Times {
@@ -115,9 +116,9 @@ func (s *Sources) MarkProcessed(source int) (moved bool) {
 	return moved
 }
 
-// Record stores the read position and event times of each partition in the checkpoint next, which must be a copy of the
-// previous one. The parameter held says whether the operators have changes that they have not emitted yet.
-func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) error {
+// Record stores the read position and event times of each partition in next, which must be a copy of the previous
+// checkpoint. hasUnemitted is true if the operators have buffered changes that they have not emitted yet.
+func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, hasUnemitted bool) error {
 	next.Sources = slices.Clone(next.Sources)
 	readers := s.Readers
 	for i := range next.Sources {
@@ -136,7 +137,7 @@ func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, held bool) 
 			if r.Limit >= 0 && r.Source.UntilEnd && r.Stop >= 0 {
 				list[p].Stop = new(r.Stop)
 			}
-			list[p].NoteEmitted(held)
+			list[p].NoteEmitted(hasUnemitted)
 			list[p].Offset, list[p].Idle, list[p].Guided = r.processed, r.Marker, r.Guided
 			t := int64(r.highest)
 			if r.highest != dataflow.MinTime {

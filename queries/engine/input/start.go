@@ -12,8 +12,8 @@ import (
 
 // FirstCheckpoint decides where a new query begins to read, and where a bounded run ends.
 //
-// If atCuts is true, it leaves the end offset unset for inputs that are read only up to the current cut. Package cuts
-// sets that offset at the first complete cut.
+// If atCuts is true, inputs that are read from cut to cut (plan.Source.Cuts) get no stop offset yet. Package cuts sets
+// their stop offsets later, when the job first reaches a consistent cut.
 func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Checkpoint, error) {
 	c := checkpoint.Checkpoint{Query: p.Name}
 	found := map[string]foundTopic{}
@@ -39,8 +39,8 @@ func FirstCheckpoint(topics Topics, p *plan.Plan, atCuts bool) (checkpoint.Check
 	return c, nil
 }
 
-// foundTopic is a topic as it was when the query began. Both sides of a self-join use the same foundTopic, so they read
-// the same records even while more are being appended.
+// foundTopic is a snapshot of a topic's offsets, taken when the query starts. Both sides of a self-join use the same
+// snapshot, so concurrent appends cannot make them read different records.
 type foundTopic struct {
 	id         uint64
 	partitions []bus.Partition

@@ -12,9 +12,9 @@ import (
 	"leat/queries/plan"
 )
 
-// A topic can get more partitions while a query reads it. The job then commits, and restarts from that checkpoint with
-// the new partitions added. These are read from their first record. Each gets an idle marker at the query's current
-// watermark, so that it does not move the watermark back. A bounded run ignores new partitions.
+// A topic can gain partitions while a query reads it. The job then commits its epoch, and restarts from the resulting
+// checkpoint. It reads each new partition from the first record. A new partition starts with an idle marker at the
+// query's current watermark, so the watermark does not regress. A bounded run ignores new partitions.
 
 // TopicWatch notices when the source topics of a job get more partitions, or are deleted or replaced.
 type TopicWatch struct {
@@ -69,8 +69,8 @@ func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 	return all, nil
 }
 
-// watermarkAt returns the lowest watermark of a group of inputs in checkpoint c. The group is the inputs that hold back
-// the query's watermark or, if apart is true, those that do not.
+// watermarkAt returns the lowest watermark of the unfinished partitions in checkpoint c. It considers only inputs whose
+// plan.Source.Apart flag equals the apart argument.
 func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {
@@ -103,8 +103,8 @@ func (g *TopicWatch) CheckTopics() error {
 	return g.CheckReplaced()
 }
 
-// checkSourceOrder returns an error if the checkpoint was made for other sources, or for the same sources in another
-// order. A recreated topic does not cause this error, because its ID is new.
+// checkSourceOrder returns an error if the checkpoint and the plan differ in the number or order of their sources. It
+// matches topics by ID and ignores unknown IDs, so it does not detect a recreated topic; CheckReplaced does.
 func (g *TopicWatch) checkSourceOrder() error {
 	p := g.Plan
 	saved := g.Saved.Sources
@@ -129,8 +129,8 @@ func errDeletedMeanwhile(topic string) error {
 	return fault.New(fault.NotFound, "unknown_topic", "topic %q was deleted while it was being read", topic)
 }
 
-// CheckReplaced returns an error if a source topic was deleted and recreated. Partitions are read by topic name, so the
-// job has to call it after it has read records and before it commits them.
+// CheckReplaced returns an error if a source topic was deleted and recreated. Reads identify a topic by name, so they
+// cannot detect this. The job must therefore call CheckReplaced between reading records and committing the epoch.
 func (g *TopicWatch) CheckReplaced() error {
 	p := g.Plan
 	for i := range g.Saved.Sources { // empty before anything has been read
