@@ -20,31 +20,32 @@ import (
 // have when the job starts. New records arrive meanwhile, so a partition with a short backlog gets ahead again. The job
 // therefore starts another pass to the new end offsets, until nothing is left or the backlog stops shrinking.
 //
-// Some jobs read their inputs only up to a cut. Each pass of such a job ends at a cut, which is chosen when the pass
-// begins. Passes repeat until all tables are complete at that cut. If the cut covers all partitions, the job needs no
-// extra passes to shrink the backlog. After the catch-up, each new cut gets a pass too. A job whose result is a stream
-// also reads in passes, but never counts as catching up.
+// Some jobs read their inputs only up to a cut. Such a job chooses a cut at the start of each pass, and ends the pass
+// there. It repeats passes until it reaches a cut at which no table is still being copied. If that cut covers all
+// partitions, the job is then caught up, whatever backlog remains. Afterwards, the job reads to each new cut in one
+// pass. A job whose result is a stream also reads in passes, but never counts as catching up.
 //
 // Invariants:
 //
-//  1. A job is consistent only between passes. It has then read all records that existed when it started, which include
-//     all that an earlier job has read. Each partition that a cut covers has then been read up to a complete cut.
-//  2. The end offsets of a pass do not move until the job has reached them, so a steady load cannot prolong a pass.
-//  3. The reported progress, CatchUp.Records - CatchUp.Left, never decreases, not even across restarts.
-//  4. Checkpoint.CatchUp is set until the changes of the backlog have been emitted, not merely read.
+//  1. The inputs are consistent only between passes.
+//  2. A job with consistent inputs has read every record that existed when it started, and thus every record that an
+//     earlier job has read. If the job uses cuts, it is also at a complete cut.
+//  3. The end offsets of a pass do not move until the job has reached them, so a steady load cannot prolong a pass.
+//  4. The reported progress, CatchUp.Records - CatchUp.Left, never decreases, not even across restarts.
+//  5. Checkpoint.CatchUp stays set until the job has read the backlog and emitted the resulting changes.
 
 // CatchUp decides when a job may emit changes: only when it has read its inputs to mutually consistent offsets. The job
 // gets there in passes, each of which reads up to end offsets that are fixed in advance.
 type CatchUp struct {
 	topics  input.Topics
-	readers []*input.Reader // one reader for each source partition
+	readers []*input.Reader // one partition reader for each input partition
 	cuts    *Follower       // chooses the cuts at which the job stops reading; nil if the job does not use cuts
 
 	checkpoint.CatchUp
 	active    bool         // the job has yet to emit the changes of its initial backlog
 	reading   bool         // the job has yet to reach offsets at which its inputs are consistent
 	starting  bool         // the job is still reading its initial backlog
-	unaligned bool         // records have been read since the job was last consistent
+	unaligned bool         // the job has read records since its inputs were last consistent
 	ends      []log.Offset // the offset that the job is currently reading up to, for each partition
 	backlog   int64        // unread records when ends was last updated; used only while starting is true
 }
@@ -53,12 +54,12 @@ type CatchUp struct {
 // then emit changes, as soon as the query's "emit" interval allows.
 func (c *CatchUp) IsConsistent() bool { return !c.reading }
 
-// IsBetweenCuts reports whether the job has read records since it was last consistent. It is also true if the previous
-// job may have done so.
+// IsBetweenCuts reports whether the job has read records since its inputs were last consistent. It is also true after a
+// restart, if the previous job may have stopped between two cuts.
 func (c *CatchUp) IsBetweenCuts() bool { return c.unaligned }
 
 // BeginCatchUp returns the CatchUp for a job that starts at the given checkpoint. A job that uses cuts has to catch up
-// even without a backlog, because its input tables may be incomplete.
+// even without a backlog, because a source may still be copying its input tables.
 func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint, scope Scope) (c CatchUp, err error) {
 	c.topics = topics
 	if (!p.Tables || !p.Changes) && !scope.Some {
@@ -87,7 +88,7 @@ func BeginCatchUp(p *plan.Plan, topics input.Topics, from *checkpoint.Checkpoint
 	return c, nil
 }
 
-// SetReaders gives c the readers of all source partitions. The job calls it after it has created them.
+// SetReaders sets the job's partition readers, one for each input partition. The job calls it once they exist.
 func (c *CatchUp) SetReaders(readers []*input.Reader) { c.readers = readers }
 
 // Follow limits the job's reads to the cuts that the given Follower chooses, and chooses the first cut. hasRound says
@@ -127,8 +128,8 @@ func (c *CatchUp) TakeNewerCuts(ctx context.Context, largeBacklog int) (began bo
 	return c.reading, nil
 }
 
-// Update is called after records have been read. If the job has reached its target offsets but is not consistent yet,
-// Update chooses new ones. It reports whether the job has just become consistent.
+// Update advances the catch-up after the job has read records. It reports whether the inputs have just become
+// consistent. If the job has reached its target offsets and the inputs are still inconsistent, Update sets new targets.
 func (c *CatchUp) Update(ctx context.Context) (reached bool, err error) {
 	for c.reading {
 		if c.Left = c.leftIn(); c.Left > 0 {

@@ -9,14 +9,14 @@ import (
 	"leat/queries/moments"
 )
 
-// A job usually advances to the newest cut of its inputs. A reader of its results can pin a moment, which acts as a
-// barrier: the job stops at that moment's cut before it advances further. The job's checkpoint can then record which
-// offset in the results corresponds to the moment.
+// A job usually advances to the newest cut of its inputs. A downstream query or a client can pin a moment, which acts
+// as a barrier: the job must stop at that moment's cut before it advances further. The job's checkpoint can then record
+// which offset in the results corresponds to the moment.
 //
 // Invariants:
 //
-//  1. The job looks up the newest cut first, and the pins afterwards. Only future moments are pinned, so the job knows
-//     of every pin that lies before that cut.
+//  1. The job never overlooks a pin that precedes the newest cut. This holds because only future moments can be pinned,
+//     and the job reads the pins after it has looked up the cut.
 //  2. The job handles each pinned moment once, in ascending order: it either stops at the moment's cut or abandons it.
 
 const (
@@ -38,9 +38,11 @@ type chooser struct {
 	stream bool           // the job's result is a stream, not a table
 	pinned func() []int64 // returns the pinned moments in ascending order; nil if the job ignores pins
 
-	doneMs   int64        // the last pinned moment that the job has chosen as a cut, or abandoned
-	last     *moments.Cut // the cut that chooser.next found most recently
-	unusable *moments.Cut // the latest cut found, if it is incomplete or the job cannot advance to it; else nil
+	doneMs int64        // the last pinned moment that the job has chosen as a cut, or abandoned
+	last   *moments.Cut // the cut that chooser.next found most recently
+	// unusable is the most recently found cut if the job cannot advance to it, and nil otherwise. For example, the cut may
+	// still lack the offsets of some inputs.
+	unusable *moments.Cut
 }
 
 // pending returns the pinned moments that the job has neither chosen as a cut nor abandoned.
@@ -92,8 +94,9 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	return c.seeker.Try(ctx)
 }
 
-// pinnedBefore returns the cut of the earliest pending pinned moment, if that moment may be earlier than newest.
-// Otherwise it returns newest. The returned cut may be incomplete: the offsets of some inputs may not be known yet.
+// pinnedBefore keeps the job from skipping a pinned moment. If a pending pinned moment may precede the cut newest, it
+// returns the cut of the earliest such moment. Otherwise it returns newest. The returned cut may still lack the offsets
+// of some inputs.
 func (c *chooser) pinnedBefore(
 	ctx context.Context, newest *moments.Cut, canTake func(*moments.Cut) bool,
 ) (*moments.Cut, error) {

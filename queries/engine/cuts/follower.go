@@ -19,20 +19,24 @@ import (
 // current cut, and the job emits changes only when every partition reader has reached it. The job's results then have
 // cuts too, see Rounds.
 //
-// A job whose result is a stream writes its rows as they come. It stops at cuts only to tell downstream queries where
-// those cuts are in its results. It skips cuts while it has a large backlog, or if it has waited too long for one.
+// A job whose result is a stream emits its rows immediately. It stops at a cut only to record the matching offset in
+// its results, for use by downstream queries. It skips cuts while it has a large backlog, or after a wait for a cut has
+// timed out.
 //
-// Log compaction can invalidate a cut: a record after the cut may replace one before it that has the same key. An
-// ordinary cut is invalid if a partition reader finds an offset gap before the cut, and compaction may be the cause.
-// For a pinned moment, gaps found before the cut was chosen matter too. So the cut of a pinned moment is invalid
-// whenever a partition has been compacted beyond it.
+// Log compaction can invalidate a cut. It may delete a record before the cut because a record after the cut has the
+// same key. The job detects this in one of two ways:
+//
+//   - An unpinned cut is invalid if a partition has been compacted beyond the cut, and its partition reader finds an
+//     offset gap on the way to the cut.
+//   - A pinned cut is invalid whenever a partition has been compacted beyond the cut. The job cannot rely on offset
+//     gaps here, because it may have passed one before it chose the cut.
 //
 // Invariants:
 //
 //  1. A partition reader never passes Reader.Limit. Only Follower.take and Follower.takeBacklog move that limit.
-//  2. A cut counts as reached only if each partition has been read exactly to its offset in the cut, and no table is
-//     incomplete at that offset.
-//  3. The source database's time at a cut is used only while the job is at that cut.
+//  2. The job has reached a cut only if every partition reader is exactly at its offset in the cut. In addition, the
+//     cut must not involve a table that is still being copied.
+//  3. The job uses a cut's database timestamp only while the job is stopped at that cut.
 
 // CheckInterval is the longest time that a job waits to be notified of a new cut. The job then reloads the cut anyway,
 // because the document that stores it may have moved to another shard.
@@ -129,8 +133,8 @@ func (c *Follower) take(ctx context.Context, ends []log.Offset) error {
 }
 
 // takeBacklog lets a job whose result is a stream skip cuts, so that a partition with a backlog does not delay the
-// others. If more than maxUnread records are unread and no moment is pinned, it moves each partition reader's Limit to
-// the end of its partition and returns true.
+// others. It applies only if more than maxUnread records are unread and no moment is pinned. It then lets each
+// partition reader read to the end of its partition, and returns true.
 func (c *Follower) takeBacklog(ends []log.Offset, maxUnread int) bool {
 	if c == nil || !c.stream {
 		return false
@@ -169,8 +173,8 @@ func (m *cutMember) endIn(cut *moments.Cut) (end log.Offset, ok bool) {
 
 // canTake reports whether the job can use a cut. No job can use a cut that it has already passed.
 //
-// A job whose result is a stream must not wait indefinitely for an upstream query to finish a round. So while such a
-// job has unread upstream results, it rejects a cut that lets it read nothing new. The cut of a moment is exempt.
+// A job whose result is a stream must not wait indefinitely for an upstream query to finish a round. While upstream
+// results are unread, such a job therefore rejects a cut that adds no records, unless the cut belongs to a moment.
 func (c *Follower) canTake(cut *moments.Cut) bool {
 	if !c.canReach(cut) {
 		return false
@@ -185,9 +189,11 @@ func (c *Follower) canTake(cut *moments.Cut) bool {
 	return !waits
 }
 
-// canReach reports whether the job is at or before the cut in every partition. A partition reader may be ahead only if
-// the cut belongs to no moment and the input is not an upstream query. This exception covers a table whose snapshot is
-// still being copied, and a query whose start offset is beyond the end of its topic.
+// canReach reports whether the job can still stop at the cut, meaning that no partition reader has passed it.
+//
+// One exception applies to cuts that belong to no moment: a partition reader may be past such a cut, unless it reads an
+// upstream query. That happens while a table is still being copied, or if the query's start offset is beyond the end of
+// the topic.
 func (c *Follower) canReach(cut *moments.Cut) bool {
 	return !slices.ContainsFunc(c.members, func(m *cutMember) bool {
 		end, ok := m.endIn(cut)
@@ -239,9 +245,9 @@ func (c *Follower) checkGaps() error {
 	return nil
 }
 
-// checkCompaction sets m.Gap if the partition has been compacted beyond the cut, because records after the cut may then
-// have replaced records before it. Otherwise it clears m.Gap: any skipped records belong to aborted transactions, or
-// were replaced by records that also precede the cut.
+// checkCompaction records in m.Gap whether compaction may have invalidated the cut. If the partition has been compacted
+// beyond the cut, later records may have replaced records that the cut includes. Otherwise offset gaps are harmless:
+// the missing records belong to aborted transactions, or their replacements also precede the cut.
 func (c *Follower) checkCompaction(m *cutMember) error {
 	p, err := c.topics.Partition(m.Topic, m.Partition)
 	if err != nil {
@@ -251,7 +257,8 @@ func (c *Follower) checkCompaction(m *cutMember) error {
 	return nil
 }
 
-// IsReached reports whether every partition reader is exactly at the current cut, and no table is incomplete there.
+// IsReached reports whether every partition reader is exactly at the current cut. It is false if a table is still being
+// copied at that cut, or has a schema that is incompatible with the plan.
 func (c *Follower) IsReached() bool {
 	return c == nil || c.taken != nil && haveReached(c.members)
 }
@@ -290,8 +297,8 @@ func (c *Follower) endBounded() {
 	}
 }
 
-// holdsBack reports whether partition reader m must wait for a newer cut, rather than for a new record. That happens
-// when the partition already has records beyond the current cut, so the next cut may come without another append.
+// holdsBack reports whether partition reader m is blocked by the current cut, with unread records beyond it. The job
+// must then wait for a newer cut rather than for an append, because no further append may come.
 func (c *Follower) holdsBack(m *cutMember) bool {
 	switch {
 	case m.Next < m.Limit || m.End <= m.Next:
@@ -311,8 +318,8 @@ func (c *Follower) wantsCut() bool {
 	})
 }
 
-// changes returns the channels and the timeout with which to wait for a newer cut. A timeout of 0 means none. If
-// outdated is true, there may be a newer cut already.
+// changes returns channels that signal a newer cut, and a timeout for waiting on them (0 for none). If outdated is
+// true, a newer cut may already exist.
 //
 // A job that has reached its cut and has no unread records gets no channels, so that the checkpoints of other queries
 // do not wake it.

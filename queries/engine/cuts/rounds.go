@@ -8,17 +8,19 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// A job whose inputs have cuts works in rounds: it reads to a cut, and then emits all changes. That may take several
-// epochs, so Checkpoint.Whole tells downstream queries the result offset at which the last complete round ends. If a
-// job fails within a round, the remaining changes stay in the state, and the next job emits them in its first round.
+// A job whose inputs have cuts works in rounds: it reads to a cut, and then emits all changes. A round may span several
+// epochs, so the committed results may end in mid-round. Checkpoint.Whole tells downstream queries the result
+// offset at which the last complete round ends. If a job fails within a round, the remaining changes stay in the state,
+// and the next job emits them in its first round.
 //
 // Invariants:
 //
 //  1. Checkpoint.Whole never decreases, and never exceeds the end offset of the results at that checkpoint.
-//  2. Checkpoint.Whole moves only while the operators have nothing left to emit, as at the end of a bounded run.
-//  3. Checkpoint.WholeMs, the source database's time at the last complete round, never decreases. That time and
-//     Checkpoint.WholeTables, which identifies the round's table schemas, change only at the end of a round.
-//  4. While a moment is pinned, every checkpoint past that moment records the offset at which the moment's results end.
+//  2. Checkpoint.Whole advances only when the operators have no pending output, or when a bounded query completes.
+//  3. Checkpoint.WholeMs is the source database's time at the last complete round. It never decreases.
+//  4. Checkpoint.WholeMs and Checkpoint.WholeTables (the round's table schemas) change only at the end of a round.
+//  5. Once the job has reached a pinned moment, every checkpoint records the result offset of that moment, until the
+//     pin is released.
 
 // RoundsEnv is what Rounds needs to know about its job.
 type RoundsEnv struct {
@@ -40,7 +42,8 @@ type Rounds struct {
 	clockMs int64      // the source database's time at the end of the last complete round
 	tables  string     // identifies the table schemas that the last complete round used
 
-	// Every epoch that ends at a result offset in [wholeFrom, whole] also ends a round.
+	// wholeFrom is the result offset from which epoch boundaries are also round boundaries. This holds up to the end of
+	// the last complete round.
 	wholeFrom log.Offset
 	partial   bool // an epoch has been committed in the middle of the current round
 	moments   []checkpoint.MomentEnd
@@ -59,13 +62,15 @@ func (r *Rounds) End() {
 	if r == nil {
 		return
 	}
-	r.noteWhole(false)
+	r.markRoundEnd(false)
 	r.clockMs, r.tables = max(r.clockMs, int64(r.env.Clock())), r.env.Tables
 }
 
-// noteWhole marks the current result offset as the end of a round, unless the operators have more to emit. The mark can
-// also advance between cuts, when a watermark has caused rows to be emitted and no other changes are pending.
-func (r *Rounds) noteWhole(completed bool) {
+// markRoundEnd records the current result offset as the end of a round. It is a no-op while the operators have pending
+// output, unless completed is true, which means that the query has finished.
+//
+// A round can also end between two cuts, when a watermark has triggered output and no other changes are pending.
+func (r *Rounds) markRoundEnd(completed bool) {
 	if completed || !r.env.Draining() && !r.env.Held() {
 		r.whole = r.first + log.Offset(r.env.Results())
 		if r.partial {
@@ -81,7 +86,7 @@ func (r *Rounds) NoteMoment(momentMs int64) {
 		return
 	}
 	if n := len(r.moments); n == 0 || r.moments[n-1].Ms < momentMs {
-		r.noteWhole(false)
+		r.markRoundEnd(false)
 		r.moments = append(slices.Clip(r.moments), checkpoint.MomentEnd{Ms: momentMs, End: r.whole, ClockMs: r.clockMs})
 	}
 }
@@ -104,7 +109,7 @@ func (r *Rounds) EndedAfter(last *checkpoint.Checkpoint) bool {
 	if r == nil {
 		return false
 	}
-	r.noteWhole(false)
+	r.markRoundEnd(false)
 	return r.whole > *last.Whole || r.tables != last.WholeTables
 }
 
@@ -113,7 +118,7 @@ func (r *Rounds) Commit(next *checkpoint.Checkpoint) {
 	if r == nil {
 		return
 	}
-	r.noteWhole(next.Completed)
+	r.markRoundEnd(next.Completed)
 	next.Whole, next.WholeMs, next.WholeTables = new(r.whole), r.clockMs, r.tables
 	r.first += log.Offset(r.env.Results())
 	r.partial = r.first > r.whole

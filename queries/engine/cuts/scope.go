@@ -9,8 +9,8 @@ import (
 
 // Scope says which inputs of a job are read only up to the current cut. The zero value selects no input.
 type Scope struct {
-	// aligned means that all inputs share one cut. That requires every node of the cluster to support moments. If aligned
-	// is false, cuts apply only to database tables and the queries over them, and each source or query has its own cuts.
+	// aligned means that all inputs share one cut, which requires every node of the cluster to support moments. Otherwise
+	// each database source and each upstream query has its own cuts, and only inputs that derive from a database use cuts.
 	aligned bool
 	// AwaitsMoments means that the inputs would share one cut if every node supported moments.
 	AwaitsMoments bool

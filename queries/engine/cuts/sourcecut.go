@@ -26,8 +26,9 @@ type sourceCut struct {
 	// shard and version identify the document that stores the cut. version is 0 if there is no such document.
 	shard, version uint64
 	cut            bus.Cut
-	wait           activity.CutWait // why the cut is incomplete; zero if it is complete
-	// mustReload forces a reload of the cut and the table schemas after their schema versions have disagreed.
+	wait           activity.CutWait // why the job cannot use the cut yet; zero if it can
+	// mustReload forces a reload of the cut and the cached table schemas. It is set when a cached schema has a different
+	// version than the one that the cut records.
 	mustReload bool
 }
 
@@ -60,8 +61,8 @@ func (c *Follower) load(s *sourceCut, next moments.SourceCut) error {
 	return c.checkTables(s)
 }
 
-// leaveOutPendingColumns marks a table as incomplete in the job's cut if the job reads a pending column of that table.
-// A column is pending if it has been added, dropped or renamed, and some rows do not reflect that yet.
+// leaveOutPendingColumns excludes a table from the job's cut if the job reads a pending column of that table. A column
+// is pending if it has been added, dropped or renamed, and some rows do not reflect that yet.
 func (s *sourceCut) leaveOutPendingColumns() {
 	for _, m := range s.members {
 		if at := s.cut.Topics[m.topicID]; m.Source.ReadsAny(at.PendingColumns) {
@@ -72,8 +73,8 @@ func (s *sourceCut) leaveOutPendingColumns() {
 	}
 }
 
-// findWait records in s.wait a table that is incomplete at the cut, if there is one. It prefers a table whose
-// replication has stopped, because that needs action by the user.
+// findWait looks for a table that the cut does not include yet, and records it in s.wait as the reason for waiting. It
+// prefers a table whose replication has stopped, because that needs action by the user.
 func (c *Follower) findWait(s *sourceCut) error {
 	for _, m := range s.members {
 		if m.Finished() || s.cut.Topics[m.topicID].Whole {
@@ -111,7 +112,7 @@ func (s *sourceCut) limitOf(m *cutMember) log.Offset {
 	}
 }
 
-// isWhole reports whether the table that m reads is complete at the cut, and has the schema that the plan expects.
+// isWhole reports whether the table that m reads is fully copied at the cut, and has the schema that the plan expects.
 func (s *sourceCut) isWhole(m *cutMember) bool { return s.cut.Topics[m.topicID].Whole && !m.table.held }
 
 // partWait returns the wait reason to report when the topic that m reads ends partway through a database transaction.

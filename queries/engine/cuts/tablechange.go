@@ -53,9 +53,9 @@ func (c *Follower) checkTables(s *sourceCut) error {
 	return nil
 }
 
-// describe refreshes the cached schema in m.table if it is stale, and checks that it is compatible with the plan. An
-// incompatible schema is rechecked at every call, because deleting a downstream query can relax the plan's
-// requirements. Some of those requirements come from the sinks of downstream queries.
+// describe refreshes the cached schema in m.table if it is stale, and checks that it is compatible with the plan. It
+// rechecks an incompatible schema at every call, because the plan's requirements can change. For example, deleting a
+// downstream query removes the requirements of that query's sink.
 func (c *Follower) describe(s *sourceCut, m *cutMember) error {
 	doc, err := c.docs.Doc(s.shard, tablestore.TableKey(s.name, m.topicID))
 	if err != nil || doc.Version == 0 || doc.Version == m.table.version && !m.table.changed {

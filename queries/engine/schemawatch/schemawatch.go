@@ -32,9 +32,9 @@ type Watch struct {
 	docs   moments.Documents
 	tables []watchedTable
 	Change string // describes the mismatch that the last Check found; "" if there was none
-	// fitted is true once a Check has found that the schemas are compatible with the plan, and that the upstream queries
+	// validated is true once Check has found that the schemas are compatible with the plan, and that the upstream queries
 	// have the current enum labels.
-	fitted bool
+	validated bool
 }
 
 type watchedTable struct {
@@ -57,7 +57,7 @@ func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {
 // Check reports whether the job has to abort its epoch because a table's schema has changed. An incompatible schema is
 // rechecked at every call, even if unchanged: deleting a sink can make it compatible with the plan again.
 func (w *Watch) Check() (changed bool, _ error) {
-	compare, relabeled := !w.fitted || w.Change != "", false
+	compare, relabeled := !w.validated || w.Change != "", false
 	for i := range w.tables {
 		t := &w.tables[i]
 		labelChanges := len(t.stored.LabelChanges)
@@ -77,12 +77,12 @@ func (w *Watch) Check() (changed bool, _ error) {
 		}
 	}
 	w.Change = w.plan.ChangeOfTables(present, true).String()
-	if w.Change == "" && !w.fitted {
+	if w.Change == "" && !w.validated {
 		var err error
 		if w.Change, err = w.laggingWriter(); err != nil {
 			return false, err
 		}
-		w.fitted, relabeled = w.Change == "", false
+		w.validated, relabeled = w.Change == "", false
 	}
 	return w.Change != "" || relabeled && len(w.plan.Strings()) > 0, nil
 }
@@ -91,7 +91,7 @@ func (w *Watch) Check() (changed bool, _ error) {
 // returns "".
 func (w *Watch) laggingWriter() (string, error) {
 	for _, t := range w.tables {
-		if !leftForLabels(&t.stored) {
+		if !isRecopiedForLabels(&t.stored) {
 			continue
 		}
 		for _, writer := range w.plan.Reads() {
@@ -116,10 +116,12 @@ func (w *Watch) laggingWriter() (string, error) {
 	return "", nil
 }
 
-// leftForLabels reports whether it is safe to wait for the queries that read t to process a change of enum labels. Two
-// conditions must hold: the source may have excluded t from its cuts in order to recopy it with the new labels, and t
-// has rows to copy. Only then are those queries certain to finish another round after the exclusion.
-func leftForLabels(t *tablestore.Table) bool {
+// isRecopiedForLabels reports whether the source may have excluded t from its cuts to recopy it with new enum labels.
+// It returns false if t had no rows to copy.
+//
+// A job may wait for upstream queries to process the new labels only if the result is true. Otherwise those queries
+// might never finish another round, and the job would wait forever.
+func isRecopiedForLabels(t *tablestore.Table) bool {
 	changed := t.LastStateFits != nil && !*t.LastStateFits
 	return t.LabelChanges != nil && changed && (t.State != tablestore.Following || t.Copied > 0)
 }

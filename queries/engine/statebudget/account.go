@@ -12,8 +12,8 @@ import (
 const (
 	// StepGrowth is the growth of the state, in bytes, after which a step of the job's loop ends early.
 	StepGrowth = 16 << 20
-	// uncheckedGrowth is the growth of the state, in bytes, above which Charge enforces the memory limits within a step of
-	// the job. This slack allows for short-lived state, which is freed when the watermark advances after the step.
+	// uncheckedGrowth is how many bytes the state may grow within one step of the job before Charge enforces the memory
+	// limits. This slack allows for short-lived state, which is freed when the watermark advances after the step.
 	uncheckedGrowth = 32 << 20
 )
 

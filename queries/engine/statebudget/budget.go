@@ -14,9 +14,9 @@ import (
 // Budget limits the total state of all jobs that share it. It is safe for concurrent use. A job can be preemptible:
 // other jobs may then take its memory, which makes the preemptible job fail.
 //
-// A Budget is part of the node's overall memory budget. State that can spill to disk gets only the memory that the node
-// has left. State that cannot spill also counts against the node's budget, but may overdraw it. Such state is refused
-// only when its total exceeds the field max, or when the process really runs out of memory.
+// A Budget is part of the node's overall memory budget. Spillable state gets only the memory that the node has left.
+// Unspillable state also counts against the node's budget, but may exceed it. Unspillable state is refused only when
+// its total exceeds b.max, or when the process runs out of memory.
 //
 // Invariants: b.reserved is the sum of all reservations, and b.lent is the part that preemptible jobs hold. The
 // non-preemptible part, b.reserved - b.lent, never grows beyond b.max.
@@ -45,15 +45,15 @@ func New(max int64, node *memory.Budget) *Budget {
 // isOverdrawn reports whether the state that cannot spill to disk exceeds its share of the node's memory budget.
 func (b *Budget) isOverdrawn() bool { return b != nil && b.pinned.Used() > b.pinned.Limit() }
 
-// admitAhead registers one more job as prefetching input batches, or returns false if the given maximum has been
-// reached. A nil Budget admits every job.
-func (b *Budget) admitAhead(most int) bool {
+// admitAhead registers a job that wants to prefetch input batches. It returns false if maxJobs jobs are prefetching
+// already. A nil Budget admits every job.
+func (b *Budget) admitAhead(maxJobs int) bool {
 	if b == nil {
 		return true
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.ahead >= most {
+	if b.ahead >= maxJobs {
 		return false
 	}
 	b.ahead++
@@ -79,8 +79,8 @@ type reservation struct {
 	request     *shareRequest // the job's request for memory for keyed state; nil until Share is called
 }
 
-// resize sets the size of the reservation, in bytes. If the budget has too little left, it changes nothing and ok is
-// false. The result others is the memory that the other jobs have reserved.
+// resize sets the size of the reservation, in bytes, and returns the total that other jobs have reserved. If the budget
+// has too little left, resize changes nothing and ok is false.
 func (r *reservation) resize(bytes int64) (others int64, ok bool) {
 	b := r.budget
 	if b == nil {

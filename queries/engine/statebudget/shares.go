@@ -45,8 +45,9 @@ func (r *reservation) Share(wanted, held int64) int64 {
 func (b *Budget) shared() int64 { return min(max(0, b.max-b.reserved), b.spillable.Limit()) / 3 * 2 }
 
 // divide returns the max-min fair share, which limits each job's keyed state when demand exceeds the available memory.
-// It signals memory pressure to every other job that holds more than this share. except is the calling job's request.
-func (b *Budget) divide(except *shareRequest) (share int64) {
+// It signals memory pressure to every job that holds more than this share, except the calling job. The parameter caller
+// identifies that job's request, and may be nil.
+func (b *Budget) divide(caller *shareRequest) (share int64) {
 	wanted := make([]int64, len(b.requests))
 	for i, c := range b.requests {
 		wanted[i] = c.wanted
@@ -61,7 +62,7 @@ func (b *Budget) divide(except *shareRequest) (share int64) {
 	}
 	share = max(share, minShare)
 	for _, c := range b.requests {
-		if c != except && c.held > share {
+		if c != caller && c.held > share {
 			select {
 			case c.pressure <- struct{}{}:
 			default:

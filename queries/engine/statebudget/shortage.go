@@ -30,8 +30,8 @@ const (
 // growthWatch tracks the growth of a job's state, to decide when to check the free memory of the process again.
 type growthWatch struct{ held, grown int64 }
 
-// due takes the current size of the state, in bytes, and returns 0 unless a check of the process's free memory is due.
-// If one is due, the result is the number of bytes that the state may grow before the next check.
+// due decides whether it is time to check the free memory of the process. If so, it returns how many bytes the state
+// may grow before the next check. Otherwise it returns 0. The argument is the current size of the state, in bytes.
 func (w *growthWatch) due(held int64) (next int64) {
 	w.held, w.grown = held, w.grown+max(0, held-w.held)
 	if next = max(headroom.Step, held/checksPerState); held < minWatchedBytes || w.grown < next {
