@@ -17,8 +17,8 @@ import (
 // waits for them. A restore ignores state chunks that are not followed by their epoch's end marker.
 
 const (
-	// A transaction, which costs one disk sync, carries at most chunksPerWrite chunks of state and maxWriteBytes bytes.
-	// A larger chunk is sent alone.
+	// State chunks are batched, because each transaction costs one disk sync. A batch holds at most chunksPerWrite chunks
+	// and maxWriteBytes bytes. A chunk larger than maxWriteBytes is sent alone.
 	chunksPerWrite = 4
 	maxWriteBytes  = 1200 << 10
 	// maxChunkWrites is the number of queued transactions at which AppendState blocks, to apply backpressure. The queue is
@@ -101,9 +101,9 @@ func (s *Store) sendChunks(ctx context.Context) {
 	}()
 }
 
-// writeChunks runs txn, which appends chunks of state, and retries it on failure. An attempt may be applied twice, or
-// after a later transaction. That is harmless: a state key has only one value per epoch, and the transaction is fenced
-// off once its epoch has been committed.
+// writeChunks runs txn, which appends chunks of state, and retries it on failure. Retries can duplicate or reorder
+// chunks. Within an epoch this is harmless, because each state key has only one value. After the epoch commit, the
+// fence on txn rejects any delayed attempt.
 func (s *Store) writeChunks(ctx context.Context, txn bus.Txn) error {
 	err := s.retry(ctx, func() error {
 		_, err := s.Docs.Transact(ctx, txn)

@@ -11,30 +11,30 @@ import (
 	"leat/queries/engine/checkpoint"
 )
 
-// Epoch commits are pipelined, so that the log can sync one while it replicates the next. Each is a compare-and-swap on
-// the query's checkpoint document. It normally compares the document's version. While the previous commit is in flight,
-// that version is not known yet, so the commit compares the document's value instead. Values are unique, because each
-// contains the epoch number and the generation (the job's fencing token).
+// Epoch commits are pipelined, so that the log can sync one commit while it replicates the next. Each commit is a
+// compare-and-swap on the query's checkpoint document, normally by version. A pipelined commit compares by value
+// instead, because its predecessor is still in flight and has no version yet. Checkpoint values are unique: each
+// contains the epoch number and the job's fencing token (Checkpoint.Generation).
 //
 // Pipelined commits delay other writes to the same shard. When the Store notices such writes, it sends one commit at a
 // time, and queues the others in memory.
 //
 // A pipelined attempt may fail harmlessly, for example because it arrived before the previous commit. The Store does
-// not report that error. It waits for the previous commit, and then retries with a comparison of versions.
+// not report that error. It waits for the previous commit, and then retries the compare-and-swap by version.
 //
 // Invariants:
 //
 //  1. An epoch is applied at most once, and only directly after the epoch before it.
-//  2. Therefore, if the stored checkpoint belongs to an epoch of this job, all earlier epochs have been applied.
+//  2. Therefore, if this job's checkpoint for epoch n is stored, all epochs up to n have been applied.
 //  3. Commits finish in the order of their epochs. Once one has failed, all later ones fail.
-//  4. Operator state is written only while no commit is pending, because the writer must know the end offsets of
-//     the logs that store the state.
+//  4. Operator state is written only while no commit is pending. Saving state requires the end offsets of the
+//     state log and the keyed log, and a pending commit could change those offsets.
 
 const (
 	// MaxInFlight is the maximum number of epoch commits that are sent concurrently. A higher number would gain little,
 	// because this many already keep the disk busy.
 	MaxInFlight = 2
-	// serialCommits is how many epoch commits are sent without pipelining after the Store has noticed other writes to
+	// serialCommits is the number of epoch commits for which pipelining stays off after the Store detects other writes to
 	// its shard.
 	serialCommits = 32
 )
@@ -49,8 +49,8 @@ type pendingCommit struct {
 	attemptFailed atomic.Bool   // if set, the next epoch commit waits for this one instead of being pipelined
 	done          chan struct{} // closed when the following fields are set
 
-	// version is the version of the checkpoint document after this commit. If the commit's reply was lost, the version
-	// is read back, and may then be that of a later commit.
+	// version is the version of the checkpoint document after this commit. If the commit's reply was lost, the Store reads
+	// the version from the document, which a later commit may already have updated.
 	version uint64
 	bases   []log.Offset // first offset of each append in txn; nil if the commit was applied but its reply was lost
 	entry   uint64       // index of the commit's raft entry; 0 if the reply was lost
@@ -66,7 +66,7 @@ func (s *Store) Latest() *checkpoint.Checkpoint {
 	return &s.Saved
 }
 
-// NumPending returns the number of commits that have been begun and not finished.
+// NumPending returns the number of epoch commits that Begin has started and FinishOldest has not yet collected.
 func (s *Store) NumPending() int { return len(s.pending) }
 
 // Done returns a channel that is closed when pending commit i has succeeded or failed. The oldest has index 0.
@@ -75,7 +75,8 @@ func (s *Store) Done(i int) <-chan struct{} { return s.pending[i].done }
 // CanFinishOldest reports whether a commit is pending and FinishOldest would not block.
 func (s *Store) CanFinishOldest() bool { return len(s.pending) > 0 && isClosed(s.pending[0].done) }
 
-// pendingAt returns the nth newest pending commit, counting from 1, or nil if there are fewer.
+// pendingAt returns the nth pending commit from the end, so pendingAt(1) is the newest. It returns nil if fewer than n
+// commits are pending.
 func (s *Store) pendingAt(n int) *pendingCommit {
 	if n > len(s.pending) {
 		return nil
@@ -87,7 +88,7 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 // written. It then stores next as the new checkpoint, atomically with the appends and trims in txn.
 func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
 	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
-	// p is sent only after mustFinish is done, which limits the number of epoch commits in flight.
+	// To limit the number of epoch commits in flight, p waits for an older commit, mustFinish.
 	before, mustFinish := s.pendingAt(1), s.pendingAt(MaxInFlight)
 	if s.serial > 0 {
 		mustFinish = before
@@ -132,8 +133,9 @@ func isClosed(c <-chan struct{}) bool {
 	}
 }
 
-// writeAfter sends epoch commit p, which began while its predecessor was still pending. If possible, it sends p without
-// waiting for the predecessor to finish. Otherwise, or if that attempt fails, it waits and then sends p.
+// writeAfter sends epoch commit p, whose predecessor was still pending when p began. It pipelines p behind the
+// predecessor if possible. If pipelining is not possible or fails, writeAfter waits for the predecessor to finish and
+// then sends p.
 func (s *Store) writeAfter(ctx context.Context, p, before *pendingCommit) error {
 	<-before.sent
 	overlaps := !isClosed(before.done) && !before.attemptFailed.Load()
@@ -165,31 +167,32 @@ func (s *Store) attempt(ctx context.Context, p *pendingCommit, txn bus.Txn) erro
 }
 
 // write retries epoch commit p until its outcome is known. The commit succeeds only if the checkpoint document still
-// has the given version. Set unknown if an earlier attempt may have been applied, or may still be in flight.
-func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, unknown bool) error {
+// has the given version. The caller sets inDoubt if an earlier attempt may have been applied, or may still be in
+// flight.
+func (s *Store) write(ctx context.Context, p *pendingCommit, version uint64, inDoubt bool) error {
 	txn := p.txn
 	txn.Fence = &bus.Fence{Key: checkpoint.Key(s.ID), Version: version}
 	return s.retry(ctx, func() error {
-		if unknown {
+		if inDoubt {
 			if applied, err := s.applied(ctx, p, version); err != nil || applied {
 				return err
 			}
 		}
 		err := s.attempt(ctx, p, txn)
-		if fault.KindOf(err) == fault.Conflict && unknown {
+		if fault.KindOf(err) == fault.Conflict && inDoubt {
 			// An earlier attempt of this commit may have succeeded, and so caused the version conflict.
 			if applied, err := s.applied(ctx, p, version); err != nil || applied {
 				return err
 			}
 		}
-		unknown = true
+		inDoubt = true
 		return err
 	})
 }
 
-// applied reads the stored checkpoint to find out whether epoch commit p has been applied, and if so sets p.version.
-// The parameter before is the version that the checkpoint document had before p.
-func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (bool, error) {
+// applied reads the stored checkpoint and reports whether epoch commit p has been applied. If so, it sets p.version.
+// prevVersion is the version of the checkpoint document before p.
+func (s *Store) applied(ctx context.Context, p *pendingCommit, prevVersion uint64) (bool, error) {
 	if err := s.barrier(ctx); err != nil {
 		return false, err
 	}
@@ -200,7 +203,7 @@ func (s *Store) applied(ctx context.Context, p *pendingCommit, before uint64) (b
 	case stored.Generation == p.next.Generation && stored.Owner == p.next.Owner && stored.Epoch >= p.next.Epoch:
 		p.version = version
 		return true, nil
-	case version == before:
+	case version == prevVersion:
 		return false, nil
 	}
 	return false, fault.New(fault.Conflict, "fenced", "query %q is run by another owner", s.Query)
@@ -228,7 +231,7 @@ func (s *Store) FinishOldest() error {
 		s.serial = serialCommits
 	}
 	s.Saved, s.version, s.entry = p.next, p.version, p.entry
-	return s.followState(p.txn, p.bases)
+	return s.updateEndOffsets(p.txn, p.bases)
 }
 
 // Finish waits until all pending commits are durable.

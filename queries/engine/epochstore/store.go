@@ -16,9 +16,9 @@ import (
 	"leat/queries/results/output"
 )
 
-// Store writes the checkpoints of a query, together with each epoch's records. Every write requires the stored
-// checkpoint to be unchanged, so it fails after another job has claimed the query. Only the job's goroutine may call
-// the methods of a Store, except for CheckOwner.
+// Store writes the checkpoints of a query, together with each epoch's records. Every write is fenced by the stored
+// checkpoint, so writes fail once another job has claimed the query. Only the job's goroutine may call the methods of a
+// Store, except for CheckOwner.
 type Store struct {
 	Config
 
@@ -50,8 +50,8 @@ type Config struct {
 // New returns a Store. Call Load to read its checkpoint.
 func New(c Config) *Store { return &Store{Config: c} }
 
-// Load reads the checkpoint into Saved. found is false if there is none yet. It first waits until this node has caught
-// up with the given source topics, so that the job sees all records that the checkpoint counts as read.
+// Load reads the checkpoint into s.Saved, and reports whether one exists. It first waits on a read barrier for the
+// given input topics, so that this node has every record up to the checkpoint's offsets.
 func (s *Store) Load(ctx context.Context, sources ...string) (found bool, err error) {
 	if err := s.barrier(ctx, sources...); err != nil {
 		return false, err
@@ -76,9 +76,9 @@ func (s *Store) CreateLogs(ctx context.Context) error {
 	return logs.Wait()
 }
 
-// followState updates the cached end offsets of the two logs that store operator state, after txn has been applied.
-// bases holds the first offset of each append in txn, if known.
-func (s *Store) followState(txn bus.Txn, bases []log.Offset) error {
+// updateEndOffsets updates the cached end offsets of the state log and the keyed log after txn has been applied. bases
+// holds the first offset of each append in txn, or is nil if those offsets are unknown.
+func (s *Store) updateEndOffsets(txn bus.Txn, bases []log.Offset) error {
 	for i, a := range txn.Appends {
 		isKeyed := a.Topic == output.Keyed.Topic(s.ID)
 		if !isKeyed && a.Topic != output.State.Topic(s.ID) {
@@ -117,8 +117,8 @@ func (s *Store) FindStateEnd(ctx context.Context) error {
 	return nil
 }
 
-// UnlessFenced replaces a non-nil err with a "fenced" error if another job has claimed the query, and otherwise returns
-// err. Such a takeover can surface as an unrelated error, because the new job trims the state log.
+// UnlessFenced returns err, unless another job has claimed the query. In that case it converts a non-nil err to a
+// "fenced" error. The new job may trim the state log, so the old job can fail with a seemingly unrelated error.
 func (s *Store) UnlessFenced(err error) error {
 	if err == nil {
 		return nil
@@ -129,7 +129,7 @@ func (s *Store) UnlessFenced(err error) error {
 	return err
 }
 
-// Backoff between tries of a transaction.
+// Transactions are retried with exponential backoff.
 const (
 	firstBackoff = 10 * time.Millisecond
 	maxBackoff   = time.Second

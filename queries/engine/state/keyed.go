@@ -30,7 +30,7 @@ import (
 //
 // Invariants:
 //
-//  1. An entry is evicted only when its last change is in the log, and the on-disk store has applied that epoch.
+//  1. An entry is evicted only after its latest change has been logged and applied to the on-disk store.
 //  2. While any entry is evicted, the log is not trimmed beyond what the on-disk store has applied.
 type Keyed struct {
 	*env
@@ -39,15 +39,16 @@ type Keyed struct {
 	// logged is true if the keyed state is saved in its own log. It is false before the first save, and for state that
 	// an old release saved together with the non-keyed state.
 	logged bool
-	misses int64 // number of disk lookups before the restored checkpoint; k.store counts those since
+	// misses is the cache miss count restored from the checkpoint. k.store counts the misses since the restore.
+	misses int64
 
 	allowance int64               // bytes of spillable state that may stay in memory, see setAllowance
 	ceiling   statebudget.Ceiling // lowers k.allowance while the process is short of memory
 
 	compacting      bool
 	compactionFrom  log.Offset // the log offset at which the current compaction began
-	compactionBytes int64      // the size of the log from compactionFrom on
-	block           log.Block  // buffer of the last snapshot, for reuse
+	compactionBytes int64      // bytes appended to the log since the current compaction began
+	block           log.Block  // encoding buffer, reused across snapshots
 }
 
 const (
@@ -90,23 +91,22 @@ func (k *Keyed) ChangedBytes() int64 {
 	return k.store.Usage().Changed + unflushed
 }
 
-// migrates reports whether the next epoch commit has to write the entire keyed state to the keyed log, because the
-// state has not been saved in that log yet.
+// migrates reports whether the keyed state has yet to be saved in the keyed log. If so, the next epoch commit writes
+// all of its entries.
 func (k *Keyed) migrates() bool {
 	return k.store != nil && !k.logged && !k.Transient && k.graph.UsesStore()
 }
 
-// snapshot writes the changed entries of the keyed state to its log, or all entries if migrates is true. Whenever
-// ChunkBytes have accumulated, they are sent in a separate transaction ahead of the epoch commit. The remainder is
-// added to txn.
-func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, migrates bool) error {
+// snapshot appends the changed entries to the keyed log, or all entries if full is true. It sends each batch of
+// Options.ChunkBytes in a separate transaction, ahead of the epoch commit. It adds the remaining entries to txn.
+func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *bus.Txn, full bool) error {
 	topic := output.Keyed.Topic(k.Logs.ID)
 	var p checkpoint.KeyedProgress
-	if migrates {
+	if full {
 		if err := k.Logs.BeginKeyedLog(ctx); err != nil {
 			return err
 		}
-		p.From = k.Logs.KeyedNext // skips the records of earlier, failed migrations
+		p.From = k.Logs.KeyedNext // skip any records left by failed attempts to write the first snapshot
 		txn.Trims = append(txn.Trims, bus.Trim{Topic: topic, Before: p.From})
 	} else {
 		p = *next.Keyed
@@ -117,12 +117,12 @@ func (k *Keyed) snapshot(ctx context.Context, next *checkpoint.Checkpoint, txn *
 		Ahead: func(chunk log.Block) error { return k.Logs.AppendState(ctx, output.Keyed, chunk) },
 	}
 	writers := keyed.Writers{ByTask: w.Fork(k.crew.Len()), Each: k.crew.Each}
-	k.store.SnapshotTo(writers, migrates)
+	k.store.SnapshotTo(writers, full)
 	compacted, err := k.compact(ctx, writers, w.Bytes(), p.LogBytes)
 	if err != nil {
 		return err
 	}
-	if w.Bytes() > 0 || migrates || compacted {
+	if w.Bytes() > 0 || full || compacted {
 		p.Begin = k.Logs.KeyedNext
 		end := keyedlog.End{Epoch: next.Epoch, Generation: next.Generation, Begin: p.Begin, Sizes: k.store.Sizes()}
 		if err := w.End(end); err != nil {

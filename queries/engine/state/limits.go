@@ -24,7 +24,7 @@ type Limits struct {
 	expired int64 // bytes of restored state that had already expired; the first watermark removes them
 }
 
-// memoryLimit returns the memory limit of the state, with the advice to show in the error when a limit is exceeded.
+// memoryLimit returns the state's memory limit, along with the hints to include in errors about exceeding a limit.
 func (l *Limits) memoryLimit() statebudget.Limit {
 	const (
 		smaller = `rebuild the query with smaller groups or fewer open windows`
@@ -60,13 +60,13 @@ func (l *Limits) memoryLimit() statebudget.Limit {
 	return a
 }
 
-// noteRestored sets l.expired after a restore. The restored state may be larger than the size recorded in the
-// checkpoint. The excess is state that had expired before that checkpoint.
+// noteRestored estimates how much of the restored state has already expired. Expiry is not logged, so a restore can
+// load more bytes than the checkpoint recorded. The difference is stored in l.expired.
 func (l *Limits) noteRestored() {
 	l.expired = max(0, l.graph.StateBytes()-l.Logs.Saved.SavedEpoch().StateBytes)
 }
 
-// NoteWatermark records that the operators have processed a watermark, which has removed the expired state.
+// NoteWatermark records that the operators have processed a watermark, and so no longer hold expired state.
 func (l *Limits) NoteWatermark() { l.expired = 0 }
 
 // StateBytes returns the size of the state, in memory and on disk, excluding expired state. Expiry is not logged, so a
@@ -94,9 +94,9 @@ func (l *Limits) diskUse() (held, most int64) {
 	return l.keyed.store.Usage().Encoded, l.Plan.MaxDiskBytes
 }
 
-// HasRoom reports whether the state has enough headroom for the job to process more input before advancing the
-// watermark. Delaying the watermark makes the state grow. Near a limit, that growth could fill the disk, or fail this
-// query or another one on the node.
+// HasRoom reports whether the state is far enough below its limits that the job may defer the next watermark and
+// process more input first. State grows while a watermark is deferred. Near a limit, that growth could fill the disk,
+// or cause a query on this node to fail.
 func (l *Limits) HasRoom() bool {
 	a := l.Account
 	if spillable, _ := l.keyed.spillable(); nearlyFull(spillable+l.graph.SpilledBytes(), l.keyed.allowance) {
@@ -136,8 +136,9 @@ const fullPercent = 80
 
 func nearlyFull(held, most int64) bool { return float64(held) > float64(most)*fullPercent/100 }
 
-// Warnings returns a warning for each limit that the state is close to, and one if the disk limit has no effect. The
-// texts must stay recognizable to checkpoint.IsLimitWarning.
+// Warnings returns a warning for each limit that the state has nearly reached. It also warns if a disk limit is set but
+// the query has no keyed state. checkpoint.IsLimitWarning matches on the text of these warnings, so keep the two in
+// sync.
 func (l *Limits) Warnings() (all []string) {
 	warn := func(held, most int64, where, setting string) {
 		if nearlyFull(held, most) {
@@ -161,8 +162,8 @@ func (l *Limits) Warnings() (all []string) {
 	return all
 }
 
-// raise returns a suffix for a warning that advises the user to raise a limit. The argument is the name of the query
-// option or node flag to raise. If it is empty, raise returns "".
+// raise returns the hint that ends a limit warning, such as ", so raise --max-state-bytes". The setting parameter names
+// a query option or a node flag. If setting is empty, so is the hint.
 func (l *Limits) raise(setting string) string {
 	if setting == "" {
 		return ""

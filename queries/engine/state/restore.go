@@ -18,10 +18,10 @@ import (
 //
 // Invariants:
 //
-//  1. The end offset of the state log is read only after the claim and a read barrier. By then, no earlier job can
-//     append any more.
-//  2. The operators get exactly the records of the committed epochs from Checkpoint.StateFrom on, in log order. Failed
-//     jobs may have left other records in the log, even between two committed epochs.
+//  1. The end offset of the state log is read only after the claim and a read barrier. By then, all earlier jobs
+//     are fenced off.
+//  2. All committed epochs are replayed in log order, starting at Checkpoint.StateFrom. Uncommitted records are
+//     skipped. A failed job can leave such records anywhere, even between two committed epochs.
 //  3. The keyed log is read last, because a marker in the state log says whether the query has a keyed log.
 
 // restorer restores the state of new operators. It is used once.

@@ -12,9 +12,11 @@ import (
 	"leat/queries/results/output"
 )
 
-// keyedMark is the key of a marker record in the state log. The marker says that keyed state is in a separate log, and
-// is written again at the end of every compaction. To releases up to 0.3, the key looks like the state of an unknown
-// operator, so they refuse the query instead of running it without its keyed state.
+// keyedMark is the key of a state log record that indicates that the query has a keyed log. The record is rewritten at
+// the end of every compaction.
+//
+// The key also guards against a downgrade to release 0.3 or older, which cannot read the keyed log. Those releases
+// parse the key as the state of an unknown operator, and refuse to run the query.
 const keyedMark = "\xfe\x00"
 
 // errNoRoom ends the replay of a keyed log whose entries do not fit in memory.

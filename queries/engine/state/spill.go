@@ -13,13 +13,14 @@ import (
 // can be evicted only when that store has it. To evict, the job therefore commits its epoch, waits for the on-disk
 // store to apply the epoch, and only then frees memory.
 //
-// Windows, sessions, stream joins and operators that buffer rows until the watermark implement dataflow.Spiller. Their
-// state is normally not keyed state, but counts against the same memory limit, Keyed.allowance. If that limit is
-// reached and they use more than half of it, their state is converted to keyed state, so that it can be evicted too.
+// Some operators keep their state outside the keyed state, but can spill it (see dataflow.Spiller). They are windows,
+// sessions, stream joins, and operators that buffer rows until the watermark. Their state shares one memory limit,
+// Keyed.allowance, with the keyed state. When the limit is reached and these operators use more than half of it, the
+// job converts their state to keyed state, which can be evicted.
 
 const (
-	// maxEvictedBytes caps the headroom that an eviction frees below the memory limit. The cap keeps evictions short,
-	// because they pause the job.
+	// An eviction frees extra memory to leave headroom below the limit. maxEvictedBytes caps that headroom, so that an
+	// eviction pauses the job only briefly.
 	maxEvictedBytes = 32 << 20
 	// fillEntries is how many evicted entries one call of Fill loads back into memory. The job checks for new input
 	// between calls.
@@ -32,9 +33,9 @@ func (k *Keyed) spills() bool { return k.store != nil && k.disk != nil }
 // IsOnDisk reports whether a part of the state is only on disk.
 func (k *Keyed) IsOnDisk() bool { return k.spills() && k.store.IsPartial() }
 
-// spillable returns the size of the window, session and join state that can spill to disk. all is the total, and now is
-// the part that can spill at this moment.
-func (k *Keyed) spillable() (all, now int64) {
+// spillable returns the total size of the window, session and join state that supports spilling. The ready result is
+// the portion that can be spilled immediately.
+func (k *Keyed) spillable() (total, ready int64) {
 	if !k.spills() || !k.Version.Has(feature.SpilledWindows) {
 		return 0, 0
 	}
@@ -44,14 +45,14 @@ func (k *Keyed) spillable() (all, now int64) {
 // spill converts window, session and join state to keyed state, which can be evicted to disk. It does so only if that
 // state takes more than half of the memory allowed (k.allowance), and reports whether it converted any.
 func (k *Keyed) spill() (spilled bool, err error) {
-	if _, now := k.spillable(); now <= k.allowance/2 {
+	if _, ready := k.spillable(); ready <= k.allowance/2 {
 		return false, nil
 	}
 	return k.graph.Spill(k.allowance / 2)
 }
 
-// FollowVersion lets aggregates spill the collected values of large groups to disk, once the cluster's feature version
-// supports that.
+// FollowVersion applies the feature gate for spilling the values that aggregates such as array_agg collect. The values
+// of large groups spill to disk only once the cluster's feature version allows it.
 func (k *Keyed) FollowVersion() {
 	for _, v := range k.spilledValues {
 		v.SetEnabled(!k.spills() || k.Version.Has(feature.SpilledValues))
@@ -69,9 +70,9 @@ func (k *Keyed) StepBytes() int {
 	return int(min(max(k.allowance/8, statebudget.StepGrowth/8), 2*statebudget.StepGrowth))
 }
 
-// RowsOfWideState returns the maximum number of records in one step of the job's loop. It assumes the worst case, in
-// which each record loads the largest state entry from disk. The size of the records is no guide: a short delete record
-// may load a row with a long text.
+// RowsOfWideState returns the maximum number of records that the job may process in one step of its loop. It assumes
+// the worst case, in which each record loads the largest state entry from disk. A limit on input bytes is not enough,
+// because a small delete record can load a large row.
 func (k *Keyed) RowsOfWideState() int {
 	if k.spills() {
 		if widest := k.store.Usage().Widest; widest > 0 {
@@ -81,18 +82,20 @@ func (k *Keyed) RowsOfWideState() int {
 	return math.MaxInt
 }
 
-// setAllowance sets k.allowance, the memory that spillable state may use. That is the query's memory limit minus the
-// state that cannot spill, capped by the query's share of the node's budget. wanted is the size that the keyed state
-// would have if all of it were in memory, and held is its current size in memory.
-func (k *Keyed) setAllowance(wanted, held int64) {
+// setAllowance recomputes k.allowance, the memory limit for spillable state. The allowance is the query's memory limit
+// minus the state that cannot spill. It never exceeds the query's share of the node's budget.
+//
+// The demand parameter is the memory that the keyed state would need without eviction, and usage is the memory that it
+// uses now.
+func (k *Keyed) setAllowance(demand, usage int64) {
 	spillable, _ := k.spillable()
-	wanted, held = wanted+spillable, held+spillable
+	demand, usage = demand+spillable, usage+spillable
 	own := max(0, k.Account.MaxBytes()-k.graph.ResidentBytes()+spillable)
 	if k.options.KeyedMemory > 0 {
 		own = min(own, k.options.KeyedMemory)
 	}
-	own = min(own, k.ceiling.Adjust(held))
-	k.allowance = min(own, k.Account.Share(min(own, wanted), held))
+	own = min(own, k.ceiling.Adjust(usage))
+	k.allowance = min(own, k.Account.Share(min(own, demand), usage))
 }
 
 // room returns the memory available to keyed state: k.allowance minus the window, session and join state that can
@@ -135,7 +138,8 @@ func (k *Keyed) Evict(ctx context.Context) error {
 // CanFill reports whether there is enough free memory for Fill to load evicted entries back from disk.
 func (k *Keyed) CanFill() bool { return k.spills() && k.store.CanFill(k.room()) }
 
-// Fill loads some evicted entries back into memory, if they fit. Once all are loaded, the disk is no longer read.
+// Fill loads a batch of evicted entries back into memory, if there is room. Once no entry is evicted, lookups no longer
+// read the disk.
 func (k *Keyed) Fill() error {
 	if !k.spills() {
 		return nil

@@ -24,7 +24,7 @@ type Config struct {
 	Version feature.Source // the cluster's feature version, which determines the kinds of state that may spill
 	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
 	HoldCopy  func() Copy
-	IsBehind  func() bool // reports whether the job has unread records, or the operators hold more output
+	IsBehind  func() bool // reports whether the job has unread records, or the operators have pending output
 	Transient bool        // no job will resume from this job's checkpoints, so keyed state is not saved
 }
 
@@ -44,7 +44,7 @@ type env struct {
 	options       Options
 	graph         *dataflow.Graph
 	crew          *crew.Crew
-	spilledValues []*aggregates.SpilledValues // per operator, the spillable values that its aggregates collect
+	spilledValues []*aggregates.SpilledValues // per-operator spill storage for aggregates such as array_agg
 }
 
 // State is the state of a job's operators. Only the job's goroutine may use it.
@@ -65,7 +65,7 @@ func New(c Config) *State {
 	return s
 }
 
-// Open starts to manage the state of new, empty operators, and drops the previous state.
+// Open attaches s to a newly built pipeline whose operators are empty. It discards any previous state.
 func (s *State) Open(built *plan.Pipeline, workers *crew.Crew, o Options) {
 	s.env.graph, s.env.spilledValues, s.env.crew, s.env.options = built.Graph, built.SpilledValues, workers, o
 	s.Keyed.open()
@@ -95,9 +95,10 @@ func (s *State) Snapshot(ctx context.Context, next *checkpoint.Checkpoint) (bus.
 	return s.log.snapshot(ctx, next)
 }
 
-// Spill prepares for Keyed.Evict by converting large window, session and join state to keyed state. canEvict reports
-// whether there is any keyed state to evict. unsaved reports whether the job has to commit an epoch before it evicts.
-func (s *State) Spill() (canEvict, unsaved bool, err error) {
+// Spill prepares for Keyed.Evict by converting large window, session and join state to keyed state. The canEvict result
+// reports whether there is any keyed state to evict. If needsCommit is true, the job must commit an epoch before it
+// evicts.
+func (s *State) Spill() (canEvict, needsCommit bool, err error) {
 	k := &s.Keyed
 	spilled, err := k.spill()
 	if err != nil {

@@ -17,11 +17,11 @@ import (
 // epoch also appends some unchanged entries. Once every entry has been appended again, the log is trimmed to where the
 // compaction began.
 //
-// A full snapshot compacts the log within a single epoch, and blocks the query while it runs. It is used only
-//   - if the state is so small that an incremental compaction would take just one epoch,
-//   - when the keyed state moves to its own log,
-//   - after operators have spilled, which leaves little state in memory, and
-//   - when a new job finds the log far too large, because earlier jobs ended before their compactions did.
+// A full snapshot compacts the log within a single epoch, and blocks the query while it runs. It is used in four cases:
+//   - The state is so small that an incremental compaction would take just one epoch.
+//   - The keyed state is moving to the keyed log.
+//   - Operators have just spilled, so little state is left in memory.
+//   - A new job finds the log far too large, because earlier jobs stopped in the middle of a compaction.
 
 // These are the keys of the control records that follow an epoch's entries in the state log. Control records are
 // written in the same transaction as the epoch's checkpoint.
@@ -29,14 +29,16 @@ const (
 	// epochEnd is the last record of an epoch. Its value is the epoch number as a uvarint. Records after the last epochEnd
 	// were never committed.
 	epochEnd = "\xff"
-	// epochBegin is the key of a record that holds the epoch's first offset, encoded as the byte 1 and a uvarint. Any
-	// records between the previous epoch and that offset were never committed. An epoch writes epochBegin if it follows
-	// uncommitted records, or if it completes an incremental compaction. Release 0.3 cannot read such a log correctly.
-	// That release takes this key for keyedMark, and so safely refuses the query.
+	// epochBegin is the key of a record that holds the epoch's first offset, encoded as the byte 1 and a uvarint. A
+	// restore skips the uncommitted records between the previous epoch and that offset. An epoch includes this record if
+	// the epoch follows uncommitted records or completes an incremental compaction.
+	//
+	// The key also guards against a downgrade to release 0.3, which would misread such a log. Release 0.3 treats the key
+	// like keyedMark, and refuses to run the query.
 	epochBegin = "\xfe\x01"
-	// spilledMark is written at the end of a log compaction if operators have spilled state to disk. Releases up to 0.5
-	// would run the query without that state. To them the key looks like the state of an unknown operator, so they
-	// refuse the query instead.
+	// spilledMark guards against a downgrade to release 0.5 or older, which cannot restore spilled state. It is written at
+	// the end of a log compaction if operators have spilled. Those releases parse the key as the state of an unknown
+	// operator, and refuse to run the query.
 	spilledMark = "\xfe\x02"
 )
 
@@ -64,12 +66,12 @@ type stateLog struct {
 
 	compacting bool
 	compaction stateCompaction
-	memory     []byte // buffer of the last snapshot, for reuse
+	memory     []byte // encoding buffer, reused across snapshots
 }
 
 // stateCompaction is the progress of a compaction of the state log, which may span several epochs.
 type stateCompaction struct {
-	from      log.Offset // the offset of the compaction's first record; set by its first write
+	from      log.Offset // the offset of the compaction's first record; unset until that record is written
 	logBytes  int64      // the number of bytes appended to the log since the compaction began
 	rewritten int64      // the part of logBytes that consists of unchanged entries
 	live      int64      // the largest in-memory size of the state during the compaction
@@ -90,9 +92,9 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	}
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
-	var begins bool
+	var incremental bool
 	if !s.Transient { // a transient job's state is never restored, so its log is not compacted
-		w.Full, begins = s.decide(&s.options, next.StateLogBytes, live, changed)
+		w.Full, incremental = s.planCompaction(&s.options, next.StateLogBytes, live, changed)
 		w.Full, s.needsFull = w.Full || migrates || s.needsFull, false
 	}
 	switch err = s.graph.Snapshot(&w); {
@@ -110,31 +112,31 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 		return txn, err
 	}
 	s.endEpoch(&w, next, &txn, compacted)
-	if begins && !w.Full {
+	if incremental && !w.Full {
 		s.compacting, s.compaction = true, stateCompaction{live: live}
 		s.graph.BeginRewrite()
 	}
 	return txn, nil
 }
 
-// decide chooses how to compact the state log. If full is true, this epoch writes the entire state. Otherwise, if
-// begins is true, an incremental compaction starts after this epoch. The parameter live is the size of the state, and
-// changed is the size of its unsaved changes.
-func (s *stateLog) decide(o *Options, logBytes, live, changed int64) (full, begins bool) {
-	encoded := int64(s.inflation * float64(live))
-	longest := max(o.LogBytes, stateLogFactor*live, 2*encoded)
+// planCompaction decides whether and how to compact the state log, given the sizes of the log, the state and the
+// unsaved changes. If full is true, this epoch writes a full snapshot. Otherwise, if incremental is true, an
+// incremental compaction starts after this epoch.
+func (s *stateLog) planCompaction(o *Options, logBytes, stateBytes, dirtyBytes int64) (full, incremental bool) {
+	encoded := int64(s.inflation * float64(stateBytes))
+	longest := max(o.LogBytes, stateLogFactor*stateBytes, 2*encoded)
 	logBytes += s.uncommitted
-	due := s.compacting || logBytes+changed > longest || o.RewriteBytes > 0
+	due := s.compacting || logBytes+dirtyBytes > longest || o.RewriteBytes > 0
 	overgrown := s.restored && logBytes > longest+longest/2
-	full = overgrown || due && max(live, encoded) <= compactionQuota(o, changed)
+	full = overgrown || due && max(stateBytes, encoded) <= compactionQuota(o, dirtyBytes)
 	s.restored = false
 	return full, due && !s.compacting
 }
 
-// compactionQuota returns how many bytes of unchanged entries an epoch appends during a log compaction. The parameter
-// changed is the size of the epoch's changed entries.
-func compactionQuota(o *Options, changed int64) int64 {
-	return cmp.Or(o.RewriteBytes, max(compactionFactor*changed, int64(o.ChunkBytes)))
+// compactionQuota returns how many bytes of unchanged entries an epoch appends during a log compaction, given the size
+// of the epoch's changes.
+func compactionQuota(o *Options, dirtyBytes int64) int64 {
+	return cmp.Or(o.RewriteBytes, max(compactionFactor*dirtyBytes, int64(o.ChunkBytes)))
 }
 
 // continueCompaction writes this epoch's share of unchanged entries to w, if the log is being compacted. It reports
