@@ -25,7 +25,7 @@ import (
 const catchUpFactor = 4
 
 // neededByAbsent returns the raft index after which entries must be kept, so that absent members can catch up later. A
-// member is absent if it is unreachable or refuses entries. The argument first is the oldest index in the raft log.
+// member is absent if it is unreachable or refuses raft entries. The parameter first is the oldest index in the log.
 func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	needed, db := uint64(math.MaxUint64), m.raftLog.DB()
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
@@ -48,8 +48,9 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// removeSurplusEntries removes the raft entries that a lagging member no longer needs, if their size exceeds
-// Config.RaftLogBytes. Regular compaction is triggered only by writes, so an idle node would otherwise keep them.
+// removeSurplusEntries compacts the raft log after a lagging member has caught up, if the entries that are no longer
+// needed exceed Config.RaftLogBytes. Only writes trigger regular compaction, so an idle node would otherwise keep these
+// entries.
 func (m *Tasks) removeSurplusEntries(ctx context.Context, s *shards.Local) {
 	isLarge := func(end uint64) bool {
 		return m.raftLog.DB().ExceedsUpTo(s.ID, s.ReplicaID, end, m.config.RaftLogBytes)

@@ -47,7 +47,7 @@ type Tasks struct {
 	disk    *disk.Space
 	backlog *followeradmission.Backlog
 	raftLog *host.RaftLog
-	host    *dragonboat.NodeHost // set once raft runs
+	host    *dragonboat.NodeHost // nil until UseHost is called
 }
 
 // Config has the settings of the tasks. The fields of cluster.Config with the same names describe them.
@@ -247,15 +247,15 @@ func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 	return needed
 }
 
-// ExpireDocuments makes documents expire on time, until ctx ends. Expiry follows log time, which stands still in a
-// shard without writes. So when a document is due in a shard that this node leads, ExpireDocuments proposes an empty
-// entry. It also corrects the shards' clocks after the machine was suspended.
+// ExpireDocuments makes documents expire on time. It runs until ctx ends. Expiry is based on log time, which advances
+// only with writes. So when a document is due to expire, the shard's leader proposes an empty raft entry.
+// ExpireDocuments also corrects the shards' clocks after the machine was suspended.
 func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
 		for _, s := range m.shards.Locals() {
 			s.Clock.CatchUp()
-			// Advance the shard's clock to at least its log time. Queries on a follower use this clock to decide when to request
-			// the current log time.
+			// Keep the shard's local clock from lagging behind its log time. On a follower, queries use this clock to estimate
+			// when log time will reach a deadline.
 			s.Clock.Follow(s.Store.LogTimeMs())
 			if at := s.Store.NextExpiryMs(); !s.Leads() || at == 0 || at > s.Clock.NowMs() {
 				continue
@@ -302,7 +302,7 @@ func (m *Tasks) WatchDisk(ctx context.Context) {
 	defer compaction.Wait()
 	var compacting atomic.Bool
 	failing := false
-	for short := 0; ; { // measurements since the disk became short of space
+	for short := 0; ; { // short counts the consecutive measurements that found too little free space
 		err := m.MeasureDisk(files)
 		if err != nil && !failing {
 			m.config.Logger.Warn("the free space of the disk could not be measured", "error", err)
@@ -335,7 +335,7 @@ func (m *Tasks) MeasureDisk(files disk.StatFS) error {
 	return m.backlog.Measure(files, m.config.Dir, m.recordMeasurement)
 }
 
-// recordMeasurement records a measurement, and logs when the node starts or stops refusing writes.
+// recordMeasurement stores the measured disk space, and logs when the node starts or stops refusing writes.
 func (m *Tasks) recordMeasurement(free, total int64) {
 	was := m.disk.Full()
 	m.disk.Set(free, total)

@@ -1,5 +1,5 @@
 // Package moments finds the end offsets that topics had at a given moment of log time, consistently across shards. It
-// also distributes pins, which ask jobs to end a round at a given moment, so that a reader gets a consistent view.
+// also distributes pins, which ask jobs to end a round at a given moment, so that reads see consistent results.
 package moments
 
 import (
@@ -91,8 +91,9 @@ func (m *Service) Ends(ctx context.Context, topics []string, atMs int64) (bus.En
 			sharing, commitMs = sharing+1, max(commitMs, part.found.CommitMs)
 		}
 	}
-	// A read of the current offsets must see a cross-shard transaction in all of its shards or in none. So each
-	// client-writable shard must have resolved all transactions up to commitMs, the latest commit time in these shards.
+	// Cross-shard transactions must appear atomic to a read of the current offsets. commitMs is the time of the latest
+	// transaction commit in any client-writable shard. The caller must wait until each of these shards knows the outcome
+	// of all transactions up to that time.
 	ends.AwaitedMs = atMs
 	if atMs == bus.Present && sharing > 1 {
 		ends.AwaitedMs = commitMs
@@ -154,8 +155,8 @@ func (m *Service) groupByShard(ctx context.Context, topics []string, ends *bus.E
 	return parts, nil
 }
 
-// explainNotOpen returns an unknown-topic error for a requested partition that its shard lacks. The error names the
-// partition's topic.
+// explainNotOpen builds the error for a read that failed because a partition is not open in its shard. The result is an
+// unknown-topic error that names the partition's topic.
 func (m *Service) explainNotOpen(topics []string, part *shardEnds) error {
 	for _, id := range part.read.IDs {
 		if t := m.shards.Meta().Store.TopicByID(id.Topic); t != nil && !part.in.Store.HasPartition(id) {
@@ -222,7 +223,7 @@ type advance struct{ toMs int64 }
 // offsets again.
 //
 // seenMs is the log time that the caller has seen in another shard. The proposed entry moves log time to at least
-// min(toMs, seenMs), so that a shard with a slow clock does not delay readers.
+// min(toMs, seenMs), so that a shard with a slow clock does not delay reads.
 func (m *Service) Advance(shard uint64, toMs, seenMs int64) <-chan struct{} {
 	s := m.shards.Get(shard)
 	return s.Reader.Watch(advance{toMs}, func(ctx context.Context) error {

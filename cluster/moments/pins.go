@@ -16,10 +16,10 @@ import (
 	"leat/log/bus"
 )
 
-// A pin asks the jobs of some queries to end a round at a given moment. Pins exist only in memory. The node that
-// created a pin sends it periodically to the nodes that run those queries. So a pin follows a query that moves to
-// another node, and expires soon after its creator has failed. A job that receives a pin too late runs past the moment;
-// the creator can detect this from the job's checkpoint.
+// A pin asks the jobs of some queries to end a round at a given moment. Pins are leases that exist only in memory. The
+// node that created a pin renews it periodically on the nodes that currently run those queries. So the pin stays in
+// effect if a query moves to another node, and expires soon after its creator fails. If a job receives the pin too
+// late, the job has already passed the moment. The creator can detect this from the job's checkpoint.
 
 const (
 	// pinLease is how long a pin that was received from another node stays in effect unless it is renewed.
@@ -186,7 +186,7 @@ type PinCall struct {
 	LeaseMs int64 // 0 releases the pin
 }
 
-// Receive sets or releases a pin that another node holds.
+// Receive handles a PinCall from another node: it adds, renews or removes that node's pin in the local pin table.
 func (m *Service) Receive(c *PinCall) {
 	m.pins.set(c.ID, c.Pin, min(time.Duration(c.LeaseMs)*time.Millisecond, pinLease))
 }

@@ -97,8 +97,8 @@ func (c *Compactor) CompactAll(ctx context.Context) (first error) {
 	return first
 }
 
-// topicsToCompact returns the topics in which compactPartition may have work, sorted by name. These are the topics
-// whose settings ask for compaction, and those with a local partition whose compaction is still switched on.
+// topicsToCompact returns the topics that may need compaction work, sorted by name. A topic qualifies if its settings
+// enable compaction, or if compaction is still enabled in one of its partitions on this node.
 func (s *Storage) topicsToCompact() []*state.Topic {
 	active := make(map[uint64]bool)
 	for _, in := range s.shards.Locals() {
@@ -136,8 +136,8 @@ func (s *Storage) compactPartition(
 	case !rules.on || !c.Active():
 		return nil
 	}
-	// The first compaction of a partition must not remove records that a query would replay after a crash. Later
-	// compactions need no such check, because a query saves its state as soon as it sees that its input is compacted.
+	// Compaction must not remove records that a query would replay after a crash. A query unblocks compaction by saving
+	// its state, which it does as soon as it sees that its input is a compacted topic.
 	isReplayed := func() bool {
 		return !t.Owned && s.replayed(ctx, t.Name)[bus.TopicPartition{Topic: t.Name, Partition: id.Partition}] != nil
 	}
@@ -149,9 +149,9 @@ func (s *Storage) compactPartition(
 	if err := compactFiles(ctx, shard, id, rules, cut.End, tombstoneHorizons, isReplayed); err != nil || !shard.Leads() {
 		return err
 	}
-	// Decide whether the replicas may now remove the tombstone records below the compaction target, c.Through. Two periods
-	// must have passed since the target was set. First, rules.minLag lets compaction remove the old values of deleted
-	// keys. Then, rules.tombstoneRetention gives consumers time to read the tombstone records.
+	// Decide whether the replicas may now remove the tombstone records below c.Through, the target offset of compaction.
+	// Removal is allowed rules.minLag + rules.tombstoneRetention after the target was set. The first period lets
+	// compaction remove the old values of deleted keys. The second gives consumers time to read the tombstone records.
 	c, _, settled, m := shard.Store.Compaction(id)
 	visible := shard.Store.Visibility(id, p)
 	age, end := shard.Clock.NowMs()-c.SinceMs, max(c.Through, min(visible.Stable, cut.End))
@@ -177,9 +177,9 @@ type cutCache struct {
 	cut    bus.Cut
 }
 
-// of returns topic t's position in its source's cut, read from the given replica. Compaction must ignore records at or
-// after the result's End offset: it neither removes them nor lets them supersede earlier records. If t does not belong
-// to a source, End is math.MaxInt64.
+// of returns the part of a source's cut that applies to topic t. It reads the cut from the given replica. Compaction
+// must stop at the result's End offset: records from there on must not be removed, and must not supersede earlier
+// records. If t does not belong to a source, End is math.MaxInt64.
 func (c *cutCache) of(t *state.Topic, in *shards.Local) (bus.TopicCut, error) {
 	if !t.Owned {
 		return bus.TopicCut{End: math.MaxInt64, Whole: true}, nil
@@ -292,14 +292,14 @@ func lagOffsets(s *shards.Local, p *log.Partition, rules compactionRules) (young
 	return young, overdue, err
 }
 
-// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed. The
-// parameter cut is the offset at which compaction stops, unless an open transaction begins earlier. Nothing is removed
-// while isReplayed reports that a query needs the records for crash recovery.
+// compactFiles compacts the files of a partition if there are enough new records, or if a deadline has passed.
+// Compaction stops at stopOffset, or at the start of an open transaction if that is earlier. Nothing is removed while
+// isReplayed reports that a query needs the records for crash recovery.
 //
-// tombstoneHorizons remembers, by partition, the offset below which the previous call could remove tombstone records.
-// If that offset has advanced since, the partition is compacted even without new records.
+// tombstoneHorizons holds each partition's tombstone horizon as of the previous call: the offset below which tombstone
+// records may be removed. If the horizon has advanced, the partition is compacted even without new records.
 func compactFiles(
-	ctx context.Context, s *shards.Local, id state.PartitionID, rules compactionRules, cut log.Offset,
+	ctx context.Context, s *shards.Local, id state.PartitionID, rules compactionRules, stopOffset log.Offset,
 	tombstoneHorizons map[state.PartitionID]log.Offset, isReplayed func() bool,
 ) error {
 	c, p, until, m := s.Store.Compaction(id)
@@ -307,21 +307,21 @@ func compactFiles(
 		return nil
 	}
 	visible := s.Store.Visibility(id, p)
-	cut = min(cut, visible.Stable)
+	stopOffset = min(stopOffset, visible.Stable)
 	young, overdue, err := lagOffsets(s, p, rules)
 	if err != nil {
 		return err
 	}
 	sealed, end := p.Sealed(until, m), p.End()
 	worth := max(minCompactBytes, sealed.CompactBytes/2)
-	// Seal the active segment if it is needed to reach the size threshold for compaction. Uncompacted sealed segments
-	// count toward that threshold only while they total less than it. Otherwise every pass would seal another small
-	// segment while the minimum lag or the cut delays compaction.
+	// Seal the active segment if that gives compaction enough new bytes to run. If the sealed segments already have
+	// enough, compaction is being delayed by the minimum lag or by stopOffset. Do not count their bytes in that case, or
+	// every pass would seal another small segment.
 	newBytes := end.SizeBytes
 	if fresh := sealed.Bytes - sealed.CompactBytes; fresh < worth {
 		newBytes += fresh
 	}
-	if min(end.Next, cut) > end.Segment && (newBytes >= worth || end.Segment < max(c.Through, overdue)) {
+	if min(end.Next, stopOffset) > end.Segment && (newBytes >= worth || end.Segment < max(c.Through, overdue)) {
 		// A segment can only be compacted after it is sealed and covered by a checkpoint.
 		if err := p.Seal(); err != nil {
 			return err
@@ -331,7 +331,7 @@ func compactFiles(
 		}
 		_, _, until, m = s.Store.Compaction(id)
 	}
-	until = min(until, young, cut) // skip records within the minimum lag, or beyond the source's cut
+	until = min(until, young, stopOffset) // do not compact records that are newer than the minimum compaction lag
 	sealed = p.Sealed(until, m)
 	last, known := tombstoneHorizons[id]
 	fresh := sealed.Bytes - sealed.CompactBytes

@@ -32,11 +32,11 @@ type storedPolicy struct {
 	err error // set if the document cannot be decoded
 }
 
-// inherit returns p with its unset fields taken from wider, a less specific policy.
-func (p storedPolicy) inherit(wider storedPolicy) storedPolicy {
-	return storedPolicy{err: cmp.Or(wider.err, p.err), Retention: bus.Retention{
-		TTLMs: cmp.Or(p.TTLMs, wider.TTLMs), MaxBytes: cmp.Or(p.MaxBytes, wider.MaxBytes),
-		Cleanup: cmp.Or(p.Cleanup, wider.Cleanup), DeletionsMs: cmp.Or(p.DeletionsMs, wider.DeletionsMs),
+// inherit returns p with its unset fields taken from parent, a less specific policy.
+func (p storedPolicy) inherit(parent storedPolicy) storedPolicy {
+	return storedPolicy{err: cmp.Or(parent.err, p.err), Retention: bus.Retention{
+		TTLMs: cmp.Or(p.TTLMs, parent.TTLMs), MaxBytes: cmp.Or(p.MaxBytes, parent.MaxBytes),
+		Cleanup: cmp.Or(p.Cleanup, parent.Cleanup), DeletionsMs: cmp.Or(p.DeletionsMs, parent.DeletionsMs),
 	}}
 }
 

@@ -42,27 +42,27 @@ func (s *Storage) replayed(ctx context.Context, topics ...string) map[bus.TopicP
 	return s.replays(ctx, topics)
 }
 
-// beforeReplays caps the trim offset before, so that the trim keeps the records that queries need for crash recovery.
-// It returns the capped offset. replays holds the range of offsets that each query would replay.
+// beforeReplays returns trimOffset, lowered if necessary to keep the records that queries need for crash recovery. Each
+// element of replays is the range of offsets that one query would replay.
 //
 // Ranges that end below the trim offset are ignored, so that a lagging query cannot block retention forever. Such a
 // query loses unread records anyway, and saves its state when it detects the loss. The range of a stopped query has no
 // end, so it is never ignored.
-func beforeReplays(before log.Offset, replays []bus.OffsetRange) log.Offset {
-	kept := before
+func beforeReplays(trimOffset log.Offset, replays []bus.OffsetRange) log.Offset {
+	kept := trimOffset
 	for _, r := range replays {
-		if before <= r.To {
+		if trimOffset <= r.To {
 			kept = min(kept, r.From)
 		}
 	}
 	return kept
 }
 
-// awaitReplays waits until no query would need a record in [first, before) of a partition to recover from a crash. The
-// error is Unavailable if that takes too long.
+// awaitReplays waits until no query needs the records in the offset range [first, before) for crash recovery. On
+// timeout, it returns an Unavailable error.
 func (s *Storage) awaitReplays(ctx context.Context, at bus.TopicPartition, first, before log.Offset) error {
 	limit := maxReplayWait
-	if deadline, ok := ctx.Deadline(); ok { // leave time for the deletion
+	if deadline, ok := ctx.Deadline(); ok { // stop waiting early, so that the caller has time to delete the records
 		limit = min(limit, time.Until(deadline)*4/5)
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)

@@ -15,9 +15,9 @@ import (
 	"leat/log/bus"
 )
 
-// namedSuffix is appended to the key of a topic's retention policy to form the key of its Kafka-style settings
-// (bus.NamedSettings), as in "retention/7/named". Every change to them also rewrites the policy, so the policy's
-// version serves for both documents.
+// namedSuffix ends the key of a topic's Kafka-style settings (bus.NamedSettings). For example, "retention/7/named"
+// accompanies the retention policy "retention/7". Every change to these settings also rewrites the policy, so the
+// policy's version covers both documents.
 const namedSuffix = "/named"
 
 // ChangeSettings updates the settings of a topic by calling change, which may modify the current settings in place. If
@@ -53,8 +53,8 @@ func (s *Storage) topicToChange(ctx context.Context, topic string, partition int
 	return t, err
 }
 
-// tryChange makes one attempt to change the settings stored under key. The error is Conflict "fenced" after a
-// concurrent change.
+// tryChange makes one attempt to change the settings stored under key. If they were changed concurrently, it returns a
+// Conflict error with the code "fenced".
 func (s *Storage) tryChange(
 	ctx context.Context, t *state.Topic, key string, change func(*bus.TopicSettings) error,
 ) error {
@@ -170,8 +170,8 @@ func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, er
 	return decoded, d.Version, nil
 }
 
-// keepingMirrorRetention wraps a user's change of settings, so that it fails if it changes the retention of a mirrored
-// topic. topic may be nil.
+// keepingMirrorRetention wraps a callback that changes a topic's settings. The wrapper returns an error if the callback
+// changes the retention of a mirrored topic. The topic may be nil.
 func keepingMirrorRetention(topic *state.Topic, change func(*bus.TopicSettings) error) func(*bus.TopicSettings) error {
 	return func(s *bus.TopicSettings) error {
 		before := s.Retention

@@ -56,9 +56,10 @@ type Transactor interface {
 	Transact(ctx context.Context, t bus.Txn) (bus.TxnResult, error)
 }
 
-// Pins protects records from compaction while queries need them to reach the cut of a pinned moment.
+// Pins protects records that are newer than a pinned moment from compaction. Queries need the partition's contents as
+// of that moment, so newer records must not supersede older ones yet.
 type Pins interface {
-	// FirstNeeded returns the offset from which a partition must not be compacted.
+	// FirstNeeded returns the offset at which compaction of a partition must stop.
 	FirstNeeded(p *log.Partition) (log.Offset, error)
 }
 
@@ -150,7 +151,7 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 		return nil
 	}
 	if err := s.shards.Confirm(ctx, bus.MetaShard); err != nil {
-		return err // the policies on this node may be stale
+		return err // do not trim with policies that may be stale
 	}
 	due, err := s.dueTrims(ctx, t.idle)
 	for shard, trims := range due {
@@ -161,9 +162,9 @@ func (t *Trimmer) TrimAll(ctx context.Context) error {
 	return err
 }
 
-// idlePeriod caches the fact that a shard has nothing to trim, so that the Trimmer can skip the shard. It expires at
-// untilMs. Any raft entry applied by the shard or the metadata shard invalidates it, because the entry may add records
-// or change a policy. Compaction and repair add no records, so they leave it valid.
+// idlePeriod caches the fact that a shard has nothing to trim, so that the Trimmer can skip the shard. The cached
+// result expires at untilMs. It also becomes stale when the shard or the metadata shard applies a raft entry, which may
+// add records or change a policy. Compaction and repair add no records, so they do not invalidate the cache.
 type idlePeriod struct {
 	applied, metaApplied uint64 // the applied raft indexes of the shard and the metadata shard when the period began
 	untilMs              int64  // log time at which the first record expires
@@ -309,9 +310,9 @@ func (s *Storage) reclaimWhereRead(ctx context.Context, id uint64) error {
 	return nil
 }
 
-// DeleteBefore deletes the records before an offset. It returns their number and the bytes of disk space that were
-// freed. Only whole segments are removed, see log.Partition.DropTrimmed. The error is Unavailable if a query would need
-// the records to recover from a crash, see Replays.
+// DeleteBefore deletes the records before an offset. It returns the number of deleted records and the bytes freed on
+// disk. Disk space is freed only in whole segments; see log.Partition.DropTrimmed. DeleteBefore returns an Unavailable
+// error if a query needs the records for crash recovery; see Replays.
 func (s *Storage) DeleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
@@ -325,8 +326,8 @@ func (s *Storage) DeleteBefore(
 func (s *Storage) deleteBefore(
 	ctx context.Context, topic string, partition int32, before log.Offset,
 ) (records, freed int64, err error) {
-	// Bring this node's view of the partition up to date, because a trim is capped at the end offset that this node
-	// knows.
+	// Refresh the partition's end offset first. The trim is capped at that offset, so a stale value would delete too few
+	// records.
 	old, err := s.shards.LatestPartition(ctx, topic, partition)
 	if err != nil {
 		return 0, 0, err

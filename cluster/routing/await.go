@@ -125,7 +125,7 @@ func (r *Router) awaitOn(ctx context.Context, node string, entry Entry) bool {
 }
 
 // callAwait makes the remote call Await on a node. If the link to the node is down, it relays the call through another
-// node. Most other calls need no relay, because they go to a leader or try each replica.
+// node. Await needs a relay because it targets one specific node; most other calls go to a leader or to any replica.
 func (r *Router) callAwait(ctx context.Context, node string, entry Entry) (applied bool) {
 	reply := new(bool) // on the heap, because a late answer may still write to it
 	if via := r.peers.Links.Detour(node); via != "" {

@@ -64,10 +64,10 @@ func (r *Router) forward(
 		return batch.Result{}, err
 	}
 	if !s.IsBehind() {
-		s.Store.AwaitApplied(ctx, a.Outcome.Index) // the command is committed even if ctx ends first
+		s.Store.AwaitApplied(ctx, a.Outcome.Index) // a timeout is harmless: raft has already committed the command
 	}
-	// Make later reads on this node include the write. This must follow the wait above: while the local replica lacks
-	// the write, those reads would have to go to the leader.
+	// Guarantee read-your-writes on this node. Do so only after the wait above. Otherwise concurrent reads would find the
+	// local replica stale, and would go to the leader.
 	s.Reader.Promise(a.Outcome.Index)
 	return batch.Result{Code: proposal.Code(a.Code), Body: a.Body, Outcome: a.Outcome}, nil
 }

@@ -37,8 +37,9 @@ type Router struct {
 	forwards bool // forward commands to the leader; otherwise return NotLeader with its address
 }
 
-// NewRouters returns the two routers of a node. They differ if another node leads a shard: the direct router then fails
-// with NotLeader, while the forwarding router sends the command to that node. clock is the wall clock.
+// NewRouters returns the two routers of a node. They differ in how they handle a shard whose leader is another node.
+// The direct router fails with NotLeader, while the forwarding router sends the command to the leader. The clock
+// function returns the wall-clock time.
 func NewRouters(
 	set *shards.Set, peers *members.Peers, admitter *admission.Admitter, freezes *arrival.Freezes, clock func() time.Time,
 ) (direct, forwarding *Router) {
@@ -68,7 +69,7 @@ type Command struct {
 	body   []byte
 }
 
-// Call executes a command that is allowed even if a disk is full. See Do.
+// Call is like Do, for a command that must be accepted even if a disk is full.
 func (r *Router) Call(
 	ctx context.Context, s *shards.Shard, size int, encode func([]byte) []byte,
 ) (batch.Result, error) {
@@ -94,8 +95,8 @@ func (r *Router) Do(ctx context.Context, s *shards.Shard, c Command) (result bat
 		}
 		return err
 	})
-	// An earlier attempt may have taken effect, so prefer its error to the last one. The exception is a redirect, which
-	// makes the client retry at the leader.
+	// If an earlier attempt had an unknown outcome, return that attempt's error, because the command may have taken
+	// effect. A NotLeader error takes precedence, because it redirects the client to the leader.
 	if err != nil && unknown != nil && fault.KindOf(err) != fault.NotLeader {
 		return result, unknown
 	}

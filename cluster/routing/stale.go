@@ -12,22 +12,22 @@ import (
 	"leat/internal/fault"
 )
 
-// A client that gets no answer retries its write at another node, and continues there. If the first node executed the
-// write later, it would overwrite newer data. These invariants prevent that:
+// A client that times out retries its write at another node, and sends its later writes there too. The original request
+// is then stale: executing it could overwrite newer data. These invariants prevent stale writes:
 //
-//  1. A command is appended to the raft log only by the leader that queued it, and only in the same term. See
+//  1. A leader appends a queued command to the raft log only in the term in which it queued the command. See
 //     shards.Shard.Propose.
-//  2. A request can be bound to the raft term in which it arrived (see arrival.Stamp). Once that term has ended, its
-//     commands are neither queued nor forwarded.
-//  3. After the process was suspended, requests that arrived before the suspension are not forwarded. They are queued
-//     only if this node has led their shard throughout, so that no retry can have succeeded under another leader.
-//  4. If a forwarded command reaches the leader late, the leader queues it only after the forwarding node has confirmed
-//     that the request is still pending and satisfies these rules.
-//  5. The commands of a delayed request are neither queued nor forwarded once its client has disconnected. Commands
-//     that are already queued precede whatever the client writes next.
+//  2. A request can be marked as valid only for the raft term in which it arrived (see arrival.Stamp). After that term,
+//     the node neither queues nor forwards the request's commands.
+//  3. A node that resumes after its process was suspended does not forward requests that arrived earlier. It executes
+//     them only if it has led their shard since they arrived. In that case, no other leader can have accepted a retry.
+//  4. If a forwarded command arrives late, the leader asks the forwarding node before queuing it. That node must
+//     confirm that the request is still in flight and is not stale.
+//  5. If a request was delayed and its client has disconnected, the node neither queues nor forwards its commands.
+//     Commands that are already queued are safe, because they are ordered before the client's next write.
 
-// errTermEnded means that a request was bound to the raft term in which it arrived, and that this term has ended. The
-// command was not executed.
+// errTermEnded rejects a request that was valid only for the raft term in which it arrived, after that term has ended.
+// The command was not executed.
 var errTermEnded = fault.New(fault.NotLeader, "not_leader", "The leader has changed since the request arrived")
 
 // checkClient returns an error if the client of a request has abandoned it.
@@ -67,8 +67,8 @@ func (r *Router) checkFresh(ctx context.Context, s *shards.Shard, lead *shards.L
 	return checkClient(ctx)
 }
 
-// stillWanted returns a function that reports whether a command that is about to be forwarded should still be executed.
-// If the command arrives late, the leader calls back to this node, and IsWanted runs the function.
+// stillWanted returns the staleness check for a command that is about to be forwarded. The check returns true if the
+// command should still be executed. IsWanted runs the check when the leader asks about a command that arrived late.
 func (r *Router) stillWanted(ctx context.Context, s *shards.Shard, lead *shards.Leadership) func() bool {
 	sent := time.Now()
 	return func() bool {
@@ -89,7 +89,7 @@ const lateAfter = 500 * time.Millisecond
 // still execute it. Nodes of release 0.5 and earlier send the zero Ticket.
 type Ticket struct {
 	Sender, Number uint64
-	SentMs         int64 // a lower bound of the send time, by the leader's clock; 0 if unknown
+	SentMs         int64 // the send time, converted to the leader's clock and never overestimated; 0 if unknown
 }
 
 // NewTicket returns the ticket for a command that is about to be forwarded to leader. It registers wanted as the
@@ -107,8 +107,8 @@ func (r *Router) IsWanted(number uint64) bool {
 	return waiting && wanted.(func() bool)()
 }
 
-// checkTicket returns an error if a forwarded command is late, unless its sender confirms that it is still wanted. So a
-// wrong clock or a slow network only costs an extra call.
+// checkTicket returns an error if a forwarded command arrived late and its sender does not confirm it. Clock skew or a
+// slow network can make a valid command look late, but that only costs one more round trip.
 func (r *Router) checkTicket(ctx context.Context, t Ticket) error {
 	if t.Sender == 0 || r.clock().Sub(time.UnixMilli(t.SentMs)).Abs() < lateAfter {
 		return nil
