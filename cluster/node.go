@@ -26,7 +26,7 @@ import (
 	"leat/cluster/participants"
 	"leat/cluster/retention"
 	"leat/cluster/shards"
-	"leat/cluster/sqlwritelock"
+	"leat/cluster/sqltxn"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
 	"leat/internal/arrival"
@@ -43,7 +43,7 @@ type Node struct {
 	Forwarding Services
 	Leaders    *Leaders
 	Filler     *Filler
-	Locks      *sqlwritelock.Manager
+	Locks      *sqltxn.Manager
 	Moments    *moments.Service
 	// Freezes detects when the process was suspended, so that requests from before the pause can be refused. It only
 	// runs in a cluster, because the clients of a single node cannot have repeated a request at another node.

@@ -19,7 +19,7 @@ import (
 	"leat/cluster/retention"
 	"leat/cluster/routing"
 	"leat/cluster/shards"
-	"leat/cluster/sqlwritelock"
+	"leat/cluster/sqltxn"
 	"leat/cluster/transactions"
 	"leat/cluster/version"
 	"leat/internal/arrival"
@@ -61,7 +61,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	coordinated := coordinatorView{n.Forwarding.Documents}
 	n.Transactions = transactions.New(coordinated, coordinated, n.participants)
 	n.Forwarding.Transactions = n.Transactions
-	n.Locks = sqlwritelock.NewManager(
+	n.Locks = sqltxn.NewManager(
 		n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions,
 	)
 

@@ -10,7 +10,7 @@ import (
 	"leat/queries/engine/activity"
 	"leat/queries/monitor"
 	"leat/queries/runner"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 )
 
 // Snapshots returns the reader with which one-off SQL statements read the current rows of tables.
@@ -51,4 +51,4 @@ func (j reportedJobs) Activity(q *catalogue.Query) (a activity.Activity, local b
 	return a, false
 }
 
-func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return failurestatus.Exists(j.docs, q) }
+func (j reportedJobs) HasFailed(q *catalogue.Query) bool { return storedfailure.Exists(j.docs, q) }

@@ -15,7 +15,7 @@ import (
 	"leat/cluster"
 	"leat/cluster/kv"
 	topicretention "leat/cluster/retention"
-	"leat/cluster/sqlwritelock"
+	"leat/cluster/sqltxn"
 	"leat/codecs/inline"
 	"leat/codecs/registry"
 	"leat/internal/memory"
@@ -141,7 +141,7 @@ func (m mirrorSources) Await(ctx context.Context, name string, topics []bus.Topi
 type statementLog struct {
 	*cluster.Topics
 	*cluster.Documents
-	*sqlwritelock.Manager
+	*sqltxn.Manager
 }
 
 // topicsWithSettings combines the services through which definitions change topics.

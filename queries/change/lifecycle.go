@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/sweep"
 	"leat/queries/runner"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/spec"
 )
 
@@ -107,7 +107,7 @@ func (lc *lifecycle) lacksRecords(v *catalogue.Query) bool {
 	}
 	// The error is safe to ignore. A query whose failure status cannot be loaded does not count as failed, so Resume does
 	// not retry it.
-	failed, _ := failurestatus.Load(lc.docs, v, saved.Generation)
+	failed, _ := storedfailure.Load(lc.docs, v, saved.Generation)
 	return failed.Deleted && failed.Resumes == v.Resumes
 }
 

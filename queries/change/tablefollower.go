@@ -14,7 +14,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/plan/tablechange"
 	"leat/queries/runner"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -58,7 +58,7 @@ func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (
 		if advice, err = tf.followChange(ctx, q, v); advice == "" {
 			return true, err
 		}
-	} else if failurestatus.Exists(tf.docs, q.Rebuild) {
+	} else if storedfailure.Exists(tf.docs, q.Rebuild) {
 		subject := monitor.SubjectOf(q)
 		advice = fmt.Sprintf(`its rebuild has failed, and %s says why: correct the %s with %s`,
 			howto.ShowQuery.For(q.Name), subject.Definition(), subject.Rebuild())

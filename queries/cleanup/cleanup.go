@@ -17,7 +17,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/sink"
 	"leat/queries/sink/topic"
 )
@@ -160,5 +160,5 @@ func (cl *Cleaner) cleanUpOne(ctx context.Context, doc bus.Doc) error {
 
 // DocumentKeys returns the keys of all documents that the query version with the given ID may store in its shard.
 func DocumentKeys(id string) []string {
-	return append(sink.Keys(id), checkpoint.Key(id), failurestatus.Key(id), monitor.ReportKey(id), view.CopyKey(id))
+	return append(sink.Keys(id), checkpoint.Key(id), storedfailure.Key(id), monitor.ReportKey(id), view.CopyKey(id))
 }

@@ -12,7 +12,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/view"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 )
 
 // Orphans are logs and documents of a deleted query that its cleanup has missed. For example, a move to another shard
@@ -80,7 +80,7 @@ func (cl *Cleaner) versionsWithData() (all []catalogue.Cleanup, err error) {
 		if !cl.Node.Leads(shard) {
 			continue
 		}
-		for _, prefix := range []string{bus.ProgressPrefix, checkpoint.Key(""), failurestatus.Key(""), view.CopyKey("")} {
+		for _, prefix := range []string{bus.ProgressPrefix, checkpoint.Key(""), storedfailure.Key(""), view.CopyKey("")} {
 			docs, err := cl.Docs.Docs(shard, prefix)
 			if err != nil {
 				return nil, err

@@ -13,7 +13,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 )
 
 // While a job works through a backlog, it defers saving its state, so its checkpoint may be a few seconds ahead of the
@@ -104,7 +104,7 @@ func (u *Runner) saveStopped(ctx context.Context, q *catalogue.Query, attempt in
 	}
 	// Do not start a job if the query failed because unread records were deleted. When the query is resumed, the stored
 	// failure status makes it skip those records. A new job would invalidate that status.
-	if failed, err := failurestatus.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
+	if failed, err := storedfailure.Load(u.docs, q, saved.Generation); err != nil || failed.Deleted {
 		return err
 	}
 	p, err := u.catalogue.Compile(ctx, q)

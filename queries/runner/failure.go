@@ -9,7 +9,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/engine/supervisor"
 	"leat/queries/results/output"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 )
 
 const maxFailureBytes = 4096
@@ -23,9 +23,9 @@ func (u *Runner) recordFailure(r *Run, err error) {
 		if !own {
 			return
 		}
-		record := failurestatus.Record{Generation: generation, Error: text, Deleted: deleted, Resumes: r.query.Resumes}
+		record := storedfailure.Record{Generation: generation, Error: text, Deleted: deleted, Resumes: r.query.Resumes}
 		_, err := u.docs.Transact(r.Context(),
-			bus.Txn{Shard: r.query.Shard, Puts: []bus.Doc{{Key: failurestatus.Key(r.query.ID), Value: bus.EncodeDoc(record)}}})
+			bus.Txn{Shard: r.query.Shard, Puts: []bus.Doc{{Key: storedfailure.Key(r.query.ID), Value: bus.EncodeDoc(record)}}})
 		if err == nil || r.Context().Err() != nil {
 			return
 		}

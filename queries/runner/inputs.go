@@ -16,7 +16,7 @@ import (
 	"leat/queries/engine/eventtime"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/source"
 	"leat/queries/spec"
 )
@@ -49,7 +49,7 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesFingerprint(q) {
 				return false, nil // q's source tables have new columns that are not yet in its results
 			}
-			if saved.Completed || q.Parsed == nil || q.Paused || failurestatus.Exists(u.docs, q) {
+			if saved.Completed || q.Parsed == nil || q.Paused || storedfailure.Exists(u.docs, q) {
 				return saved.CatchUp == nil, nil
 			}
 			if backlog == nil {

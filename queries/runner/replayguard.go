@@ -12,7 +12,7 @@ import (
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/spec"
 )
 
@@ -119,7 +119,7 @@ func (g *ReplayGuard) addPossibleReplays(
 // node knows.
 func (g *ReplayGuard) isCommitting(v *catalogue.Query, saved *checkpoint.Checkpoint) bool {
 	at := time.UnixMilli(saved.MeasuredMs)
-	failed, err := failurestatus.Load(g.docs, v, saved.Generation)
+	failed, err := storedfailure.Load(g.docs, v, saved.Generation)
 	return err == nil && failed.Error == "" && !v.Paused && at.After(g.startedAt) &&
 		g.clock.Now().Sub(at) <= maxCommitGap
 }

@@ -29,7 +29,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/plan"
 	"leat/queries/results/writers"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/sink"
 )
 
@@ -256,7 +256,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 		return err // a completed query needs no job, and its input may have been deleted
 	}
 	r.generationBeforeClaim.Store(saved.Generation)
-	failed, err := failurestatus.Load(u.docs, r.query, saved.Generation)
+	failed, err := storedfailure.Load(u.docs, r.query, saved.Generation)
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/monitor"
 	"leat/queries/runner"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 )
 
 // addDependencies adds to status s the names of q's downstream queries, and warnings about q's upstream queries.
@@ -39,7 +39,7 @@ func (sr *Reader) addDependencies(s *Status, q *catalogue.Query) (err error) {
 		case w.Paused:
 			text = `query %q, which it reads, is paused, so no new rows come: ` + howto.ResumeQuery.For(w.Name) +
 				" continues it"
-		case failurestatus.Exists(sr.docs, w):
+		case storedfailure.Exists(sr.docs, w):
 			text = `query %q, which it reads, has failed, so no new rows come: ` + howto.ShowQuery.For(w.Name) + " says why"
 		case s.State == runner.StateRunning && s.Waiting == nil:
 			sr.addSourceWait(s, w)

@@ -19,7 +19,7 @@ import (
 	"leat/queries/plan/tablechange"
 	"leat/queries/results/output"
 	"leat/queries/runner"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/source"
 	"leat/queries/source/store"
 	"leat/queries/spec"
@@ -164,7 +164,7 @@ func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoin
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
-	if f, _ := failurestatus.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
+	if f, _ := storedfailure.Load(g.docs, q, saved.Generation); f.Error != "" && f.Resumes == q.Resumes {
 		return monitor.FailedCause(monitor.SubjectOf(q), f.Error)
 	}
 	report, _ := monitor.Published(g.docs, q.Shard, q.ID, saved) // safe to ignore: Reader.StatusOf reports this error
@@ -346,7 +346,7 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 			return 0, err
 		}
 		a.tracked, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
-		if problem := failurestatus.Reason(g.docs, in.query.Rebuild); problem != "" {
+		if problem := storedfailure.Reason(g.docs, in.query.Rebuild); problem != "" {
 			a.addCause(failedRebuildCause(g.topics, g.docs, in.query, writer, problem), "")
 		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
 			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")

@@ -19,7 +19,7 @@ import (
 	"leat/queries/results"
 	"leat/queries/results/output"
 	"leat/queries/runner"
-	"leat/queries/runner/failurestatus"
+	"leat/queries/runner/storedfailure"
 	"leat/queries/sink"
 	"leat/queries/spec"
 )
@@ -283,7 +283,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 		return s, err
 	}
 	if r == nil && !q.Paused {
-		failed, err := failurestatus.Load(sr.docs, q, saved.Generation)
+		failed, err := storedfailure.Load(sr.docs, q, saved.Generation)
 		if err != nil {
 			return s, err
 		}

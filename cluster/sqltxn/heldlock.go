@@ -1,4 +1,4 @@
-package sqlwritelock
+package sqltxn
 
 import (
 	"bytes"

@@ -1,5 +1,5 @@
-// Package failurestatus reads the document that tells all nodes why a query has failed. Package runner writes it.
-package failurestatus
+// Package storedfailure reads the document that tells all nodes why a query has failed. Package runner writes it.
+package storedfailure
 
 import (
 	"leat/log/bus"

@@ -1,4 +1,4 @@
-package sqlwritelock_test
+package sqltxn_test
 
 import (
 	"errors"
@@ -7,7 +7,7 @@ import (
 
 	"leat/cluster"
 	"leat/cluster/clustertest"
-	"leat/cluster/sqlwritelock"
+	"leat/cluster/sqltxn"
 	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
@@ -74,7 +74,7 @@ func testLockTimesOut(t *testing.T) {
 	r, topic := startWithLocks(t)
 	lock, err := r.Locks.Lock(t.Context(), topic, []int32{0, 1})
 	must(t, err)
-	sqlwritelock.StopRenewing(lock)
+	sqltxn.StopRenewing(lock)
 	_, err = lock.Append(t.Context(), 0, block("lost"))
 	must(t, err)
 	testenv.Succeeds(t, "the next statement gets the lock", func() error {
@@ -118,7 +118,7 @@ func testLockWaitsWithoutHigherShards(t *testing.T) {
 	txn, err := r.Transactions.BeginStatement(t.Context(), bus.LockPrefix, ids, nil, bus.MaxTransactionMs)
 	must(t, err)
 	defer txn.Release()
-	if err := r.Locks.OpenInParallel(t.Context(), txn.Ref, ids); !errors.Is(err, sqlwritelock.ErrLockOrder) {
-		t.Errorf("the error is %v, want %v", err, sqlwritelock.ErrLockOrder)
+	if err := r.Locks.OpenInParallel(t.Context(), txn.Ref, ids); !errors.Is(err, sqltxn.ErrLockOrder) {
+		t.Errorf("the error is %v, want %v", err, sqltxn.ErrLockOrder)
 	}
 }

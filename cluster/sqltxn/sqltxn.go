@@ -1,6 +1,6 @@
-// Package sqlwritelock lets a SQL statement write to the partitions of several shards atomically. A lock is implemented
+// Package sqltxn lets a SQL statement write to the partitions of several shards atomically. A lock is implemented
 // as a transaction. It keeps other SQL statements out of its partitions, while producers can still append to them.
-package sqlwritelock
+package sqltxn
 
 import (
 	"cmp"
