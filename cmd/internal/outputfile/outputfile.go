@@ -26,14 +26,14 @@ import (
 
 // File is a file of rows. It has a temporary name until it is complete.
 type File struct {
-	name    string // a path or s3://…
+	name    string // the destination: a local path or an s3:// URL
 	options func(address string) objectstore.Options
-	store   *objectstore.Store // nil for a path
+	store   *objectstore.Store // nil if the destination is a local path
 	object  string             // the object's key in the S3 store
-	file    *os.File           // under its temporary name
+	file    *os.File           // the temporary file to which rows are written
 	out     rows.Writer
 
-	Written   int  // number of rows
+	Written   int  // number of rows written so far
 	KeepTypes bool // keep times, UUIDs and enums in the schema of an Avro file
 }
 
@@ -60,7 +60,7 @@ func (f *File) openTemp() (err error) {
 		return err
 	}
 	name := filepath.Join(filepath.Dir(f.name), ".leat-"+rand.Text())
-	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // the umask applies
+	f.file, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o666) // the umask restricts these permissions
 	return err
 }
 

@@ -30,7 +30,7 @@ type schemaFlags struct {
 	kind       string
 	references []string
 	imports    []string
-	folders    string // further folders for imports, separated as in PATH
+	folders    string // additional folders to search for imported schemas, separated as in $PATH
 }
 
 func (f *schemaFlags) add(c *cobra.Command) {

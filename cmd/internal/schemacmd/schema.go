@@ -218,7 +218,7 @@ func updateSetting(ctx context.Context, c *client.Client, path, field, value str
 	if reset {
 		_, err := c.Call(ctx, client.Request{Method: http.MethodDelete, Path: path})
 		if refused := (*client.Error)(nil); errors.As(err, &refused) && refused.NotFound() {
-			return nil // the subject has no such setting
+			return nil // the setting does not exist, so there is nothing to delete
 		}
 		return err
 	}

@@ -17,7 +17,7 @@ import (
 type sourceFlags struct {
 	add, remove      []string
 	schemas, except  []string
-	columns, exclude []string // each is TABLE=COLUMN,...
+	columns, exclude []string // the values of --columns and --exclude, each of the form TABLE=COLUMN,...
 	insertOnly       []string
 	start            string
 }
@@ -91,7 +91,7 @@ func (f *sourceFlags) editedSpec(source *client.Source) ([]byte, error) {
 // tableDraft is one database table of a source while the source's spec is being edited.
 type tableDraft struct {
 	client.SourceTableSpec
-	status client.SourceTable // the zero value for a new table
+	status client.SourceTable // the table's current status; the zero value if the table is being added
 	listed bool               // the table is listed explicitly in the spec's "tables"
 }
 

@@ -256,7 +256,7 @@ func (r *sqlRun) withPosition(err error, script string, statement sqltext.Piece,
 // markPosition returns the line of text that contains the byte offset, followed by a line with a caret at that
 // position.
 func markPosition(text string, offset int) string {
-	const reach = 60 // characters on either side
+	const reach = 60 // maximum number of characters shown on each side of the caret
 	start := strings.LastIndexByte(text[:offset], '\n') + 1
 	rest, _, _ := strings.Cut(text[offset:], "\n")
 	before, after := []rune(text[start:offset]), []rune(strings.TrimSuffix(rest, "\r"))

@@ -23,14 +23,14 @@ import (
 
 // benchLoad has the arguments of a bench command.
 type benchLoad struct {
-	kind        string // produce or consume
+	kind        string // the operation to measure: "produce" or "consume"
 	topic       string
 	connections int
-	size        int // bytes per record; only for produce
+	size        int // bytes per record; used only when producing
 	batch       int // records per request
 	duration    time.Duration
 	mode        string
-	remote      bool // --yes is given, so the server may be on another machine
+	remote      bool // whether --yes was given, which permits benchmarking a server on another machine
 }
 
 const (

@@ -31,16 +31,16 @@ type consumeOptions struct {
 	group      string
 	share      bool
 	member     string // this consumer's name in the group; used only with --share
-	partitions []int  // none = all
+	partitions []int  // the partitions to read; empty means all
 	offset     int64  // first offset to read; -1 = resume from the group's position, or from the oldest record
-	limit      int64  // 0 = no limit
-	limitSet   bool   // --limit is given
+	limit      int64  // maximum number of records to read; 0 means no limit
+	limitSet   bool   // whether --limit was given
 	from       time.Time
 	follow     bool
 	commit     bool
 	decode     bool
 	rows       formatFlags
-	to         string // file for the rows, "" = print them
+	to         string // the name of the output file; if empty, the rows are printed
 	codec      string // compression of an Avro container file
 }
 
@@ -204,14 +204,17 @@ type recordPrinter struct {
 	*cli.Session
 	client *client.Client
 	consumeOptions
-	finish        context.Context // outlives an interrupt, to decode received records and commit their offsets
+	// finish outlives an interrupt, so that received records can still be decoded and their offsets committed.
+	finish        context.Context
 	headerPrinted bool
-	rows          rows.Reader      // nil = print values without decoding them
-	file          *outputfile.File // nil = print to the standard output
+	rows          rows.Reader      // decodes record values into rows; nil if values are printed undecoded
+	file          *outputfile.File // the output file; nil if records go to the standard output
 	leftOut       int              // number of records that could not be written to the file
 	deletes       bool             // a tombstone record with a key was left out of the file
-	last          map[int]int64    // by partition, the offset to be committed when the file is complete
-	noted         map[int]int64    // by partition, start time of the open transaction last reported to the user
+	last          map[int]int64    // maps each partition to the offset to commit once the file is complete
+	// noted maps a partition to the start time of the open transaction that was last reported to the user, so that
+	// each transaction is reported only once.
+	noted map[int]int64
 }
 
 // read prints the existing records, one partition after another.
@@ -269,7 +272,7 @@ func (p *recordPrinter) noteNewHolds(holds []client.Hold) {
 // in order.
 func (p *recordPrinter) follow(ctx context.Context, partitions []int) error {
 	if len(p.partitions) == 0 {
-		partitions = nil // all partitions, including those that are added later
+		partitions = nil // nil selects all partitions, including those that are added later
 	}
 	consumer, err := p.client.NewConsumer(ctx, client.ConsumerOptions{Topic: p.topic, Group: p.group,
 		Partitions: partitions, Offset: p.start(), From: p.from, Holds: true})
@@ -443,7 +446,7 @@ func (p *recordPrinter) line(r *client.Record, value string) error {
 // printRow decodes a record and prints the resulting row. If decoding fails, it prints the reason instead.
 func (p *recordPrinter) printRow(r *client.Record) (err error) {
 	row, reason := p.rows.Row(r.Value)
-	if reason != "" && len(r.Value) == 0 { // a tombstone: it deletes its key
+	if reason != "" && len(r.Value) == 0 { // a record without a value is a tombstone record, not a decoding error
 		if p.file != nil {
 			p.leftOut, p.deletes = p.leftOut+1, p.deletes || r.Key != nil
 			return nil

@@ -23,10 +23,10 @@ import (
 // formatFlags are the flags for the format and schema of records.
 type formatFlags struct {
 	format  string
-	schema  string // file
+	schema  string // the path of the schema file
 	subject string
 	message string
-	folders string // further folders for the imports of the schema, separated as in PATH
+	folders string // additional folders to search for imported schemas, separated as in $PATH
 }
 
 func (f *formatFlags) register(c *cobra.Command) {

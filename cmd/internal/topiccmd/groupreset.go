@@ -17,11 +17,11 @@ import (
 type groupReset struct {
 	topic     string
 	group     string
-	partition int    // -1 = all
+	partition int    // the partition to reset; -1 means all
 	offset    int64  // offset of the last record that counts as processed
-	from      string // time at which to continue
+	from      string // the value of --from: the time from which the group resumes reading
 	latest    bool
-	given     bool // --offset is given
+	given     bool // whether --offset was given
 }
 
 func newGroupReset(s *cli.Session) *cobra.Command {

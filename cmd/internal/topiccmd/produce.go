@@ -34,13 +34,13 @@ type produceOptions struct {
 	files          []string // the values of -f; "-" is the standard input
 	key            string
 	idempotencyKey string
-	headers        []string // NAME=VALUE, as given
+	headers        []string // record headers from the command line, each of the form NAME=VALUE
 	envelope       bool
 	repartition    bool
-	partition      int // -1 = the server chooses
+	partition      int // the partition to append to; -1 lets the server choose
 	rows           formatFlags
 	tables         input.CSVFlags
-	format         *formats.Codec // nil: records are stored as given
+	format         *formats.Codec // the codec that encodes the records; nil if they are stored unchanged
 }
 
 func newProduce(s *cli.Session) *cobra.Command {
@@ -232,14 +232,14 @@ type produceSummary struct {
 // uploadInput is the file, folder or pattern that one -f flag names.
 type uploadInput struct {
 	name, path string
-	file       io.Reader         // nil for a folder or a pattern
+	file       io.Reader         // the opened input; nil if the flag names a folder or a pattern
 	files      []recordfile.File // the files of a folder or a pattern
 	isPipe     bool              // the input's size is unknown, as for a pipe
 }
 
 func produceFile(ctx context.Context, s *cli.Session, c *client.Client, p produceOptions) (err error) {
 	inputs, size := make([]uploadInput, len(p.files)), int64(0)
-	for i, name := range p.files { // open all of them before anything is sent
+	for i, name := range p.files { // open all inputs first, so that nothing is sent if one cannot be opened
 		in := &inputs[i]
 		in.name, in.path = name, input.FullPath(s, name)
 		if in.files, err = input.Find(s, name); err != nil {
@@ -298,7 +298,7 @@ type upload struct {
 	bar         *output.Progress
 	read        atomic.Int64 // bytes read so far from all files
 	total       produceSummary
-	declared    *declaredColumns // set by the first call of open
+	declared    *declaredColumns // the columns of the SQL tables declared on the topic; set by upload.open
 	batchFailed bool             // sending a batch failed, so the server may or may not have stored it
 }
 
@@ -367,7 +367,9 @@ func (u *upload) send(ctx context.Context, in uploadInput) error {
 	next := b.Next
 	if in.files != nil { // regular files never block, so partial batches need no flush timer
 		defer file.Close()
-	} else if u.idempotencyKey == "" { // no flush timer with an idempotency key: a retry needs identical batches
+	} else if u.idempotencyKey == "" {
+		// Send partial batches on a timer, but only without an idempotency key. With a key, a retry has to send
+		// identical batches, so their boundaries must not depend on timing.
 		var stop func()
 		next, stop = b.Prompt(lingerTime)
 		defer stop()

@@ -26,11 +26,12 @@ type declaredColumns struct {
 
 func newDeclaredColumns(ctx context.Context, c *client.Client, topic string) *declaredColumns {
 	return &declaredColumns{load: sync.OnceValues(func() (members []sqltable.Member, _ error) {
-		ctx, cancel := cli.GraceContext(ctx) // the rows that were read before an interrupt are still sent
+		// Let the request outlive an interrupt: rows that were already read are still sent, and need the column types.
+		ctx, cancel := cli.GraceContext(ctx)
 		defer cancel()
 		columns, err := c.DeclaredColumns(ctx, topic)
 		if refused, ok := errors.AsType[*client.Error](err); ok && refused.Status == http.StatusNotFound {
-			return nil, nil // a node of release 0.5 lacks this endpoint
+			return nil, nil // Leat 0.5 servers have no endpoint for declared columns
 		}
 		if err != nil {
 			return nil, fmt.Errorf("read the declared columns of %q: %w", topic, err)

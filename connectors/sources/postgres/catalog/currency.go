@@ -25,7 +25,7 @@ type currency struct {
 	connection string
 
 	mu    sync.Mutex
-	used  bool // a table has a money column, so shift has been read
+	used  bool // whether a money column has been seen and the shift field has been set
 	shift int8 // decimal places of money minus pgtext.MoneyPlaces; valid only if used is true
 }
 

@@ -24,7 +24,7 @@ import (
 // the source has created in line with those definitions. After the last call of Add, it is safe for concurrent use.
 type Observer struct {
 	control      *pgsession.Control
-	publications *publications.Set // calls of its Repair method are guarded by mu
+	publications *publications.Set // the source's Postgres publications; hold mu when calling Repair
 	currency     *currency
 	source       string // the name of the source
 	tables       []*table

@@ -136,7 +136,7 @@ type rowSet struct {
 // rowSets returns the queries for all watched catalog rows. Some fetch rows by ctid, which is faster than an index
 // lookup. The others use an index, because they must also find newly inserted rows.
 func rowSets(version int) []rowSet {
-	const schemasVersion = 15 // first version in which a publication can include whole schemas
+	const schemasVersion = 15 // first Postgres version in which a publication can include whole schemas
 	sets := []rowSet{
 		{"SELECT xmin FROM pg_class WHERE ctid = ANY (%s)", 0, true},
 		{"SELECT xmin FROM pg_attribute WHERE ctid = ANY (%s)", 1, true},

@@ -68,30 +68,30 @@ func (o KeyOrder) Equal(texts [][]byte) string {
 	return strings.Join(conditions, " AND ")
 }
 
-// selectAfter returns a query for the next limit rows in key order. The parameter after is the key of the last row
-// read, or nil to start at the first row.
+// selectAfter returns a query for the rows that follow lastKey in key order, at most maxRows of them. If lastKey is
+// nil, the query starts at the first row.
 //
 // A row comparison would need the same operator for all columns. So the query has one index range per column instead:
 // the key (1, 5) is followed by the rows with a = 1 AND b > 5, and then by those with a > 1. UNION ALL keeps that order
 // as long as there are no parallel workers.
-func (o KeyOrder) selectAfter(columns, from string, after [][]byte, limit int) string {
+func (o KeyOrder) selectAfter(columns, from string, lastKey [][]byte, maxRows int) string {
 	names := make([]string, len(o))
 	for i, c := range o {
 		names[i] = c.name
 	}
 	where := func(condition string) string {
 		return fmt.Sprintf("SELECT %s FROM %s WHERE %s ORDER BY %s LIMIT %d", columns, from, condition,
-			strings.Join(names, ", "), limit)
+			strings.Join(names, ", "), maxRows)
 	}
-	if after == nil {
+	if lastKey == nil {
 		return where("true")
 	}
 	var ranges []string
 	for i := len(o) - 1; i >= 0; i-- {
-		ranges = append(ranges, where(o.Equal(after[:i])+" AND "+o[i].compare(">", after[i])))
+		ranges = append(ranges, where(o.Equal(lastKey[:i])+" AND "+o[i].compare(">", lastKey[i])))
 	}
 	if len(ranges) == 1 {
 		return ranges[0]
 	}
-	return fmt.Sprintf("(%s) LIMIT %d", strings.Join(ranges, ") UNION ALL ("), limit)
+	return fmt.Sprintf("(%s) LIMIT %d", strings.Join(ranges, ") UNION ALL ("), maxRows)
 }

@@ -39,7 +39,7 @@ type Config struct {
 	// RunCtx is the context for statements on Control. It outlives a single table's copy, because canceling a statement
 	// would close that shared connection.
 	RunCtx context.Context
-	Slot   string // the slot's name, used as the prefix of logical decoding messages
+	Slot   string // the replication slot's name, used as the prefix of logical decoding messages
 
 	ChunkBytes     int // target size of the rows that one COPY statement reads
 	MaxRecordBytes int // size limit for a record: its key and value together
@@ -55,8 +55,8 @@ type Table struct {
 	Columns []introspect.Column
 	From    string         // the table's SQL name for a FROM clause, possibly with ONLY
 	Within  string         // SQL condition that limits the copy to some partitions, or ""
-	Order   KeyOrder       // empty if the table has no key
-	After   [][]byte       // the key after which to continue, in text format; nil to start over
+	Order   KeyOrder       // the key columns by which rows are read in order; empty if the table has no key
+	After   [][]byte       // the key of the last row copied, in text format; nil to start at the first row
 	Filter  uint32         // OID of the pg_publication_rel row with the row filter, or 0
 	Layout  *pgtext.Layout // converts rows to records; if nil, Read only waits for in-flight writes to the table
 
@@ -124,7 +124,8 @@ func (c *reader) readChunks() error {
 		if err == nil || !yielded && pgerror.SQLState(err) != pgerror.LockNotAvailable {
 			return err
 		}
-		if len(c.Order) == 0 { // a table without a key needs one snapshot, which is lost with the connection
+		// A table without a key must be read in a single snapshot, and closing the connection ends that snapshot.
+		if len(c.Order) == 0 {
 			c.send(&RowBatch{Rewind: true})
 			return nil
 		}

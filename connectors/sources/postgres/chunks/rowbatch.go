@@ -13,10 +13,10 @@ type RowBatch struct {
 	ends  []recordEnd
 	After [][]byte // the key columns of the last row read so far, in text format
 
-	First      bool           // this is the first batch of a chunk (the result of one COPY)
-	Snapshot   pgsql.Snapshot // if First is set: a snapshot taken no later than the one that read the rows
-	Partitions []uint32       // if First is set: the OIDs of the table partitions that the COPY reads
-	Last       bool           // this is the last batch of the table
+	First      bool           // whether the batch is the first of a chunk (the result of one COPY)
+	Snapshot   pgsql.Snapshot // a snapshot taken no later than the one that read the rows; set only if First is true
+	Partitions []uint32       // the OIDs of the table partitions that the COPY reads; set only if First is true
+	Last       bool           // whether the batch is the last of the table
 	Problem    string         // why the table cannot be read, with a remedy; no other field is set then
 
 	// Skipped and Rewind are control messages from Read, used only for a table without a key. If one is set, no other

@@ -42,7 +42,7 @@ func remedy(err error) string {
 		return retries + "check that the server is running, and that the nodes reach it at the address in --postgres"
 	case strings.Contains(text, "pg_hba.conf"):
 		return "allow the user to connect from each node in pg_hba.conf, and reload the server"
-	case strings.HasPrefix(code, "28") || code == "3D000": // a wrong user, password or database
+	case strings.HasPrefix(code, "28") || code == "3D000": // the user, password or database name is wrong
 		return "correct the address in --postgres, or create the user or the database that it names"
 	case strings.Contains(text, "wal_level"):
 		return "as a superuser, run ALTER SYSTEM SET wal_level = logical, and restart the server"
@@ -52,11 +52,12 @@ func remedy(err error) string {
 		return "end idle connections, or raise max_connections or the CONNECTION LIMIT of the user or the database"
 	case code == "53400":
 		return "drop a slot that is no longer used, or raise max_replication_slots and restart the server"
-	case strings.HasPrefix(code, "53"): // insufficient resources, such as disk space or memory
+	case strings.HasPrefix(code, "53"): // SQLSTATE class 53: Postgres lacks resources, such as disk space or memory
 		return "give the server more disk space or memory; the source then continues by itself"
 	case code == "42501":
 		return "grant the missing right: " + howto.ValidateSource + " prints the statement"
-	case code == LockNotAvailable || strings.HasPrefix(code, "40"): // a lock timeout, or a rollback as after a deadlock
+	case code == LockNotAvailable || strings.HasPrefix(code, "40"):
+		// A statement timed out waiting for a lock, or Postgres rolled back the transaction, as after a deadlock.
 		return retries + "end the transaction that holds the lock, which pg_locks shows"
 	}
 	return retries + "run " + howto.ValidateSource + ", and look for the cause in the server's log"
@@ -66,11 +67,12 @@ func remedy(err error) string {
 func Unreadable(refusal error) string {
 	help := "remove the cause, which the log of the server has with the statement"
 	switch code := SQLState(refusal); {
-	case strings.HasPrefix(code, "22") || strings.HasPrefix(code, "54"): // a data exception, or a program limit exceeded
+	case strings.HasPrefix(code, "22") || strings.HasPrefix(code, "54"):
+		// A value is invalid (SQLSTATE class 22) or exceeds a limit of Postgres (class 54).
 		help = `correct or delete the row that has this value, or leave its column out with "exclude"`
 	case code == "42501":
 		help = remedy(refusal)
-	case strings.HasPrefix(code, "XX"): // corrupted data
+	case strings.HasPrefix(code, "XX"): // SQLSTATE class XX: an internal error, such as corrupted data
 		help = "repair the table, for example with REINDEX or from a backup"
 	}
 	return fmt.Sprintf("Postgres refuses to read the table (%v): %s", refusal, help)
