@@ -127,7 +127,8 @@ func (r *Router) awaitOn(ctx context.Context, node string, entry Entry) bool {
 // callAwait makes the remote call Await on a node. If the link to the node is down, it relays the call through another
 // node. Await needs a relay because it targets one specific node; most other calls go to a leader or to any replica.
 func (r *Router) callAwait(ctx context.Context, node string, entry Entry) (applied bool) {
-	reply := new(bool) // on the heap, because a late answer may still write to it
+	// The reply is on the heap, because a late answer may write to it after callAwait has returned.
+	reply := new(bool)
 	if via := r.peers.Links.Detour(node); via != "" {
 		return r.peers.Network.Call(ctx, via, "AwaitAt", &EntryAt{node, entry}, reply) == nil && *reply
 	}

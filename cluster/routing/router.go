@@ -34,7 +34,7 @@ type Router struct {
 	// tickets tracks the forwarded commands that are in flight. It maps Ticket.Number to a func() bool that reports
 	// whether the leader should still execute the command.
 	tickets  *sync.Map
-	forwards bool // forward commands to the leader; otherwise return NotLeader with its address
+	forwards bool // whether to forward commands to the leader, instead of returning NotLeader with its address
 }
 
 // NewRouters returns the two routers of a node. They differ in how they handle a shard whose leader is another node.
@@ -58,7 +58,7 @@ type Command struct {
 	Size   int // upper bound for the bytes that Encode appends
 	Encode func([]byte) []byte
 	Copies int    // disk bytes, in addition to Size, that each replica writes when it applies the command
-	Grows  bool   // the command is refused if a replica lacks the disk space or the memory for it
+	Grows  bool   // whether the command needs disk space or memory, and so is refused if a replica lacks them
 	Keyed  *Keyed // the idempotency key, which makes retries safe; nil if there is none
 	ticket Ticket // lets the leader detect a stale forwarded command; zero if not forwarded
 

@@ -78,10 +78,10 @@ func (b *Buffers) hasRoom(s *Local, index uint64) bool {
 	return bytes <= minUnappliedBytes || bytes <= b.Limit()
 }
 
-// awaitApply polls done until it returns true or applyWait elapses, and reports whether done returned true. It polls
+// awaitApply polls a condition until it holds or applyWait elapses, and reports whether the condition held. It polls
 // because a blocking wait needs the store's lock, and the replica may hold that lock throughout a disk stall.
-func (s *Local) awaitApply(ctx context.Context, done func() bool) bool {
-	for began := time.Now(); !done(); {
+func (s *Local) awaitApply(ctx context.Context, condition func() bool) bool {
+	for began := time.Now(); !condition(); {
 		if time.Since(began) >= applyWait || s.Machine.Unpacking().Index != 0 || tick.Sleep(ctx, applyPoll) != nil {
 			return false
 		}
@@ -90,10 +90,10 @@ func (s *Local) awaitApply(ctx context.Context, done func() bool) bool {
 }
 
 // paceRead applies backpressure when raft reads entries from its log faster than the replica applies them, as during
-// crash recovery. first is the index of the first entry to be read.
-func (b *Buffers) paceRead(shard, first uint64) {
+// crash recovery. firstIndex is the index of the first entry to be read.
+func (b *Buffers) paceRead(shard, firstIndex uint64) {
 	if s := b.shards.FindLocal(shard); s != nil {
-		s.awaitApply(b.shards.Context(), func() bool { return b.hasRoom(s, first-1) })
+		s.awaitApply(b.shards.Context(), func() bool { return b.hasRoom(s, firstIndex-1) })
 	}
 }
 

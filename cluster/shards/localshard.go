@@ -22,7 +22,7 @@ type Local struct {
 	Repairs  *repair.Shard
 	Payloads *payloadrepair.Files
 	received atomic.Int64 // bytes of raft entries received since Buffers.Drain last waited for them to be applied
-	stalled  atomic.Bool  // the last wait for buffer space timed out, see Buffers.AcceptsEntries
+	stalled  atomic.Bool  // whether the last wait for buffer space timed out; see Buffers.AcceptsEntries
 }
 
 // Local returns the shard together with its local replica, or nil if this node has no replica of it.

@@ -63,9 +63,9 @@ func (n scopeNode) Confirm(ctx context.Context, shard uint64) error {
 	return n.shards.Get(shard).confirmOnce(ctx)
 }
 
-// Start runs the read barrier of a shard in the background, and passes the result to done. Every failure of the barrier
-// is reported as the retryable error NoQuorum, so that a request that reads the shard retries the barrier.
-func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
+// Start runs the read barrier of a shard in the background, and passes the result to the callback. Every failure of the
+// barrier is reported as the retryable error NoQuorum, so that a request that reads the shard retries the barrier.
+func (n scopeNode) Start(ctx context.Context, shard uint64, callback func(error)) {
 	started := n.shards.scope.Start(func(life context.Context) {
 		ctx, cancel := context.WithTimeout(ctx, ConfirmTimeout)
 		defer cancel()
@@ -74,9 +74,9 @@ func (n scopeNode) Start(ctx context.Context, shard uint64, done func(error)) {
 		if err != nil && fault.CodeOf(err) != raftfault.CodeNoQuorum {
 			err = raftfault.NoQuorum(err)
 		}
-		done(err)
+		callback(err)
 	})
 	if !started {
-		done(raftfault.ShuttingDown())
+		callback(raftfault.ShuttingDown())
 	}
 }

@@ -70,7 +70,7 @@ type ReadReply struct {
 	Refusal raftfault.Refusal
 
 	pool *memory.Pool
-	held int64 // the bytes reserved in pool
+	held int64 // the bytes of the memory pool that are reserved for this reply
 }
 
 // Release implements peer.Releaser.

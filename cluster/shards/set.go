@@ -24,7 +24,7 @@ import (
 // Set holds this node's view of all raft groups: the metadata shard and the data shards. Its methods also look up
 // topics and partitions. It is safe for concurrent use; shards are added while the node runs.
 type Set struct {
-	list atomic.Pointer[[]*Shard] // shard n is at index n-1; copied on write
+	list atomic.Pointer[[]*Shard] // all shards, with shard n at index n-1; the slice is copied on write
 	// InitialCount is the number of data shards that the cluster began with. Names are hashed over these shards only,
 	// so that a name stays in its shard when shards are added.
 	InitialCount int

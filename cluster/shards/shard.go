@@ -31,9 +31,9 @@ type Shard struct {
 	// Reader, leader and health are used.
 	ReplicaID uint64
 	leader    atomic.Pointer[Leadership]
-	leaderMu  sync.Mutex     // held while leader is replaced
+	leaderMu  sync.Mutex     // serializes updates of the leader field
 	reported  members.Leader // the leader that raft has reported; guarded by leaderMu
-	abstains  bool           // this node refuses to lead because its disk hangs; guarded by leaderMu
+	abstains  bool           // whether this node refuses to lead because its disk hangs; guarded by leaderMu
 	// pinned is the raft term in which an administrator chose this node as the leader. It is reset to 0 when another
 	// node is elected.
 	pinned atomic.Uint64
@@ -51,7 +51,7 @@ type Shard struct {
 	Growth        *admission.GrowthInFlight
 
 	Reader   *reads.Reader
-	CaughtUp atomic.Bool   // the local replica has caught up with the leader since it was started
+	CaughtUp atomic.Bool   // whether the local replica, since its start, has caught up with the leader
 	Replaced chan struct{} // closed when Set.Put replaces this Shard
 	health   shardHealth
 	// AddedLive is true for a replica that was added while the node was running. Until such a replica has caught up,

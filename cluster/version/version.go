@@ -210,7 +210,7 @@ func (v *Tracker) raise(ctx context.Context, meta Metadata, logger *slog.Logger)
 	if err != nil {
 		return err
 	}
-	v.peers.PollAll(ctx) // a member may have been rolled back since the last poll
+	v.peers.PollAll(ctx) // poll again, because a member may have been downgraded since the last poll
 	next, complete := v.supportedByAll()
 	if !complete || next <= v.Stored() {
 		return nil

@@ -116,7 +116,7 @@ func (s *Session) report(err error) int {
 			OK      bool   `json:"ok"`
 			Error   string `json:"error"`
 			Message string `json:"message"`
-		}{false, f.Code, f.Text}) // strings can always be encoded
+		}{false, f.Code, f.Text}) // json.Marshal cannot fail on a bool and strings
 	}
 	if err := output.WriteDocument(s.Err, s.Format, body); err != nil {
 		fmt.Fprintf(s.Err, "leat: %s\n", f.Text)

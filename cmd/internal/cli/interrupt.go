@@ -47,7 +47,7 @@ func (r *interruptibleReader) Read(p []byte) (n int, err error) {
 		err error
 	}
 	done := make(chan result, 1)
-	go func() { // abandoned if ctx ends, because the read cannot be interrupted
+	go func() { // this goroutine is abandoned if ctx ends, because the read cannot be interrupted
 		n, err := r.from.Read(r.buffer)
 		done <- result{n, err}
 	}()
@@ -71,7 +71,7 @@ func (r *interruptibleReader) Read(p []byte) (n int, err error) {
 func OpenStream(ctx context.Context, name string) (io.ReadCloser, error) {
 	var file *os.File
 	opened := make(chan error, 1)
-	go func() { // abandoned if ctx ends, because opening a pipe cannot be interrupted
+	go func() { // this goroutine is abandoned if ctx ends, because opening a pipe cannot be interrupted
 		var err error
 		file, err = os.Open(name)
 		opened <- err

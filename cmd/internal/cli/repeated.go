@@ -15,8 +15,8 @@ import (
 //   - A flag that is marked with SingleValued names what the command works on, so a second value is an error.
 //   - For any other flag the last value counts, because aliases and wrappers rely on that. A warning says so.
 const (
-	separatorAnnotation = "leat-separator" // the flag takes a list with this separator
-	repeatAnnotation    = "leat-repeat"    // what repeating the flag does: repeatAdds or repeatFails
+	separatorAnnotation = "leat-separator" // the annotation that holds the separator of a list-valued flag
+	repeatAnnotation    = "leat-repeat"    // the annotation for the effect of repeating a flag: repeatAdds or repeatFails
 	repeatAdds          = "adds"
 	repeatFails         = "fails"
 )
@@ -57,7 +57,7 @@ func SingleValued(flags *pflag.FlagSet, names ...string) {
 // of a Cumulative flag, fails for a SingleValued flag, and otherwise warns that the last value wins. cobra must have
 // parsed the flags already.
 func (s *Session) ResolveRepeatedFlags(c *cobra.Command) (err error) {
-	given := map[string][]string{} // by flag: its distinct values, in order of last occurrence
+	given := map[string][]string{} // the distinct values of each flag, in order of last occurrence
 	parser := pflag.NewFlagSet(c.Name(), pflag.ContinueOnError)
 	parser.AddFlagSet(c.Flags())
 	parser.SetOutput(s.Err)
@@ -90,7 +90,7 @@ func (s *Session) resolveRepeated(f *pflag.Flag, values []string) error {
 		return f.Value.Set(strings.Join(values, annotation(f, separatorAnnotation)))
 	}
 	used := fmt.Sprintf("the last value, %q, is used", last)
-	if f.Name == "token" || strings.Contains(last, "@") { // a secret, or a URL that may have a password
+	if f.Name == "token" || strings.Contains(last, "@") { // do not print a token, or a URL that may have a password
 		used = "the last value is used"
 	}
 	if annotation(f, separatorAnnotation) != "" && !whole {

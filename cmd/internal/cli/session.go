@@ -29,9 +29,9 @@ type Session struct {
 	// Shell has wrapped streams: reads from Shell.In fail after an interrupt, and Shell.Err escapes control characters.
 	Shell
 	Format string // output format, from --output
-	Server string // addresses, separated by commas
+	Server string // the server addresses, separated by commas
 	Token  string
-	CA     string // PEM file from --ca; "" = trust only the system's CAs
+	CA     string // the PEM file named by --ca; if empty, only the system's CAs are trusted
 	Config config.File
 	// Endless is set by commands that run until they are interrupted, so that an interrupt does not count as a failure.
 	Endless bool
@@ -41,7 +41,7 @@ type Session struct {
 	args       []string  // the command line
 	origins    origins
 	outdated   atomic.Bool
-	warnedOfS3 bool // StoreOptions has already printed its warnings about AWS variables
+	warnedOfS3 bool // whether StoreOptions has printed its warnings about AWS environment variables
 }
 
 // NewSession returns the session for a command line. An interrupt cancels ctx.

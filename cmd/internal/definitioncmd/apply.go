@@ -170,7 +170,7 @@ func (r *applyRun) awaitRebuilds(ctx context.Context, names []string) error {
 			switch {
 			case err != nil || q.State == "paused" || next == nil && (seen[name] || len(seen) == 0 && poll > 0):
 				return ctx.Err()
-			case next == nil: // its rebuild has not begun, because an upstream query is rebuilt first
+			case next == nil: // this query's rebuild has not begun, because an upstream query is rebuilt first
 				continue
 			case next.State == "failed" && name == names[0]:
 				// Only the first query's failure is final. The others may fail because an upstream query is not rebuilt

@@ -73,7 +73,7 @@ func writeFolder(folder string, files []client.DefinitionFile) error {
 	if err := os.MkdirAll(folder, 0o777); err != nil {
 		return err
 	}
-	root, err := os.OpenRoot(folder) // so that a path from the node cannot escape the folder
+	root, err := os.OpenRoot(folder) // os.Root keeps paths sent by the node from escaping the folder
 	if err != nil {
 		return err
 	}

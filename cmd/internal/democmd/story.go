@@ -244,8 +244,8 @@ func (d *demonstration) load(ctx context.Context) (int64, error) {
 	return page.Next, err
 }
 
-// await waits until done returns true for the status of a query.
-func (d *demonstration) await(ctx context.Context, name string, done func(*client.Query) bool) error {
+// await waits until the status of a query satisfies the condition.
+func (d *demonstration) await(ctx context.Context, name string, condition func(*client.Query) bool) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -253,7 +253,7 @@ func (d *demonstration) await(ctx context.Context, name string, done func(*clien
 		switch {
 		case err != nil:
 			return err
-		case done(&q):
+		case condition(&q):
 			return nil
 		case q.State == "failed":
 			return fmt.Errorf("query %s has failed: %v", name, q.Error)

@@ -140,7 +140,7 @@ func runWithKeystrokes(s *cli.Session, c *exec.Cmd, editor string, keys io.Reade
 		return fmt.Errorf("start the editor %q: %w", editor, err)
 	}
 	go func() { // may outlive this function if reading the keystrokes blocks
-		_, _ = io.Copy(pipe, keys) // the editor may end before it has read all
+		_, _ = io.Copy(pipe, keys) // ignore the error: the editor may exit before it has read all keystrokes
 		_ = pipe.Close()
 	}()
 	if c.Run() != nil {

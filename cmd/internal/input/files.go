@@ -85,7 +85,7 @@ func Find(s *cli.Session, name string) (files []recordfile.File, err error) {
 	store, all, err := objectstore.Find(ctx, address, pattern, s.StoreOptions(address))
 	if err != nil {
 		if !pattern && objectstore.IsURL(address) && !strings.HasSuffix(address, "/") && errors.Is(err, os.ErrPermission) {
-			return nil, nil // the user most likely meant a file, which is missing
+			return nil, nil // the address cannot be listed as a folder, so it most likely names a missing file
 		}
 		return nil, err
 	}
@@ -152,7 +152,7 @@ func isFolderOrPattern(ctx context.Context, s *cli.Session, address string) (sev
 	}
 	f, err := store.Open(ctx, name)
 	if err == nil {
-		_ = f.Close() // nothing was read
+		_ = f.Close() // ignore the error: the file was opened only to check that it exists
 	}
 	// If the credentials are limited to a prefix, S3 reports a missing file as a permission error.
 	return errors.Is(err, os.ErrNotExist) || errors.Is(err, os.ErrPermission), pattern

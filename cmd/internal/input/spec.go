@@ -24,9 +24,10 @@ func ReadSpec(s *cli.Session, name string) ([]byte, error) {
 	return readSpecFrom(name, in)
 }
 
-// readSpecFrom reads a spec from in. name is used in error messages.
-func readSpecFrom(name string, in io.Reader) ([]byte, error) {
-	spec, err := io.ReadAll(io.LimitReader(in, 4<<20)) // the server refuses specs that are too long
+// readSpecFrom reads a spec from the reader. The name identifies the input in error messages.
+func readSpecFrom(name string, reader io.Reader) ([]byte, error) {
+	// The limit only bounds memory use; the server is responsible for refusing specs that are too long.
+	spec, err := io.ReadAll(io.LimitReader(reader, 4<<20))
 	if err != nil {
 		return nil, fmt.Errorf("read the spec: %w", err)
 	}

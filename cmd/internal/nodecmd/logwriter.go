@@ -24,7 +24,7 @@ const (
 type logWriter struct {
 	to io.Writer
 
-	mu      sync.Mutex // never held during a write
+	mu      sync.Mutex // guards the fields below; never held while writing to the underlying writer
 	queued  []byte
 	dropped int           // lines dropped because the queue was full
 	drained chan struct{} // closed when the drain goroutine exits; nil if none is running

@@ -29,7 +29,7 @@ func Command(s *cli.Session) *cobra.Command {
 	}
 	commands = append(append(commands, newQueryActions(s)...), newQueryEdit(s), newQueryRun(s))
 	s.ClientFlags(commands...)
-	commands = append(commands, newQueryTest(s)) // it needs no server
+	commands = append(commands, newQueryTest(s)) // "leat query test" needs no server, so it gets no client flags
 	return cli.Group("query", "Start, watch and delete queries, and run them once", commands...)
 }
 

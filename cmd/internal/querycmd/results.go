@@ -25,8 +25,8 @@ import (
 // rowRange is the range of rows to print.
 type rowRange struct {
 	offset int64
-	limit  int  // 0 = all rows
-	given  bool // --limit is given
+	limit  int  // the maximum number of rows to print; 0 if there is no limit
+	given  bool // whether the --limit flag was set
 }
 
 func (r *rowRange) flags(c *cobra.Command) {
@@ -216,7 +216,8 @@ func formatWindowBounds(g *output.Table) {
 		}
 		for _, row := range g.Rows {
 			if n, err := strconv.ParseInt(row[i], 10, 64); err == nil {
-				ms, _ := codecs.Moment(codecs.IntValue(n)) // SQL windows may use a unit other than ms
+				// Convert to milliseconds, because the bounds of an SQL window may be in another unit.
+				ms, _ := codecs.Moment(codecs.IntValue(n))
 				row[i] = output.Time(ms)
 			}
 		}

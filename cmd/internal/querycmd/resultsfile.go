@@ -51,7 +51,7 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 	case status.Changes:
 		s.Warn("the rows of the query change, so the file has every change: of the rows with the same _key, the one " +
 			`with the greatest _offset counts, unless its _op is "delete"; ` + latest)
-	case status.Table && status.Now == nil: // a node of release 0.4, whose results lack the changelog fields such as _op
+	case status.Table && status.Now == nil: // the node runs release 0.4, whose results lack change fields such as _op
 		s.Warn("the rows of the query change, so the file also has rows that were replaced or deleted; " + latest)
 	}
 	return s.Print(map[string]any{"ok": true, "file": name, "rows": written, "next_offset": r.offset},
@@ -62,7 +62,8 @@ func (r rowRange) writeTo(ctx context.Context, s *cli.Session, queries client.Qu
 // first partial page, so that it ends even if the query keeps producing rows.
 func (r *rowRange) each(s *cli.Session, read func(offset int64, limit int) (client.Rows, error),
 	put func(row []byte) error) error {
-	var warnings []string // only those of the last page, whose counts are the most recent
+	// Warnings contain counts that change from page to page, so print only the last page's.
+	var warnings []string
 	defer func() { s.Warn(warnings...) }()
 	for done := 0; r.limit == 0 || done < r.limit; done += pageRows {
 		most := pageRows

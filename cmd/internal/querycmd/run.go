@@ -40,13 +40,13 @@ type fileRun struct {
 	namespaces []string
 	partitions int32
 	appendTime string
-	now        string // value of now(), "" for the default
-	encoding   string // encoding of the lines, "" or b64
-	to         string // file for the rows
-	keepTypes  bool   // keep times, UUIDs and enums in the schema of an Avro file
+	now        string // the time that now() returns in the query; "" for the default
+	encoding   string // the encoding of the input lines: "b64" for base64, or "" for none
+	to         string // the file to which result rows are written
+	keepTypes  bool   // whether the schema of an Avro output file keeps time, UUID and enum types
 	late, dead string // files for all late rows and dead letters
 	tables     input.CSVFlags
-	zoneinfo   string // directory of the time zone database; "" = the built-in one
+	zoneinfo   string // the directory of the time zone database; "" for the built-in database
 }
 
 func newQueryRun(s *cli.Session) *cobra.Command {
@@ -345,14 +345,14 @@ func specError(f *fault.Error, problems []spec.Problem) error {
 		Line     int              `json:"line"`
 		Column   int              `json:"column"`
 		Problems []client.Problem `json:"problems"`
-	}{false, f.Code, first.Message, first.Pointer, first.Line, first.Column, found}) // cannot fail
+	}{false, f.Code, first.Message, first.Pointer, first.Line, first.Column, found}) // json.Marshal cannot fail here
 	return &client.Error{Status: status, Code: f.Code, Message: first.Message, Problems: found, JSON: body}
 }
 
 // rowWriter writes result rows in an output format.
 type rowWriter struct {
 	w     *bufio.Writer
-	table *rowPrinter // nil = JSON lines or YAML
+	table *rowPrinter // the printer for table output; nil if the format is JSON lines or YAML
 	yaml  bool
 }
 
@@ -388,10 +388,10 @@ func (w *rowWriter) flush() error {
 // runOutput holds the destinations for the results, late rows and dead letters of "leat query run".
 type runOutput struct {
 	rows       *rowWriter
-	file       *outputfile.File // used instead of rows if not nil
+	file       *outputfile.File // the file that receives the results; nil if they are printed
 	late, dead rejectLog
 	warnings   spec.Warnings
-	onNode     bool // the query ran on a node, which returns only the first dead letters
+	onNode     bool // whether the query ran on a node, which returns only the first dead letters
 }
 
 func (o *runOutput) close() error { return errors.Join(o.late.file.close(), o.dead.file.close()) }

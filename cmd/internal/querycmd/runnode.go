@@ -22,9 +22,9 @@ import (
 // nodeRun has the arguments of "leat query run" without --input.
 type nodeRun struct {
 	spec        string
-	to          string // file for the rows
+	to          string // the file to which result rows are written
 	timeout     time.Duration
-	formatGiven bool // -o is set
+	formatGiven bool // whether the --output flag was set
 }
 
 // check validates the flags for running a query on a node. Flags that apply only to local input files are an error.

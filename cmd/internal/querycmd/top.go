@@ -151,7 +151,7 @@ type queryRates struct {
 	Memory     int64   `json:"state_memory_bytes"`
 	Disk       int64   `json:"state_disk_bytes"`
 	Misses     float64 `json:"state_misses_per_second"`
-	Errors     int64   `json:"errors"` // dead letters
+	Errors     int64   `json:"errors"` // the number of dead letters
 	Error      any     `json:"error,omitempty"`
 
 	rows   client.RowCounts
