@@ -112,8 +112,8 @@ func diskRoom(s *members.Status, shard uint64) int64 {
 	return s.Disk.Free - s.Disk.Reserve
 }
 
-// DiskOf returns the last known state of a member's disk. known is false if the member is not reachable.
-func (a *Admitter) DiskOf(m *members.View, member uint64) (state bus.Disk, full, known bool) {
+// DiskOf returns the last known state of a member's disk. The result ok is false if the member is not reachable.
+func (a *Admitter) DiskOf(m *members.View, member uint64) (state bus.Disk, full, ok bool) {
 	other := m.Others[member]
 	if other == nil {
 		return a.disk.State(), a.disk.Short(), true

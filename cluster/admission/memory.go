@@ -48,8 +48,9 @@ type GrowthInFlight struct {
 	mu    sync.Mutex // guards bytes; makes checking for free memory and reserving it atomic
 	bytes state.Usage
 
-	waiting [state.Parts]atomic.Int32        // the number of writes that wait for memory, by memory pool
-	turns   [state.Parts]*semaphore.Weighted // by memory pool; held by the write at the head of the wait queue
+	waiting [state.Parts]atomic.Int32 // the number of writes that wait for memory, by memory pool
+	// turns has one semaphore for each memory pool. The write at the head of the pool's wait queue holds it.
+	turns [state.Parts]*semaphore.Weighted
 }
 
 // NewGrowthInFlight returns an empty GrowthInFlight for a shard.
@@ -172,12 +173,12 @@ func (a *Admitter) reserveByReports(f *GrowthInFlight, g fsm.Growth, wantsFresh 
 
 // memoryRoom describes how much memory one node has available for one kind of write (an fsm.Cause). Sizes are in bytes.
 type memoryRoom struct {
-	node               string // "" for a node without a cluster
+	node               string // the node's ID; "" for a node without a cluster
 	total, limit, used int64
 	retained           int64 // memory of overwritten values that a snapshot or backup still refers to
 	shards             int64 // the number of replicas on the node
 	down               bool
-	report             *members.MemoryReport // nil for this node
+	report             *members.MemoryReport // the last memory report of a remote node; nil for the local node
 }
 
 // headroomFor returns by how many bytes a write of the given kind may exceed the limit of its memory pool, on a node
@@ -187,7 +188,8 @@ func headroomFor(cause fsm.Cause, total int64) int64 {
 	switch cause {
 	case fsm.NewValues:
 		return 0
-	case fsm.MovedValues: // key-value data that moves between shards; the old shard frees its copy afterwards
+	case fsm.MovedValues:
+		// Key-value data that moves between shards needs the memory only until the old shard frees its copy.
 		return total / 8
 	case fsm.NewIdempotencyKey:
 		return total / 64

@@ -40,9 +40,9 @@ func (a *Admitter) localRoom(cause fsm.Cause) memoryRoom {
 	return room
 }
 
-// peerRoom estimates the memory limit and usage that another node will have once it has caught up with this node. known
-// is false if the other node has sent no memory report since this node started.
-func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memoryRoom, known bool) {
+// peerRoom estimates the memory limit and usage that another node will have once it has caught up with this node. The
+// result ok is false if the other node has sent no memory report since this node started.
+func (a *Admitter) peerRoom(other *members.Remote, cause fsm.Cause) (room memoryRoom, ok bool) {
 	r, part, m := other.Memory(), cause.Part(), a.peers.Members()
 	if r == nil {
 		return room, false

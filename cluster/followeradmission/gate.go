@@ -31,7 +31,7 @@ type Gate struct {
 	obstacles     *control.Obstacles
 	backlog       *Backlog
 	buffers       *shards.Buffers
-	dropping      atomic.Bool               // the most recently received raft entries were refused
+	dropping      atomic.Bool               // true if the most recently received raft entries were refused
 	diskRefused   atomic.Pointer[time.Time] // time of the last refusal for lack of disk space
 	memoryRefused atomic.Pointer[time.Time] // time of the last refusal for lack of memory
 }
@@ -114,7 +114,7 @@ func (i *Gate) HasMemory(shard, committed uint64, bytes int) bool {
 func (i *Gate) Entries(bytes int, urgent bool) bool {
 	if !i.disk.Receive(bytes, urgent) {
 		i.dropping.Store(true)
-		_ = i.refuse(taskCatchUp, 0) // the entries are dropped without an answer
+		_ = i.refuse(taskCatchUp, 0) // the error is unused, because refused entries are dropped without an answer
 		return false
 	}
 	if !urgent && i.dropping.Load() {
@@ -144,7 +144,7 @@ func (i *Gate) Snapshot(ctx context.Context, chunk peer.Chunk) error {
 		}
 		err = i.refuse(taskCopy, shard)
 	}
-	_ = tick.Sleep(ctx, refusalPause) // the snapshot is refused either way
+	_ = tick.Sleep(ctx, refusalPause) // the snapshot is refused even if ctx cuts the pause short
 	return err
 }
 

@@ -24,13 +24,14 @@ type Backlog struct {
 	disk    *disk.Space
 	now     func() time.Time
 
-	mu           sync.Mutex // guards reservations; Measure holds it throughout, so as not to miss a reservation
+	// mu guards reservations. Measure holds mu for its whole run, so that it cannot miss a reservation.
+	mu           sync.Mutex
 	reservations []reservation
 }
 
-// NewBacklog returns an empty Backlog. now is the clock by which reservations expire.
-func NewBacklog(set *shards.Set, raftLog *host.RaftLog, space *disk.Space, now func() time.Time) *Backlog {
-	return &Backlog{shards: set, raftLog: raftLog, disk: space, now: now}
+// NewBacklog returns an empty Backlog whose reservations expire according to the given clock.
+func NewBacklog(set *shards.Set, raftLog *host.RaftLog, space *disk.Space, clock func() time.Time) *Backlog {
+	return &Backlog{shards: set, raftLog: raftLog, disk: space, now: clock}
 }
 
 // reservation is the disk space for unpacking a snapshot that has been received completely.

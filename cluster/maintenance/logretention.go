@@ -25,8 +25,8 @@ import (
 const catchUpFactor = 4
 
 // neededByAbsent returns the raft index after which entries must be kept, so that absent members can catch up later. A
-// member is absent if it is unreachable or refuses raft entries. The parameter first is the oldest index in the log.
-func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
+// member is absent if it is unreachable or refuses raft entries. firstIndex is the oldest index in the raft log.
+func (m *Tasks) neededByAbsent(s *shards.Local, firstIndex uint64) uint64 {
 	needed, db := uint64(math.MaxUint64), m.raftLog.DB()
 	if m.config.CatchUpBytes == 0 || m.disk.Low() || db.Segments() > m.config.RaftLogFiles {
 		return needed
@@ -38,10 +38,10 @@ func (m *Tasks) neededByAbsent(s *shards.Local, first uint64) uint64 {
 		has := m.peers.Admission.Applied(other.ReplicaID, s.ID)
 		// The member has not reported its applied index since this node started, so it may need the whole raft log.
 		if has == 0 {
-			has = max(first, 1) - 1
+			has = max(firstIndex, 1) - 1
 		}
 		most := min(m.config.CatchUpBytes, catchUpFactor*s.Store.Moves().SizeBytes())
-		if has+1 >= first && has+db.EntriesWithin(s.ID, s.ReplicaID, most) >= s.Store.Applied() {
+		if has+1 >= firstIndex && has+db.EntriesWithin(s.ID, s.ReplicaID, most) >= s.Store.Applied() {
 			needed = min(needed, has)
 		}
 	}

@@ -47,7 +47,7 @@ type Tasks struct {
 	disk    *disk.Space
 	backlog *followeradmission.Backlog
 	raftLog *host.RaftLog
-	host    *dragonboat.NodeHost // nil until UseHost is called
+	host    *dragonboat.NodeHost // the raft library's node host; nil until UseHost is called
 }
 
 // Config has the settings of the tasks. The fields of cluster.Config with the same names describe them.
@@ -136,7 +136,7 @@ func (m *Tasks) CompactRaftLog(ctx context.Context) {
 	for _, s := range m.shards.Locals() {
 		option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true, CompactionIndex: m.removableIndex(s)}
 		if option.CompactionIndex == 0 {
-			option.CompactionOverhead = math.MaxUint64 // remove nothing
+			option.CompactionOverhead = math.MaxUint64 // make raft keep all log entries
 		}
 		m.snapshot(ctx, s, option)
 	}
@@ -174,11 +174,12 @@ func (m *Tasks) MaintainPayloads(ctx context.Context) {
 	}
 }
 
-// RemoveEntries makes one attempt to remove the entries of a shard up to the index end, which must have been applied.
-func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, end uint64) {
-	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true} // removes all entries that the snapshot covers
-	if end < s.Store.Applied() {
-		option.CompactionIndex = end
+// RemoveEntries makes one attempt to remove the raft entries of a shard up to endIndex, which must have been applied.
+func (m *Tasks) RemoveEntries(ctx context.Context, s *shards.Local, endIndex uint64) {
+	// With no overhead, raft removes all log entries that the snapshot covers.
+	option := dragonboat.SnapshotOption{OverrideCompactionOverhead: true}
+	if endIndex < s.Store.Applied() {
+		option.CompactionIndex = endIndex
 	}
 	// Raft rejects a snapshot if it has applied nothing since the previous one. In that case, propose an empty entry,
 	// so that the next attempt succeeds.
@@ -223,11 +224,11 @@ func (m *Tasks) removableIndex(s *shards.Local) uint64 {
 }
 
 // neededByPeers returns the highest index up to which the raft log can be compacted without removing entries that a
-// reachable node needs. The argument first is the oldest index in the raft log.
+// reachable node needs. firstIndex is the oldest index in the raft log.
 //
 // A node that is restoring a snapshot needs the entries after that snapshot. Without them it would need another
 // snapshot, and would never catch up with a busy cluster.
-func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
+func (m *Tasks) neededByPeers(s *shards.Local, firstIndex uint64) uint64 {
 	needed, streamed, restoring := uint64(math.MaxUint64), s.Machine.Streamed(), false
 	for _, other := range m.peers.Members().Others {
 		status := other.Status()
@@ -236,7 +237,7 @@ func (m *Tasks) neededByPeers(s *shards.Local, first uint64) uint64 {
 		}
 		if applied, keeps := status.Applied[s.ID]; keeps {
 			restoring = restoring || applied < streamed
-			if applied+1 >= first {
+			if applied+1 >= firstIndex {
 				needed = min(needed, applied)
 			}
 		}

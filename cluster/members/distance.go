@@ -24,7 +24,7 @@ const (
 // (see steadySamples). A roundTrip is safe for concurrent use.
 type roundTrip struct {
 	mu      sync.Mutex
-	samples []time.Duration // oldest first
+	samples []time.Duration // the latencies of recent polls, oldest first
 	minimum time.Duration
 }
 
@@ -56,7 +56,7 @@ func (r *roundTrip) isNear() bool {
 // MajorityRoundTrip returns the time that this node needs to hear from a majority of a shard's replicas. others are the
 // replicas on other nodes. The result is 0 if too few of them are reachable.
 func MajorityRoundTrip(others []*Remote) time.Duration {
-	times := []time.Duration{0} // this node
+	times := []time.Duration{0} // this node's round-trip time to itself is 0
 	for _, other := range others {
 		if other.Status() != nil {
 			times = append(times, other.roundTrip.estimate())

@@ -77,16 +77,17 @@ type Versions interface {
 // concurrent use after Connect.
 type Peers struct {
 	Identity  *membership.Identity  // this node's identity
-	Admission *membership.Admission // decides which nodes may connect; nil without a cluster, as is Network
-	Network   *peer.Network
+	Admission *membership.Admission // decides which nodes may connect; nil without a cluster
+	Network   *peer.Network         // the connections to the other nodes; nil without a cluster
 	Links     links.Monitor
 
 	config   Config
 	shards   LocalShards
 	versions Versions
 	current  atomic.Pointer[View]
-	useMu    sync.Mutex     // serializes updates of the field current
-	probes   sync.WaitGroup // goroutines started by Probe and CollectHellos; closing the network ends them
+	useMu    sync.Mutex // serializes updates of the field current
+	// probes tracks the goroutines that Probe and CollectHellos start. They end when the network is closed.
+	probes sync.WaitGroup
 }
 
 // New returns Peers that are not connected yet. identity has to be loaded before Connect is called.
@@ -390,7 +391,7 @@ func (p *Peers) CollectHellos(ctx context.Context, timeout time.Duration) map[ui
 	answers := make(chan *peer.Hello, len(others))
 	for _, other := range others {
 		p.probes.Go(func() {
-			hello, _ := p.Network.Identify(ctx, other.ID) // refusals are reported later, by Probe
+			hello, _ := p.Network.Identify(ctx, other.ID) // ignore the error: if the node refuses, Probe reports that later
 			answers <- hello
 		})
 	}

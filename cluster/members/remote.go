@@ -14,12 +14,13 @@ import (
 // Remote is another node of the cluster.
 type Remote struct {
 	membership.Replica
-	status    atomic.Pointer[Status]       // nil = not reachable
-	memory    atomic.Pointer[MemoryReport] // from the last status; retained while the node is unreachable
+	status    atomic.Pointer[Status]       // the node's last status; nil while the node is unreachable
+	memory    atomic.Pointer[MemoryReport] // the node's last memory report; retained while the node is unreachable
 	Supported atomic.Uint32                // the highest feature.Version that the node supports
 	replicas  atomic.Int32                 // the node's configured replication factor, from its last status
-	Diverged  sync.Map                     // shard → raft index at which its state differed from that of the majority
-	diskHangs atomic.Bool                  // the node answered the last poll with ErrDiskHangs
+	// Diverged maps a shard to the raft index at which the node's state differed from that of the majority.
+	Diverged  sync.Map
+	diskHangs atomic.Bool // true if the node answered the last poll with ErrDiskHangs
 	// exited records that the node's process has exited. It is set when the node closes its connection and then refuses
 	// a new one; a refused connection alone could be caused by a firewall. It is cleared when the node answers a poll,
 	// or when a poll times out.

@@ -41,8 +41,8 @@ type Status struct {
 	// ProposesID is true if the node has a random ID to propose as the cluster's public ID, see
 	// membership.Identity.PublicID. Data directories created by release 0.4 or earlier have no such ID.
 	ProposesID bool
-	Links      links.Report  // empty for nodes of release 0.6 and earlier
-	Memory     *MemoryReport // nil for nodes of release 0.6 and earlier
+	Links      links.Report  // the node's report on its network links; empty for release 0.6 and earlier
+	Memory     *MemoryReport // the node's memory limits and usage; nil for release 0.6 and earlier
 	// Unserved maps each shard that the node cannot serve to the reason. Nodes of release 0.6 and earlier leave it
 	// empty.
 	Unserved map[uint64]bus.Reason

@@ -12,7 +12,7 @@ import (
 type View struct {
 	membership.List
 	Version uint64             // version of the document that stores the list in the metadata shard
-	Others  map[uint64]*Remote // by replica ID
+	Others  map[uint64]*Remote // the other nodes of the cluster, by replica ID
 	// OtherList has the values of Others as a slice. placed[i] is the subset of OtherList that has a replica of the
 	// i-th data shard, according to Placements[i].
 	OtherList []*Remote

@@ -55,10 +55,11 @@ func (m *Service) HasMoments(context.Context) bool {
 
 // shardEnds is a request for the end offsets of some partitions in one shard, together with its result.
 type shardEnds struct {
-	in             *shards.Shard
-	read           reads.Ends
-	into           []*log.Offset // into[i] receives the end offset of the partition read.IDs[i]
-	clientWritable bool          // clients can write to one of the partitions, possibly in cross-shard transactions
+	in   *shards.Shard
+	read reads.Ends
+	into []*log.Offset // into[i] receives the end offset of the partition read.IDs[i]
+	// clientWritable is true if clients can write to one of the partitions, possibly in cross-shard transactions.
+	clientWritable bool
 	found          fsm.Ends
 	err            error
 }

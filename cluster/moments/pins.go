@@ -164,7 +164,8 @@ func (m *Service) recipients(pin bus.Pin) (members []uint64) {
 // send sets or releases a pin on the given members.
 func (m *Service) send(ctx context.Context, call PinCall, members []uint64) {
 	m.callEach(ctx, members, func(ctx context.Context, node string) {
-		_ = m.peers.Network.Call(ctx, node, "Pin", &call, new(bool)) // the next renewal retries
+		// Ignore a failure: a pin is sent again with its next renewal, and expires if it is not renewed.
+		_ = m.peers.Network.Call(ctx, node, "Pin", &call, new(bool))
 	})
 }
 
@@ -183,7 +184,7 @@ func (m *Service) callEach(ctx context.Context, members []uint64, call func(ctx 
 type PinCall struct {
 	ID      uint64
 	Pin     bus.Pin
-	LeaseMs int64 // 0 releases the pin
+	LeaseMs int64 // the duration of the pin's lease; 0 releases the pin
 }
 
 // Receive handles a PinCall from another node: it adds, renews or removes that node's pin in the local pin table.

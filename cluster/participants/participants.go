@@ -56,16 +56,16 @@ func (p *Partitions) Open(ctx context.Context, txn state.TxnRef, partitions []st
 }
 
 // StoreOffsets adds consumer group offsets to a transaction; they take effect when it commits. Each offsets[i] belongs
-// to the partition at the same index of the slice in. StoreOffsets opens the transaction in that partition if
-// necessary. It returns one result for each offset: nil, one of the errors of Open, or Conflict "fenced".
+// to partitions[i]. StoreOffsets opens the transaction in that partition if necessary. It returns one result for each
+// offset: nil, one of the errors of Open, or Conflict "fenced".
 func (p *Partitions) StoreOffsets(
-	ctx context.Context, txn state.TxnRef, in []state.PartitionID, offsets []bus.PendingCommit,
+	ctx context.Context, txn state.TxnRef, partitions []state.PartitionID, offsets []bus.PendingCommit,
 ) []error {
 	errs, step := make([]error, len(offsets)), proposal.TxnStep{Txn: txn, Action: proposal.TxnOffsets}
 	var admitted []int
 	for i := range offsets {
 		var target proposal.TxnTarget
-		if target, errs[i] = p.admitOffset(ctx, in[i], &offsets[i]); errs[i] == nil {
+		if target, errs[i] = p.admitOffset(ctx, partitions[i], &offsets[i]); errs[i] == nil {
 			step.Targets, admitted = append(step.Targets, target), append(admitted, i)
 		}
 	}

@@ -36,8 +36,8 @@ type Files struct {
 	shard, replica uint64
 	raftLog        *host.RaftLog
 	store          *fsm.Store
-	life           context.Context // ends when the node stops
-	others         Others          // nil if the node has no cluster
+	life           context.Context // a context that ends when the node stops
+	others         Others          // the other nodes of the cluster; nil if the node has no cluster
 	repairs        *repair.Shard
 	logger         *slog.Logger
 }

@@ -53,7 +53,7 @@ func (s *Storage) compactionRules(t *state.Topic) (compactionRules, error) {
 func (s *Storage) RunCompaction(ctx context.Context, every time.Duration) {
 	compactor := s.NewCompactor()
 	for range tick.Every(ctx, every) {
-		_ = compactor.CompactAll(ctx) // it logs its errors
+		_ = compactor.CompactAll(ctx) // CompactAll logs its own errors
 	}
 }
 
@@ -158,7 +158,8 @@ func (s *Storage) compactPartition(
 	if !c.Active() || age < rules.minLag || age-rules.minLag < rules.tombstoneRetention || c.Deletions == end {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout) // so that one shard cannot block the others
+	// Limit the wait, so that one unresponsive shard cannot block the compaction of the others.
+	ctx, cancel := context.WithTimeout(ctx, shards.ProposeTimeout)
 	defer cancel()
 	// A source's cut, an open transaction or a pin may have kept compaction from reaching its target offset, c.Through.
 	// Old values of deleted keys then still exist, so their tombstone records must stay. Propose the same offsets
@@ -224,19 +225,19 @@ func (s *Storage) reconcileCompaction(
 	return proposeEndOfCompaction(ctx, s.config.Router, shard, id)
 }
 
-// CompactNewPartitions switches on compaction in the partitions whose number is at least first, if the topic's settings
-// ask for compaction.
-func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, first int) error {
+// CompactNewPartitions switches on compaction in the partitions numbered firstPartition or higher, if the topic's
+// settings ask for compaction.
+func (s *Storage) CompactNewPartitions(ctx context.Context, t *state.Topic, firstPartition int) error {
 	if rules, err := s.compactionRules(t); err != nil || !rules.on {
 		return err
 	}
-	return s.beginCompaction(ctx, t, first)
+	return s.beginCompaction(ctx, t, firstPartition)
 }
 
-// beginCompaction switches on compaction in the partitions whose number is at least first. These partitions then refuse
-// records without a key.
-func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, first int) error {
-	for partition := int32(first); int(partition) < len(t.Shards); partition++ {
+// beginCompaction switches on compaction in the partitions numbered firstPartition or higher. These partitions then
+// refuse records without a key.
+func (s *Storage) beginCompaction(ctx context.Context, t *state.Topic, firstPartition int) error {
+	for partition := int32(firstPartition); int(partition) < len(t.Shards); partition++ {
 		id, shard := state.PartitionID{Topic: t.ID, Partition: partition}, s.shards.Get(t.Shards[partition])
 		// Carry over p.Deletions from any earlier compaction: queries need to know that tombstone records below this
 		// offset may be missing.

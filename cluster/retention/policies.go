@@ -29,7 +29,7 @@ func retentionKey(t *state.Topic, partition int32) string {
 // storedPolicy is the decoded document of a policy. The zero value stands for a missing document.
 type storedPolicy struct {
 	bus.Retention
-	err error // set if the document cannot be decoded
+	err error // the error from decoding the policy's document, if any
 }
 
 // inherit returns p with its unset fields taken from parent, a less specific policy.

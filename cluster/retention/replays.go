@@ -58,9 +58,9 @@ func beforeReplays(trimOffset log.Offset, replays []bus.OffsetRange) log.Offset 
 	return kept
 }
 
-// awaitReplays waits until no query needs the records in the offset range [first, before) for crash recovery. On
+// awaitReplays waits until no query needs the records in the range [startOffset, endOffset) for crash recovery. On
 // timeout, it returns an Unavailable error.
-func (s *Storage) awaitReplays(ctx context.Context, at bus.TopicPartition, first, before log.Offset) error {
+func (s *Storage) awaitReplays(ctx context.Context, at bus.TopicPartition, startOffset, endOffset log.Offset) error {
 	limit := maxReplayWait
 	if deadline, ok := ctx.Deadline(); ok { // stop waiting early, so that the caller has time to delete the records
 		limit = min(limit, time.Until(deadline)*4/5)
@@ -68,8 +68,8 @@ func (s *Storage) awaitReplays(ctx context.Context, at bus.TopicPartition, first
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		needed := max(first, beforeReplays(before, s.replayed(ctx, at.Topic)[at]))
-		if needed >= before {
+		needed := max(startOffset, beforeReplays(endOffset, s.replayed(ctx, at.Topic)[at]))
+		if needed >= endOffset {
 			return nil
 		}
 		if tick.Sleep(ctx, replayCheckEvery) != nil {

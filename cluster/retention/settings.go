@@ -163,7 +163,8 @@ func readSettingsDoc[T any](s *Storage, key string) (value T, version uint64, er
 	if !ok {
 		return value, 0, nil
 	}
-	var decoded T // escapes to the heap, so it is declared after the early return
+	// The variable decoded escapes to the heap. Declaring it here spares the early return an allocation.
+	var decoded T
 	if err := json.Unmarshal(d.Value, &decoded); err != nil {
 		return value, 0, fault.New(fault.Corrupt, "corrupt", "document %q: %w", key, err)
 	}

@@ -40,11 +40,12 @@ type Storage struct {
 
 // Config has the dependencies of a Storage.
 type Config struct {
-	Shards     *shards.Set
-	Peers      *members.Peers
-	Router     *routing.Router // for client requests; may fail with NotLeader instead of forwarding to the leader
+	Shards *shards.Set
+	Peers  *members.Peers
+	// Router routes client requests. It may fail with NotLeader instead of forwarding them to the shard's leader.
+	Router     *routing.Router
 	Forwarding *routing.Router // always forwards commands to the shard's leader
-	Documents  Transactor      // executes transactions through Router
+	Documents  Transactor      // executes document transactions through Config.Router
 	Pins       Pins
 	Disk       *disk.Space
 	Memory     *memory.Budget
@@ -136,7 +137,7 @@ func (s *Storage) RunTrimming(ctx context.Context) {
 // Trimmer enforces the retention policies. It is not safe for concurrent use.
 type Trimmer struct {
 	storage *Storage
-	idle    map[uint64]idlePeriod // by shard
+	idle    map[uint64]idlePeriod // the periods in which shards have nothing to trim, by shard ID
 }
 
 // NewTrimmer returns a Trimmer. Its first call of TrimAll examines every shard that this node leads.

@@ -23,7 +23,7 @@ type earlyPrepare struct {
 	partitions   []state.PartitionID
 	shardIDs     []uint64 // shardIDs[i] is the shard that held partitions[i] when locking began
 
-	stop        context.CancelFunc // nil until start has launched the prepare phase
+	stop        context.CancelFunc // cancels the prepare phase; nil until that phase has been launched
 	running     errgroup.Group
 	minCommitMs int64 // lower bound of the transaction's commit time, from the prepare phase
 }

@@ -42,7 +42,7 @@ type heldLock struct {
 	ends   map[int32]log.Offset
 	early  earlyPrepare
 
-	stopRenewing func() // returns when the renewals have stopped
+	stopRenewing func() // stops the renewals of the lock, and waits until they have stopped
 	ending       iolock.Once
 
 	mu        sync.Mutex
@@ -152,10 +152,10 @@ func (l *heldLock) find(
 	return found, nil
 }
 
-// awaitOutcomes waits until all other transactions with records at or before the offset last have committed or aborted.
-func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, last log.Offset) error {
+// awaitOutcomes waits until all other transactions with records at or before lastOffset have committed or aborted.
+func (l *heldLock) awaitOutcomes(ctx context.Context, partition int32, lastOffset log.Offset) error {
 	undecided := func(p bus.ProducerState) bool {
-		return p.ID != l.txn.Ref.Producer && p.OpenFrom >= 0 && p.OpenFrom <= last
+		return p.ID != l.txn.Ref.Producer && p.OpenFrom >= 0 && p.OpenFrom <= lastOffset
 	}
 	for {
 		producers, err := l.topics.Producers(ctx, l.topic.Name, partition)

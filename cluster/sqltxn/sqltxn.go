@@ -163,7 +163,7 @@ func (l *Manager) open(
 			parts = parts[:1]
 		}
 		l.openAll(ctx, txn, parts)
-		var refused *shardLock // of the shards that could not be locked, the one with the lowest ID
+		var refused *shardLock // the shard with the lowest ID among those that could not be locked
 		for _, part := range parts {
 			switch {
 			case part.err == nil:
