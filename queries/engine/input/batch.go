@@ -10,11 +10,11 @@ type Batch struct {
 	from    log.Cursor // the partition reader's position before the batch
 	Values  [][]byte
 	Offsets []log.Offset
-	times   []dataflow.Time // append times
+	times   []dataflow.Time // the time at which each record was appended to the partition
 	headers []log.Headers   // record headers; nil if the query does not use them
 	keys    [][]byte        // record keys; nil if the query does not use them
 	Bytes   int
-	shared  bool // the slices point into a feed's memory, so they must not be overwritten
+	shared  bool // whether the batch's slices point into a feed's memory, which must not be overwritten
 	Rows    dataflow.Batch
 }
 
@@ -50,23 +50,23 @@ func (b *Batch) ForOperators(source, maxRows int) *dataflow.Batch {
 	return rows
 }
 
-// CopyPart fills b with the records of another batch, starting at index from. The parameters rows and bytes limit the
-// number and the total size of the records, but at least one record is copied.
-func (b *Batch) CopyPart(of *Batch, from, rows, bytes int) {
+// CopyPart fills b with the records of src, beginning with src.Values[start]. maxRows and maxBytes limit the number and
+// the total size of the records, but at least one record is copied.
+func (b *Batch) CopyPart(src *Batch, start, maxRows, maxBytes int) {
 	b.Reset()
-	to := from
-	for to < len(of.Values) && to-from < rows && (to == from || b.Bytes+len(of.Values[to]) <= bytes) {
-		b.Bytes += len(of.Values[to])
-		to++
+	end := start
+	for end < len(src.Values) && end-start < maxRows && (end == start || b.Bytes+len(src.Values[end]) <= maxBytes) {
+		b.Bytes += len(src.Values[end])
+		end++
 	}
-	b.Values = append(b.Values, of.Values[from:to]...)
-	b.Offsets = append(b.Offsets, of.Offsets[from:to]...)
-	b.times = append(b.times, of.times[from:to]...)
-	if len(of.headers) > 0 {
-		b.headers = append(b.headers, of.headers[from:to]...)
+	b.Values = append(b.Values, src.Values[start:end]...)
+	b.Offsets = append(b.Offsets, src.Offsets[start:end]...)
+	b.times = append(b.times, src.times[start:end]...)
+	if len(src.headers) > 0 {
+		b.headers = append(b.headers, src.headers[start:end]...)
 	}
-	if len(of.keys) > 0 {
-		b.keys = append(b.keys, of.keys[from:to]...)
+	if len(src.keys) > 0 {
+		b.keys = append(b.keys, src.keys[start:end]...)
 	}
 	b.Rows.Decoded = false
 }

@@ -80,7 +80,7 @@ func (r *Reader) ReportPosition() {
 func (r *Reader) InSlot(ctx context.Context, process func() error) error {
 	if r.chunk != nil {
 		r.feed.AcquireSlot(ctx, r.chunk)
-		defer r.feed.ReleaseSlot() // deferred so that a panic does not block other queries
+		defer r.feed.ReleaseSlot() // release the semaphore even if process panics, or other queries would block
 	}
 	return process()
 }
@@ -101,8 +101,8 @@ func (r *Reader) releaseChunk() {
 
 // Sharing configures how partition readers share decoded records with other queries.
 type Sharing struct {
-	Feeds      *feeds.Cache // nil if nothing is shared
-	MinBacklog int          // a partition is shared only while it has at least this many unread records
+	Feeds      *feeds.Cache // the cache of feeds; nil if queries do not share decoded records
+	MinBacklog int          // the minimum number of unread records at which a partition is read through its feed
 	ReadBytes  int
 	Workers    int
 	Logger     *slog.Logger

@@ -28,17 +28,17 @@ type Reader struct {
 	Limit      log.Offset  // the offset of the current cut; -1 if reading is not limited by cuts
 	Until      *log.Offset // the offset at which replay for state recovery ends; nil if not replaying
 	Compacted  bool        // whether the partition is compacted, as of the last Refresh
-	Withheld   bool        // at the last Refresh, an open transaction kept some records from being read
-	Gap        bool        // records before the current cut may be missing, for example due to compaction
+	Withheld   bool        // whether an open transaction kept records from being read, as of the last Refresh
+	Gap        bool        // whether records before the current cut may be missing, for example due to compaction
 	First      log.Offset  // first offset of the partition at the last Refresh
 	End        log.Offset  // end offset of the partition at the last Refresh
-	cursor     log.Cursor  // the records from Next on that have been read but not processed
-	headers    bool        // the plan reads record headers
-	keys       bool        // the plan reads record keys
+	cursor     log.Cursor  // iterates over the records that have been read from the log but not yet processed
+	headers    bool        // whether the query uses record headers
+	keys       bool        // whether the query uses record keys
 	buf        []byte
 	chunk      *feeds.Chunk  // the decoded records from the feed that are being processed; may be nil
 	feed       *feeds.Reader // reads the partition's feed; nil if no feed is used
-	sharesFrom int           // minimum backlog at which the feed is used
+	sharesFrom int           // the minimum number of unread records at which the partition is read through its feed
 	Misfits    []string      // schema mismatch warnings about records decoded by a feed or prefetched
 
 	// These fields are the inputs to UnreadBytes. They hold the partition's size at the last Refresh, its growth between
@@ -59,15 +59,17 @@ type Reader struct {
 	deletions log.Offset
 
 	Marker *checkpoint.IdleMarker // the latest idle marker; nil if there is none
-	Guided bool                   // only idle markers move the watermark, not the event times of records
+	Guided bool                   // whether the watermark follows only idle markers, and ignores event times
 
 	AppendedMs int64 // append time of the last record that this job has processed
 
 	// For the scheduler.
-	Ready        bool // the partition has unread records
-	HeldBack     bool // the partition has unread records, but is ahead of the query's watermark
-	chosen       bool // picked for the job's next step
-	NeedsOwnStep bool // the next record is so large that the job must read no other partition in the same step
+	Ready bool // whether the partition has unread records
+	// HeldBack is true if the scheduler skips the partition's unread records, because the partition's watermark is
+	// ahead of the query's.
+	HeldBack     bool
+	chosen       bool // whether the scheduler has picked the partition for the job's next step
+	NeedsOwnStep bool // whether the next record is so large that the job must read no other partition in the same step
 	skipped      int  // how many times in a row the scheduler has chosen other partitions over this one
 }
 

@@ -23,20 +23,20 @@ type table interface {
 // PlanRereads finds the partitions of input tables that must be reread from the start, and rewinds their offsets in c.
 // A reread is necessary if compaction may have removed unread tombstone records, or if the previous job left a reread
 // unfinished. The result holds, for each partition, the offset below which tombstone records may be missing.
-func PlanRereads(c *checkpoint.Checkpoint, of *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
-	if !slices.ContainsFunc(of.Sources, func(s plan.Source) bool { return s.Table }) {
+func PlanRereads(c *checkpoint.Checkpoint, queryPlan *plan.Plan, topics Topics) (deletions []log.Offset, err error) {
+	if !slices.ContainsFunc(queryPlan.Sources, func(s plan.Source) bool { return s.Table }) {
 		return nil, nil
 	}
 	for i := range c.Sources {
 		list := slices.Clone(c.Sources[i].Partitions)
 		for number := range list {
 			at := &list[number]
-			p, err := topics.Partition(of.Sources[i].Topic, int32(number))
+			p, err := topics.Partition(queryPlan.Sources[i].Topic, int32(number))
 			if err != nil {
 				return nil, err
 			}
 			deletions = append(deletions, p.Deletions)
-			missed := of.Sources[i].Table && p.Deletions > at.Offset && !at.Finished()
+			missed := queryPlan.Sources[i].Table && p.Deletions > at.Offset && !at.Finished()
 			if until := at.Offset; at.Again == nil && missed && until > 0 {
 				at.Again = &until
 			}

@@ -14,7 +14,7 @@ const MaxSkipped = 64
 type Scheduler struct {
 	sources                    *Sources
 	topics                     Topics
-	random                     *rand.Rand // if not nil, partitions are picked at random
+	random                     *rand.Rand // the generator for picking partitions at random; nil to pick by watermark
 	batchRows, minParallelRows int
 	picked                     []int
 	// Waiting is true if the last Pick left out a partition that is ready to be read.
@@ -24,11 +24,11 @@ type Scheduler struct {
 	behind bool
 }
 
-// NewScheduler returns a scheduler for the partitions of the given inputs. If random is not nil, the scheduler picks
-// partitions at random. batchRows is the number of rows in a batch. minParallelRows is the minimum backlog, in rows,
-// for picking several partitions at once.
-func NewScheduler(of *Sources, topics Topics, random *rand.Rand, batchRows, minParallelRows int) Scheduler {
-	return Scheduler{sources: of, topics: topics, random: random, batchRows: batchRows, minParallelRows: minParallelRows}
+// NewScheduler returns a scheduler for the partitions of the given inputs. If rng is not nil, the scheduler uses it to
+// pick partitions at random. batchRows is the number of rows in a batch. minParallelRows is the minimum backlog, in
+// rows, for picking several partitions at once.
+func NewScheduler(inputs *Sources, topics Topics, rng *rand.Rand, batchRows, minParallelRows int) Scheduler {
+	return Scheduler{sources: inputs, topics: topics, random: rng, batchRows: batchRows, minParallelRows: minParallelRows}
 }
 
 // Pick returns up to limit partitions to read in the job's next step, in ascending order. The list is empty if there is

@@ -116,13 +116,13 @@ func (s *Sources) MarkProcessed(source int) (moved bool) {
 	return moved
 }
 
-// Record stores the read position and event times of each partition in next, which must be a copy of the previous
+// Record stores the read position and event times of each partition in cp, which must be a copy of the previous
 // checkpoint. hasUnemitted is true if the operators have buffered changes that they have not emitted yet.
-func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, hasUnemitted bool) error {
-	next.Sources = slices.Clone(next.Sources)
+func (s *Sources) Record(cp *checkpoint.Checkpoint, topics Topics, hasUnemitted bool) error {
+	cp.Sources = slices.Clone(cp.Sources)
 	readers := s.Readers
-	for i := range next.Sources {
-		list := slices.Clone(next.Sources[i].Partitions)
+	for i := range cp.Sources {
+		list := slices.Clone(cp.Sources[i].Partitions)
 		for p, r := range readers[:len(list)] {
 			if r.Source.Table {
 				if err := r.checkDeletions(topics, list[p].Offset); err != nil {
@@ -148,7 +148,7 @@ func (s *Sources) Record(next *checkpoint.Checkpoint, topics Topics, hasUnemitte
 				list[p].AheadSince = new(int64(r.aheadSince))
 			}
 		}
-		next.Sources[i].Partitions, readers = list, readers[len(list):]
+		cp.Sources[i].Partitions, readers = list, readers[len(list):]
 	}
 	return nil
 }
@@ -194,11 +194,11 @@ func (s *Sources) HasUnread() bool {
 // Steps returns the plan steps of a graph, with the watermarks to show in the query's status. A plan step that reads an
 // input shows the minimum over the input's partitions. All watermarks are capped at the highest input watermark. The
 // cap hides the jump to MaxTime at the end of a bounded run.
-func (s *Sources) Steps(of *dataflow.Graph) []dataflow.Step {
-	steps := of.Steps()
+func (s *Sources) Steps(graph *dataflow.Graph) []dataflow.Step {
+	steps := graph.Steps()
 	isSource := make([]bool, len(steps))
 	for i := range s.Readers {
-		step, w := of.EntryStep(i), s.Times[i].Watermark(i)
+		step, w := graph.EntryStep(i), s.Times[i].Watermark(i)
 		if isSource[step] {
 			w = min(w, steps[step].Watermark)
 		}

@@ -71,12 +71,12 @@ func (g *TopicWatch) WithNewPartitions() ([]checkpoint.SourceProgress, error) {
 
 // watermarkAt returns the lowest watermark of the unfinished partitions in checkpoint c. It considers only inputs whose
 // plan.Source.Apart flag equals the apart argument.
-func watermarkAt(c *checkpoint.Checkpoint, of *plan.Plan, apart bool) dataflow.Time {
+func watermarkAt(c *checkpoint.Checkpoint, queryPlan *plan.Plan, apart bool) dataflow.Time {
 	w := dataflow.MaxTime
 	for i := range c.Sources {
 		for _, p := range c.Sources[i].Partitions {
-			if !p.Finished() && of.Sources[i].Apart == apart {
-				w = min(w, p.Watermark(of.Sources[i].WatermarkDelay()))
+			if !p.Finished() && queryPlan.Sources[i].Apart == apart {
+				w = min(w, p.Watermark(queryPlan.Sources[i].WatermarkDelay()))
 			}
 		}
 	}
@@ -133,7 +133,8 @@ func errDeletedMeanwhile(topic string) error {
 // cannot detect this. The job must therefore call CheckReplaced between reading records and committing the epoch.
 func (g *TopicWatch) CheckReplaced() error {
 	p := g.Plan
-	for i := range g.Saved.Sources { // empty before anything has been read
+	// If the query has not read anything yet, its checkpoint lists no sources, and there is nothing to check.
+	for i := range g.Saved.Sources {
 		topic, ok := g.Topics.Topic(p.Sources[i].Topic)
 		if of := &g.Saved.Sources[i]; ok && (topic.ID != of.TopicID || int(topic.Partitions) < len(of.Partitions)) {
 			if p.IsOnce() {

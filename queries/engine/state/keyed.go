@@ -34,7 +34,7 @@ import (
 //  2. While any entry is evicted, the log is not trimmed beyond what the on-disk store has applied.
 type Keyed struct {
 	*env
-	store *keyed.Store // nil if the query has no keyed state
+	store *keyed.Store // the in-memory store; nil if the query has no keyed state
 	disk  Copy         // the on-disk store for evicted entries; nil if the state has to stay in memory
 	// logged is true if the keyed state is saved in its own log. It is false before the first save, and for state that
 	// an old release saved together with the non-keyed state.
@@ -43,7 +43,7 @@ type Keyed struct {
 	misses int64
 
 	allowance int64               // bytes of spillable state that may stay in memory, see setAllowance
-	ceiling   statebudget.Ceiling // lowers k.allowance while the process is short of memory
+	ceiling   statebudget.Ceiling // an extra limit on the state's memory, imposed when the process runs low on memory
 
 	compacting      bool
 	compactionFrom  log.Offset // the log offset at which the current compaction began
@@ -186,7 +186,7 @@ func (k *Keyed) needsCommit() bool {
 	}
 	now := *saved
 	k.measure(&now)
-	const noticeable = 1 << 20 // bytes
+	const noticeable = 1 << 20 // the change in memory use, in bytes, above which the saved statistics are outdated
 	grown := now.MemoryBytes - saved.MemoryBytes
 	outdated := saved.Partial != now.Partial || max(grown, -grown) > noticeable
 	return k.compacting || saved.Backlog && !now.Backlog || outdated && !k.CanFill()

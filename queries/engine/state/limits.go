@@ -21,7 +21,9 @@ type Limits struct {
 	*env
 	keyed *Keyed
 
-	expired int64 // bytes of restored state that had already expired; the first watermark removes them
+	// expired is the estimated size, in bytes, of state that had expired but was restored anyway, because expiry is not
+	// logged. The operators drop that state again when they process their first watermark.
+	expired int64
 }
 
 // memoryLimit returns the state's memory limit, along with the hints to include in errors about exceeding a limit.

@@ -33,7 +33,7 @@ type restorer struct {
 	readBytes int
 
 	committed   []bus.OffsetRange // the parts of the state log that belong to committed epochs
-	uncommitted int64             // the bytes of the records after the last committed epoch
+	uncommitted int64             // the size in bytes of the state log's records after the last committed epoch
 }
 
 // run restores the state. It is called after Store.FindStateEnd.

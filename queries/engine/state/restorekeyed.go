@@ -89,7 +89,9 @@ func (k *Keyed) findEnd(ctx context.Context, reader *keyedlog.Reader) (keyedlog.
 	if err != nil {
 		return keyedlog.End{}, fmt.Errorf("look at the log of the keyed state: %w", err)
 	}
-	if s.Saved.Keyed == nil { // a node of release 0.3 wrote the checkpoint, and dropped this field
+	// Release 0.3 does not know Checkpoint.Keyed, and drops that field when it writes a checkpoint. If the field is
+	// missing, reconstruct it from the bounds of the keyed log.
+	if s.Saved.Keyed == nil {
 		s.Saved.Keyed = &checkpoint.KeyedProgress{From: p.First, Begin: p.First, LogBytes: p.Bytes}
 	}
 	last, err := reader.Last(ctx, s.Saved.Keyed.Begin, p.Next)

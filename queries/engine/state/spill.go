@@ -128,7 +128,8 @@ func (k *Keyed) Evict(ctx context.Context) error {
 	if err := k.disk.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)
 	}
-	cached, _ := k.graph.Cached() // leave room for the operators' caches, which are emptied next but soon refill
+	// Graph.Release empties the operators' caches, but they soon refill, so evict enough to leave room for them.
+	cached, _ := k.graph.Cached()
 	k.graph.Release()
 	k.store.Evict(k.disk, k.room()-min(k.allowance/5, maxEvictedBytes)-min(k.allowance/4, cached))
 	k.UpdateAllowance()

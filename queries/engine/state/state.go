@@ -23,15 +23,16 @@ type Config struct {
 	Account *statebudget.Account
 	Version feature.Source // the cluster's feature version, which determines the kinds of state that may spill
 	// HoldCopy acquires the on-disk store for evicted keyed state. It returns nil if all state has to fit in memory.
-	HoldCopy  func() Copy
-	IsBehind  func() bool // reports whether the job has unread records, or the operators have pending output
-	Transient bool        // no job will resume from this job's checkpoints, so keyed state is not saved
+	HoldCopy func() Copy
+	IsBehind func() bool // reports whether the job has unread records, or the operators have pending output
+	// Transient is true if no job will resume from this job's checkpoints. Keyed state is then not saved.
+	Transient bool
 }
 
 // Options holds sizes in bytes. engine.Options documents them and supplies their defaults.
 type Options struct {
-	MemoryLimit  int64 // the limit for all state of the query
-	KeyedMemory  int64 // the memory limit for keyed state that can spill; 0 for none
+	MemoryLimit  int64 // the memory limit for all state of the query
+	KeyedMemory  int64 // the memory limit for keyed state that can spill; 0 if that state has no separate limit
 	ReadBytes    int
 	ChunkBytes   int
 	LogBytes     int64
@@ -89,10 +90,10 @@ func (s *State) Restore(ctx context.Context) error {
 	return nil
 }
 
-// Snapshot saves the state's changes, and records the resulting log offsets in next. The caller must commit the
-// returned transaction together with that checkpoint.
-func (s *State) Snapshot(ctx context.Context, next *checkpoint.Checkpoint) (bus.Txn, error) {
-	return s.log.snapshot(ctx, next)
+// Snapshot saves the state's changes, and records the resulting log offsets in the checkpoint cp. The caller must
+// commit the returned transaction together with that checkpoint.
+func (s *State) Snapshot(ctx context.Context, cp *checkpoint.Checkpoint) (bus.Txn, error) {
+	return s.log.snapshot(ctx, cp)
 }
 
 // Spill prepares for Keyed.Evict by converting large window, session and join state to keyed state. The canEvict result

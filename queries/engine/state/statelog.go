@@ -57,8 +57,8 @@ type stateLog struct {
 	*env
 	keyed *Keyed
 
-	restored    bool  // the state has not been saved since it was restored
-	needsFull   bool  // operators have spilled, so the next save must write all entries, not just changes
+	restored    bool  // whether the state has been restored and not saved since
+	needsFull   bool  // whether the next save must write all entries, because operators have spilled state to disk
 	uncommitted int64 // bytes at the end of the log that a failed job wrote but never committed
 	// inflation is the ratio of the state's size in the log to its size in memory, as measured by the last log
 	// compaction. It exceeds 1 if many entries repeat a long group key.
@@ -73,7 +73,7 @@ type stateLog struct {
 type stateCompaction struct {
 	from      log.Offset // the offset of the compaction's first record; unset until that record is written
 	logBytes  int64      // the number of bytes appended to the log since the compaction began
-	rewritten int64      // the part of logBytes that consists of unchanged entries
+	rewritten int64      // the number of bytes of unchanged entries that the compaction has appended again
 	live      int64      // the largest in-memory size of the state during the compaction
 }
 
@@ -83,9 +83,9 @@ func (s *stateLog) resume(uncommitted int64) {
 }
 
 // snapshot appends the changed state entries to the state log, and continues any log compaction. It stores the log's
-// position in next, the epoch's checkpoint. Each full batch of Options.ChunkBytes is sent in its own transaction. The
+// position in cp, the epoch's checkpoint. Each full batch of Options.ChunkBytes is sent in its own transaction. The
 // caller must commit txn, which holds the remaining entries, atomically with the checkpoint.
-func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (txn bus.Txn, err error) {
+func (s *stateLog) snapshot(ctx context.Context, cp *checkpoint.Checkpoint) (txn bus.Txn, err error) {
 	w := dataflow.StateWriter{
 		ChunkBytes: s.options.ChunkBytes, Memory: s.memory,
 		Ahead: func(chunk log.Block) error { return s.Logs.AppendState(ctx, output.State, chunk) },
@@ -93,8 +93,9 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	k, migrates := s.keyed, s.keyed.migrates()
 	live, changed := s.graph.ResidentBytes(), s.graph.ChangedBytes()
 	var incremental bool
-	if !s.Transient { // a transient job's state is never restored, so its log is not compacted
-		w.Full, incremental = s.planCompaction(&s.options, next.StateLogBytes, live, changed)
+	// Compact the state log only if a later job may restore the state from it.
+	if !s.Transient {
+		w.Full, incremental = s.planCompaction(&s.options, cp.StateLogBytes, live, changed)
 		w.Full, s.needsFull = w.Full || migrates || s.needsFull, false
 	}
 	switch err = s.graph.Snapshot(&w); {
@@ -102,7 +103,7 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	case s.Transient:
 		k.store.ForgetChanges()
 	case k.logged || migrates:
-		err = s.keyed.snapshot(ctx, next, &txn, migrates)
+		err = s.keyed.snapshot(ctx, cp, &txn, migrates)
 	}
 	if err != nil {
 		return txn, err
@@ -111,7 +112,7 @@ func (s *stateLog) snapshot(ctx context.Context, next *checkpoint.Checkpoint) (t
 	if err != nil {
 		return txn, err
 	}
-	s.endEpoch(&w, next, &txn, compacted)
+	s.endEpoch(&w, cp, &txn, compacted)
 	if incremental && !w.Full {
 		s.compacting, s.compaction = true, stateCompaction{live: live}
 		s.graph.BeginRewrite()

@@ -96,7 +96,9 @@ func (a *Account) reportBytes(held int64) error {
 
 // Yield implements dataflow.Yielder.
 func (a *Account) Yield() {
-	_ = a.Report() // safe to ignore: Settle gets the same error at the end of the job's step
+	// An error from the onResize callback can be ignored here. Settle calls onResize again at the end of the job's step,
+	// and gets the same error.
+	_ = a.Report()
 }
 
 // Charge implements dataflow.Account.
@@ -120,13 +122,13 @@ func (a *Account) Charge(bytes int64) error {
 }
 
 // Remeasure corrects the account in the middle of a step of the job's loop. It replaces the operators' estimates of
-// their growth (see Charge) with held, the measured size of the state.
-func (a *Account) Remeasure(held int64) error {
-	a.grown.Store(held - a.measured)
+// their growth (see Charge) with stateBytes, the measured size of the state.
+func (a *Account) Remeasure(stateBytes int64) error {
+	a.grown.Store(stateBytes - a.measured)
 	if err := a.Charge(0); err != nil {
 		return err
 	}
-	return a.checkHeadroom(held)
+	return a.checkHeadroom(stateBytes)
 }
 
 // Settle records the measured size of the state, in bytes, at the end of a step of the job. It returns an error if that

@@ -26,7 +26,7 @@ type Budget struct {
 
 	mu             sync.Mutex
 	reserved, lent int64
-	requests       []*shareRequest // memory requests for keyed state; not included in reserved
+	requests       []*shareRequest // the jobs' memory requests for keyed state, which do not count as reservations
 	wanted         int64           // total bytes requested for keyed state
 	ahead          int             // the number of jobs that are prefetching input batches
 }
@@ -74,7 +74,7 @@ func (b *Budget) releaseAhead() {
 type reservation struct {
 	budget      *Budget
 	bytes       int64
-	lent        int64         // the preemptible part of the reservation: either all of it or 0
+	lent        int64         // the reserved bytes that other jobs may take: all if the job is preemptible, otherwise 0
 	preemptible func() bool   // reports whether other jobs may take this memory; nil means never
 	request     *shareRequest // the job's request for memory for keyed state; nil until Share is called
 }

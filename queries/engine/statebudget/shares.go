@@ -19,9 +19,9 @@ type shareRequest struct {
 	pressure     chan struct{} // signaled when the job's memory use may exceed its share
 }
 
-// Share records how many bytes the job's keyed state needs (wanted) and currently uses (held). It returns how many
-// bytes that state may use.
-func (r *reservation) Share(wanted, held int64) int64 {
+// Share records that the job's keyed state needs wantedBytes of memory and currently uses heldBytes. It returns how
+// many bytes that state may use.
+func (r *reservation) Share(wantedBytes, heldBytes int64) int64 {
 	b := r.budget
 	if b == nil {
 		return math.MaxInt64
@@ -32,11 +32,11 @@ func (r *reservation) Share(wanted, held int64) int64 {
 		r.request = &shareRequest{pressure: make(chan struct{}, 1)}
 		b.requests = append(b.requests, r.request)
 	}
-	b.wanted += wanted - r.request.wanted
-	b.spillable.Add(held - r.request.held)
-	r.request.wanted, r.request.held = wanted, held
+	b.wanted += wantedBytes - r.request.wanted
+	b.spillable.Add(heldBytes - r.request.held)
+	r.request.wanted, r.request.held = wantedBytes, heldBytes
 	if spare := b.shared() - b.wanted; spare >= 0 {
-		return max(wanted+spare, minShare)
+		return max(wantedBytes+spare, minShare)
 	}
 	return b.divide(r.request)
 }

@@ -31,14 +31,14 @@ const (
 type growthWatch struct{ held, grown int64 }
 
 // due decides whether it is time to check the free memory of the process. If so, it returns how many bytes the state
-// may grow before the next check. Otherwise it returns 0. The argument is the current size of the state, in bytes.
-func (w *growthWatch) due(held int64) (next int64) {
-	w.held, w.grown = held, w.grown+max(0, held-w.held)
-	if next = max(headroom.Step, held/checksPerState); held < minWatchedBytes || w.grown < next {
+// may grow before the next check. Otherwise it returns 0. stateBytes is the current size of the state.
+func (w *growthWatch) due(stateBytes int64) (interval int64) {
+	w.held, w.grown = stateBytes, w.grown+max(0, stateBytes-w.held)
+	if interval = max(headroom.Step, stateBytes/checksPerState); stateBytes < minWatchedBytes || w.grown < interval {
 		return 0
 	}
 	w.grown = 0
-	return next
+	return interval
 }
 
 // checkHeadroom returns an error if unspillable state is growing and the process is low on memory. The argument is the
