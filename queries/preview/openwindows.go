@@ -24,8 +24,8 @@ const maxOpenBytes = 64 << 20
 // OpenRows holds the rows that a query's open windows would emit if they were closed now, based on the query's last
 // saved state.
 type OpenRows struct {
-	Rows      []json.RawMessage // ordered by window, oldest first
-	Truncated bool              // there are more rows than the limit
+	Rows      []json.RawMessage // the rows of the open windows, oldest window first
+	Truncated bool              // some rows were left out because of a limit
 	Watermark *int64            // windows ending at or before this time are closed; nil before the first event time
 }
 
@@ -77,7 +77,9 @@ func CanShowOpenWindows(q *catalogue.Query, stateBytes int64) bool {
 // hasWindows reports whether q's results come from a windowed aggregation.
 func hasWindows(q *catalogue.Query) bool {
 	rows := q.Parsed.Tree()
-	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() { // the optimizer may add stages after the window stage
+	if !q.Parsed.Optimized || q.Parsed.Rows.IsTable() {
+		// Only the last stage counts, except in an optimized stream query, where the optimizer may have added stages after
+		// the one with the windows.
 		rows = rows[len(rows)-1:]
 	}
 	return slices.ContainsFunc(rows, func(n *relation.Node) bool {
@@ -113,7 +115,8 @@ func (pv *Previewer) flushWindows(
 		Topics: copied, Docs: copied, Values: pv.config.Values(ctx), Clock: pv.node.Clock,
 		Options: options, Transient: true,
 	})
-	if config.Meter != nil { // reserve the memory now: the job measures its state only after restoring all of it
+	if config.Meter != nil {
+		// Reserve memory for the state now, because the job measures its state only after restoring all of it.
 		if err := config.Meter(at.StateBytes); err != nil {
 			return nil, err
 		}
@@ -131,9 +134,9 @@ func (pv *Previewer) flushWindows(
 type stateCopy struct {
 	engine.Topics
 
-	results string // topic of the result log
+	results string // the name of the topic that holds the query's results
 	rows    *previewRows
-	doc     bus.Doc // the checkpoint
+	doc     bus.Doc // the document that holds the query's checkpoint
 }
 
 // CreateInternal implements engine.Topics. The logs exist already.

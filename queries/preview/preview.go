@@ -64,7 +64,7 @@ type Config struct {
 	Catalogue  *catalogue.Catalogue
 	Writers    *writers.Index
 	Options    engine.Options
-	Budget     *statebudget.Budget // shared with the jobs of queries; nil if there is no common limit
+	Budget     *statebudget.Budget // the memory budget shared with running queries; nil if there is none
 	StateBytes int64               // limit on the state size of one job
 	// Values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when
 	// ctx ends.
@@ -123,7 +123,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	}
 	mistakes := pv.specWarnings(ctx, names, compiled)
 	bounded := boundedPlan(compiled)
-	bounded.PairsOnArrival = false // makes the order of the rows deterministic
+	bounded.PairsOnArrival = false // joins that wait for the watermark emit rows in a deterministic order
 	var gaps []string
 	for i := range bounded.Sources {
 		s := &bounded.Sources[i]
@@ -229,7 +229,8 @@ func startAtLast(s *plan.Source, topics engine.Topics, records int64) (notice st
 		return "", err
 	}
 	s.Start = spec.Start{Kind: spec.StartOffset, Offsets: start}
-	var skipped int64 // an upper bound: compaction may have removed some of the skipped records
+	// The count of skipped records is an upper bound, because compaction may have removed some of them.
+	var skipped int64
 	for number, offset := range start {
 		p, err := topics.Partition(s.Topic, number)
 		if err != nil {
@@ -279,7 +280,8 @@ func (pv *Previewer) isIncomplete(s *plan.Source) bool {
 		return false
 	}
 	at, err := pv.topics.Partition(topic.Name, 0)
-	if err != nil { // safe to ignore: reading the partition will fail too
+	if err != nil {
+		// The error need not be reported here, because the preview will fail when it reads the partition.
 		return false
 	}
 	cut, err := store.LoadCut(pv.docs, at.Shard, topic.Source())

@@ -31,7 +31,8 @@ type Watch struct {
 	topics moments.Topics
 	docs   moments.Documents
 	tables []watchedTable
-	Change string // describes the mismatch that the last Check found; "" if there was none
+	// Change describes the schema mismatch that the last call of Check found. It is empty if there was none.
+	Change string
 	// validated is true once Check has found that the schemas are compatible with the plan, and that the upstream queries
 	// have the current enum labels.
 	validated bool
@@ -41,7 +42,7 @@ type watchedTable struct {
 	topic          bus.Topic
 	shard, version uint64 // the shard and the version of the document with the table's schema
 	stored         tablestore.Table
-	present        *spec.SourceTable // nil if the table has no columns yet
+	present        *spec.SourceTable // the table's current schema; nil if the table has no columns yet
 }
 
 func New(p *plan.Plan, topics moments.Topics, docs moments.Documents) Watch {

@@ -14,7 +14,7 @@ type Node struct {
 	Kind   string         `json:"kind"`
 	Text   string         `json:"text"`
 	Inputs []string       `json:"inputs"`
-	Detail map[string]any `json:"detail,omitempty"` // encoding/json sorts the keys
+	Detail map[string]any `json:"detail,omitempty"` // the step's settings; encoding/json writes them sorted by key
 	*Figures
 }
 

@@ -60,7 +60,8 @@ func (l *Linter) WaitRemedy(ctx context.Context) string {
 	}
 	query := l.subject()
 	switch {
-	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }): // a mirror cannot have "max_delay"
+	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }):
+		// A topic that is copied from Kafka cannot have "max_delay", so suggest another option.
 		return setIdleAdvance(query, sources)
 	case !sampled:
 		return "for live records, " + setMaxDelay(query, sources, shortDelayMs) + "; for older ones, " + query.RunOnce()

@@ -32,14 +32,14 @@ type Writers interface {
 // Linter checks one plan against the present contents of its topics.
 type Linter struct {
 	Topics  sample.Topics
-	Records output.Reader // nil skips the checks that sample records
-	Writers Writers       // nil means that no query writes to a topic
+	Records output.Reader // if Records is nil, the checks that sample records are skipped
+	Writers Writers       // if Writers is nil, the linter assumes that no query writes to a topic
 	Limited bool          // the query runs once, to the end of its input, with a limit on its state
 
-	Query   *lower.Query // type-checked against the schemas of its topics
+	Query   *lower.Query // the query, type-checked against the schemas of its topics
 	Row     *codecs.Type // the type of the output rows
 	Sinks   []sink.Sink
-	Stages  []*Stage  // in dependency order
+	Stages  []*Stage  // the plan's stages, each after the stages that it reads
 	Sources []*Source // the topic sources of all stages, indexed by sourcebind.Source.Index
 	// CouldPairOnArrival means that eager joins would remove the query's wait for the watermark. An eager join emits each
 	// match as soon as both rows have arrived. The field is set if only inner joins wait for the watermark, and no join is
@@ -49,7 +49,7 @@ type Linter struct {
 
 // Stage describes a stage of the plan.
 type Stage struct {
-	Spec    *lower.Query // nil for a stage that the planner has added
+	Spec    *lower.Query // the stage's spec; nil if the planner added the stage
 	Final   bool
 	Sources []*Source
 	Start   spec.Start // the "start" option of the stage's first source
@@ -63,7 +63,7 @@ type Stage struct {
 
 // Source describes a source of a stage.
 type Source struct {
-	*sourcebind.Source          // nil unless the source reads a topic
+	*sourcebind.Source          // the topic that the source reads; nil if it reads no topic
 	From               []*Stage // the earlier stages that the source reads
 
 	Awaited            bool // an operator of this or a later stage waits for the source's watermark

@@ -39,7 +39,8 @@ func (l *Linter) MissingRows() (warnings spec.Warnings) {
 		left := l.stageOf(s).Start
 		switch {
 		case s.Start.Kind == spec.StartTimestamp && left.Kind == spec.StartTimestamp &&
-			left.Timestamp-s.Start.Timestamp >= ttl: // the skipped rows would have expired anyway
+			left.Timestamp-s.Start.Timestamp >= ttl:
+			// The table rows that "start" skips would have expired before the stream's start, so no warning is needed.
 		case skipped:
 			warnings = append(warnings, fmt.Sprintf(`"start" skips records of topic %q, %s; leave it out for a table`,
 				s.Topic, missing))

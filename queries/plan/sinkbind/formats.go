@@ -80,7 +80,8 @@ func (b *binder) formatFor(
 			types[i] = toRecordType(types[i])
 		}
 	}
-	if format.KeepTypes { // try the most exact type first
+	if format.KeepTypes {
+		// The loop below takes the first row type that the sink accepts, so put the most exact type first.
 		if format.Passed != nil {
 			types, format.Passed = append(types, format.Passed), nil
 		}

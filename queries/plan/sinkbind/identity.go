@@ -49,6 +49,6 @@ func (b *binder) rowIdentity() *sink.Identity {
 // hopping window. Those bounds never change, so they can identify a row.
 func (b *binder) isWindowBound(name string) bool {
 	groups, _ := relation.Find[relation.Aggregate](b.query.Rows)
-	e, _ := b.query.Rows.Value(codecs.MemberPath(name)) // cannot fail for an output field
+	e, _ := b.query.Rows.Value(codecs.MemberPath(name)) // looking up an output field cannot fail
 	return e.Yields(groups.Start) || e.Yields(groups.End) && groups.Window.Fixed()
 }

@@ -100,7 +100,7 @@ func bindKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) {
 		}
 		if err != nil {
 			r.Invalid(key.At, "%v", err)
-			continue // the query is invalid, so the sink is never used
+			continue // the key may stay incomplete, because an invalid query never runs
 		}
 		part := sink.KeyPart{Expr: e.Value(), Text: e.String()}
 		for _, column := range e.Columns() {
@@ -122,7 +122,7 @@ func isTopLevelField(path codecs.Path) bool {
 // OutputScope is the expr.Scope for expressions over the JSON of output rows. Sinks and views use it.
 type OutputScope struct {
 	expr.Fields
-	Members []string // the field names; nil if they are unknown
+	Members []string // the names of the output fields; nil if they are unknown
 }
 
 // Field implements expr.Scope.

@@ -25,13 +25,13 @@ import (
 // Config holds the environment and the compatibility settings for Bind. The fields without a comment are copied from
 // plan.Names and plan.Semantics, which document them.
 type Config struct {
-	Kinds               sink.Kinds // parses the field "sink" of the spec
+	Kinds               sink.Kinds // the kinds of sinks, used to parse the spec's field "sink"
 	Topics              sample.Topics
 	Formats             sink.Formats
 	Brokers             Brokers
-	Targets             TargetCheck // nil: the targets are not checked
+	Targets             TargetCheck // decides where the query may write; nil allows every target
 	Pins, SchemasOf     []string
-	Settings            expr.Settings // used to compile the key expressions of sinks
+	Settings            expr.Settings // the settings for compiling the key expressions of sinks
 	Existing, Records06 bool
 	// NoteMissingField is an optional callback. missing is true if the sink's schema lacks a field that the output rows
 	// need. It is called only for SQL queries whose inputs have Protobuf extensions.
@@ -44,8 +44,8 @@ type Result struct {
 	// RowFormats holds the formats of the sink that receives the query's results: first the value format, then the key
 	// format, if any.
 	RowFormats []codecs.RowFormat
-	Warnings   spec.Warnings // shown to the user who creates the query
-	Notices    spec.Warnings // warnings that are also shown for previews and one-time runs
+	Warnings   spec.Warnings // warnings for the user who creates the query
+	Notices    spec.Warnings // warnings that are shown on creation, and also for previews and one-time runs
 }
 
 // binder checks the sinks of a query against the query's operator tree.
@@ -55,7 +55,7 @@ type binder struct {
 	*spec.Reporter
 	ctx     context.Context
 	sources *sourcebind.Binding
-	query   *lower.Query // type-checked against the schemas of its topics
+	query   *lower.Query // the query, type-checked against the schemas of its topics
 }
 
 // Bind resolves the keys and formats of a query's sinks. sources is the result of sourcebind.Bind for the same query.
@@ -92,7 +92,7 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 	}
 	add := func(of output.Log, at *spec.Node, to sink.Target) {
 		if to.Name == "" {
-			return // the problem has been reported
+			return // the invalid target was reported when the sink was parsed
 		}
 		if to.Topic != "" && taken[to.Topic] {
 			r.Invalid(at.Member("topic"), "topic %q is read or written by this query already", to.Topic)

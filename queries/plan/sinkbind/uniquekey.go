@@ -111,7 +111,7 @@ func (b *binder) covers(field spec.Field, i int) bool {
 	if !slices.Contains(rows.Members, name) {
 		return false
 	}
-	e, _ := rows.Value(codecs.MemberPath(name)) // cannot fail for an output field
+	e, _ := rows.Value(codecs.MemberPath(name)) // looking up an output field cannot fail
 	has := func(column, part int) bool {
 		return rows.Canonical(e.Inputs[column]) == rows.Canonical(identity[part].ID)
 	}
@@ -146,26 +146,27 @@ func (b *binder) acceptedBy04(keys []spec.Field, c relation.Column) bool {
 	return true
 }
 
-// keyAdvice returns the advice to append to the error about a sink key that is not unique. part is the index in
-// b.query.Identity() of the column that the key lacks. needed lists the indexes of all columns that the key must have.
-func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
+// keyAdvice returns the advice to append to the error about a sink key that is not unique. missingIndex
+// identifies the column that the key lacks, and keyIndexes all columns that it must have. Both index
+// b.query.Identity().
+func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) string {
 	identity := b.query.Identity()
 	switch {
-	case identity[part].Name == relation.Rank:
+	case identity[missingIndex].Name == relation.Rank:
 		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
-	case identity[part].Hidden && strings.Contains(identity[part].Name, relation.Serial):
+	case identity[missingIndex].Hidden && strings.Contains(identity[missingIndex].Name, relation.Serial):
 		return fmt.Sprintf(`, which is not a member: group the rows by %q`, to.Keys[0].Text)
-	case identity[part].Hidden && strings.Contains(identity[part].Name, relation.ElementIndex):
+	case identity[missingIndex].Hidden && strings.Contains(identity[missingIndex].Name, relation.ElementIndex):
 		return `: give it a name with "index" in "unnest"`
-	case identity[part].Hidden:
+	case identity[missingIndex].Hidden:
 		return `: pass it on in the "select" of each stage before, under the same name in all tables of a union`
 	case b.query.Rows.Selected().EitherKey:
 		return fmt.Sprintf(`, or be that of either side, as with the member "id": "%s ?? %s" in "select"`,
 			identity[0].Name, identity[1].Name)
 	}
-	needed = slices.DeleteFunc(slices.Clone(needed), func(part int) bool { return identity[part].Hidden })
-	fields, selects := b.keyFields(to, needed)
+	keyIndexes = slices.DeleteFunc(slices.Clone(keyIndexes), func(i int) bool { return identity[i].Hidden })
+	fields, selects := b.keyFields(to, keyIndexes)
 	text := `: write "key": ` + keyText(to, fields)
 	switch {
 	case selects == nil:
@@ -174,7 +175,7 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	default:
 		text += `, and add ` + strings.Join(selects, ", ") + ` to "select"`
 	}
-	if side := b.testedSide(part); side != "" {
+	if side := b.testedSide(missingIndex); side != "" {
 		text += fmt.Sprintf(`; or, for the rows without a partner, test %s == nil in "filter"`, side)
 	}
 	if b.readsTopOne() {
@@ -184,14 +185,14 @@ func (b *binder) keyAdvice(to *sink.Sink, needed []int, part int) string {
 	return text
 }
 
-// sqlKeyAdvice returns advice on how to make the sink key of a SQL query unique. needed lists the columns that the key
-// must have, as indexes into b.query.Identity().
-func (b *binder) sqlKeyAdvice(to *sink.Sink, needed []int) string {
+// sqlKeyAdvice returns advice on how to make the sink key of a SQL query unique. keyIndexes lists the columns that the
+// key must have, as indexes into b.query.Identity().
+func (b *binder) sqlKeyAdvice(to *sink.Sink, keyIndexes []int) string {
 	query, option := advice.For(b.query.Name, b.query.Query, b.query.SQLPins()), `"key"`
 	if query.IsSQL {
 		option = "sink.key"
 	}
-	fields, selects := b.keyFields(to, needed)
+	fields, selects := b.keyFields(to, keyIndexes)
 	if selects != nil {
 		return "SELECT the keys of its tables or all that it groups by, and name them in " + option + "; or GROUP BY the " +
 			"key of the sink, with a scale if it is numeric, as in id::numeric(20,0), and as text if it is jsonb"

@@ -16,7 +16,7 @@ func (b *Binding) sourceFormat(q *codecs.FormatSpec, s *topicSource) (codecs.For
 	if err != nil || f == nil || !allowed || q.Details {
 		return f, err
 	}
-	row, _ := f.TypeAt(codecs.Path{}) // nil after an error
+	row, _ := f.TypeAt(codecs.Path{}) // if TypeAt fails, row is nil and contains no types
 	q.Details = row.Contains(func(t *codecs.Type) bool {
 		return t.IsFineTime() || t.Kinds.Values() == codecs.Kinds(codecs.Float)
 	})

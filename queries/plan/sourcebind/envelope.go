@@ -25,8 +25,8 @@ func (b *Binding) envelopeOptions(s *spec.Source) *debezium.Options {
 }
 
 // bindEnvelope sets the types that expressions see for the rows in a change data capture envelope. The format of s must
-// be resolved already. last is true if the query's last stage reads s.
-func (b *Binding) bindEnvelope(s *topicSource, last bool) {
+// be resolved already. inLastStage is true if the query's last stage reads s.
+func (b *Binding) bindEnvelope(s *topicSource, inLastStage bool) {
 	if s.Debezium {
 		s.FormatID += " in debezium"
 	}
@@ -44,12 +44,12 @@ func (b *Binding) bindEnvelope(s *topicSource, last bool) {
 	if pinned := s.Options.Pinned; pinned != nil {
 		fields.Row, fields.Envelope.Milliseconds = s.Options.Converted(pinned), debezium.HasAvroTimes(pinned)
 	}
-	if b.withoutRowTypes && last {
+	if b.withoutRowTypes && inLastStage {
 		fields.Row = nil
 	} else if b.PresentTypes && s.Info.Name != "" {
 		fields.Row = cmp.Or(s.Sampled().RowType(b.ctx, sample.Reader{Topics: b.Topics, Records: b.Records}), fields.Row)
 	}
-	b.hasRowTypes = b.hasRowTypes || last && fields.Row != nil
+	b.hasRowTypes = b.hasRowTypes || inLastStage && fields.Row != nil
 	s.FormatID += " " + s.Options.String()
 	if s.spec.EventTime != nil {
 		s.Instants = envelopeInstants(s.Instants)

@@ -16,7 +16,7 @@ import (
 func (b *Binding) bindFormat(s *topicSource) {
 	s.Debezium, s.Options = s.spec.Envelope != "", b.envelopeOptions(s.spec)
 	if s.Info.Name == "" {
-		return // the problem has been reported
+		return // the topic is missing, which has already been reported
 	}
 	if s.spec.Lines != nil {
 		f := *s.spec.Lines

@@ -71,7 +71,7 @@ func (b *Binding) SchemaType(table *sql.Table, column *sql.Column) *codecs.Type 
 	if d == nil {
 		return nil
 	}
-	var t *codecs.Type // stays nil if the schema lacks the column
+	var t *codecs.Type // the column's type; nil if the schema lacks the column
 	for _, s := range b.sources {
 		if s.SQLTable == d && s.Format != nil && !s.Debezium {
 			t, _ = s.Format.TypeAt(path)

@@ -16,11 +16,11 @@ import (
 // Source is a topic that a query reads, with its format and the settings for its event time. Durations are in ms.
 type Source struct {
 	Topic     string
-	Index     int                  // its index in spec.Query.Topics
-	Info      bus.Topic            // zero if the topic has not been looked up, or does not exist
+	Index     int                  // the source's index in spec.Query.Topics
+	Info      bus.Topic            // the topic's metadata; zero if the topic is missing or has not been looked up
 	Writer    *spec.Writer         // the upstream query, if the topic holds a query's results; otherwise nil
 	Described *spec.SourceTable    // the database table, if the topic is a copy of one; otherwise nil
-	SQLTable  *sqltable.Definition // nil unless SQL reads the topic
+	SQLTable  *sqltable.Definition // the SQL table defined over the topic; nil unless SQL reads the topic
 
 	Start    spec.Start
 	UntilEnd bool // reading stops at the end offsets that the partitions had when the query began
@@ -31,9 +31,9 @@ type Source struct {
 	ByPrimaryKey bool // the topic is read as a table, keyed by the database table's primary key
 	NamesKey     bool // the spec's "table" option has an explicit "key"
 
-	Format    codecs.Format    // nil = plain JSON, without a schema ID
+	Format    codecs.Format    // the format of the record values; nil for plain JSON without a schema ID
 	FormatID  string           // sources of one topic with the same FormatID decode its records in the same way
-	KeyFormat recordkey.Format // nil = the record keys have no schemas
+	KeyFormat recordkey.Format // the format of the record keys; nil if the keys have no schemas
 	Debezium  bool             // the records have a change data capture envelope
 	// Options controls how the values in change data capture records are converted. It is nil if there is no envelope, or
 	// if the query keeps the legacy decoding of release 0.3.
@@ -43,15 +43,15 @@ type Source struct {
 	UnpacksAny bool   // the schema has a Protobuf Any, and the decoder unpacks it
 	HasLines   bool   // the records are lines of text, and Format is a linerecord.Format
 
-	Instants          codecs.Instants // format of event times
-	ByTimestamp       bool            // the topic is a mirror, and its Kafka timestamps are the event times
-	MaxDelay          int64           // if not 0, the watermark follows the append time with this delay
+	Instants          codecs.Instants // the unit and time zone in which event times are written
+	ByTimestamp       bool            // the topic is copied from Kafka, and its Kafka timestamps are the event times
+	MaxDelay          int64           // if not 0, the watermark is the append time minus this delay
 	MaxOutOfOrderness int64
 	// MaxAhead is how far a record's event time may exceed its append time and still advance the watermark. 0 means no
 	// limit.
 	MaxAhead           int64
 	AllowedLateness    int64
-	IdleTimeout        int64    // 0 = partitions are never treated as idle
+	IdleTimeout        int64    // how long a partition may get no records before it counts as idle; 0 means forever
 	IdleAdvance        bool     // event time advances with the clock while all partitions are idle
 	ReplacedByMaxDelay []string // the options of this source that cannot be combined with "max_delay"
 

@@ -40,11 +40,17 @@ type Config struct {
 	PresentTypes, Existing bool
 
 	// The compatibility settings that keep an existing query's behaviour across releases. These fields are copied from
-	// plan.Semantics, which documents them.
-	Settings                       expr.Settings
-	As03, Records06, PlainProtobuf bool
-	KeySchemas                     []string
-	KeySubjects                    map[string]recordkey.Subjects
+	// plan.Semantics, which documents them in full.
+	Settings expr.Settings
+	// As03 keeps the behaviour of release 0.3 for a table whose spec names no "envelope": the values in its Debezium
+	// change events are not converted.
+	As03 bool
+	// Records06 keeps the way in which release 0.6 decoded records. Protobuf message types are not inferred, Protobuf
+	// extensions are ignored, the schema ID in any record key is trusted, and queries with state get no codecs.Detail.
+	Records06     bool
+	PlainProtobuf bool
+	KeySchemas    []string
+	KeySubjects   map[string]recordkey.Subjects
 
 	// Details determines whether the decoders keep extra information about values (codecs.Detail), such as the
 	// sub-millisecond digits of timestamps.
@@ -72,14 +78,14 @@ type DetailUse struct {
 type Binding struct {
 	Config
 	*spec.Reporter                  // collects the problems that are found
-	Query          *lower.Query     // type-checked against the schemas of its topics
+	Query          *lower.Query     // the query, type-checked against the schemas of its topics
 	Zones          codecs.ZoneRules // the rules of all time zones that the query names
 
 	ctx    context.Context
 	parsed *lower.Query
 
 	topics  []*spec.Source       // the sources that read topics, in all stages
-	sources map[int]*topicSource // by index in topics
+	sources map[int]*topicSource // the bound sources, keyed by their index in the field topics
 
 	// Change data capture envelopes can declare column types for the inputs of the last stage. withoutRowTypes makes the
 	// binding ignore those types, and hasRowTypes records whether it used any. Both fields exist for
@@ -150,7 +156,7 @@ func (b *Binding) Describe(stage *spec.Query, source int, fields *expr.Fields) a
 // findTopic looks up the topic of a source.
 func (b *Binding) findTopic(s *topicSource) {
 	if s.Topic == "" {
-		return // already reported by Parse
+		return // the parser has already reported the missing topic name
 	}
 	topic, ok := b.Topics.Topic(s.Topic)
 	if !ok || topic.Internal {

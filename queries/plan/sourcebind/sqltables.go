@@ -43,7 +43,8 @@ func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
 	// those columns.
 	if s.ConvertsColumns() {
 		s.FormatID += " as " + s.SQLTable.Signature(paths)
-	} else if s.exactPaths() != nil { // non-SQL queries round jsonb numbers, so they need a different FormatID
+	} else if s.exactPaths() != nil {
+		// SQL keeps all digits of jsonb numbers, while other queries round them, so the two need different IDs.
 		s.FormatID += " with all digits"
 	}
 }
@@ -75,7 +76,7 @@ func (s *topicSource) typeColumns() {
 
 // columnFormat overrides the types of a format with those of a table's columns. Expressions call only TypeAt.
 type columnFormat struct {
-	codecs.Format // nil for JSON
+	codecs.Format // the format whose types are overridden; nil for JSON
 	table         *sqltable.Definition
 }
 

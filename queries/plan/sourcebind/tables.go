@@ -41,7 +41,7 @@ func (b *Binding) bindDatabaseTable(s *topicSource) {
 		}
 	}
 	f := rowformat.Table(table, present)
-	id, _ := json.Marshal(table.Row.Stored()) // cannot fail: it has only numbers and strings
+	id, _ := json.Marshal(table.Row.Stored()) // marshaling a type made of numbers and strings cannot fail
 	if s.spec.Table == nil && len(table.NewNames) > 0 {
 		f, id = rowformat.Changes(table, present), fmt.Appendf(id, " renamed %q", table.NewNames)
 	}

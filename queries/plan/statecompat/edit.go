@@ -24,7 +24,8 @@ func Incompatible(old, next *Plan, hasPendingRows bool) (pointers []string) {
 			return s.Name == after.Name && s.Final == after.Final && s.Spec != nil
 		})
 		switch q := after.Spec; {
-		case after.Implicit, q == nil: // the planner derived this stage from another one, which is checked instead
+		case after.Implicit, q == nil:
+			// The planner derived this stage from a stage of the spec, so checking that stage is enough.
 		case at < 0:
 			pointers = append(pointers, q.At.Pointer())
 		default:
@@ -48,7 +49,8 @@ func Incompatible(old, next *Plan, hasPendingRows bool) (pointers []string) {
 	if pointers != nil || (alike || len(old.Stages) == 1 && len(next.Stages) == 1) && next.sameStateLayout(old) {
 		return pointers
 	}
-	if changed == nil { // the only difference is in which stages share the scan of a topic
+	if changed == nil {
+		// No stage was edited, so the plans differ only in which stages share the scan of a topic.
 		return []string{"/with"}
 	}
 	// No edit is incompatible by itself, but together they change what some stage stores.

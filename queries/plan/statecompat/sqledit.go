@@ -54,8 +54,8 @@ func sameColumnTypes(a, b *sourcebind.Source) bool {
 }
 
 // sameSteps reports whether the SQL statements of two plans compile to the same plan steps. It ignores the steps that
-// read sources, and the steps whose IDs are in except.
-func (p *Plan) sameSteps(other *Plan, except ...string) bool {
+// read sources, and the steps whose IDs are in ignoredIDs.
+func (p *Plan) sameSteps(other *Plan, ignoredIDs ...string) bool {
 	nodes := func(p *Plan) (list []explain.Node) {
 		for _, s := range p.Stages {
 			if s.Final || s.Spec == nil {
@@ -63,7 +63,7 @@ func (p *Plan) sameSteps(other *Plan, except ...string) bool {
 			}
 		}
 		return slices.DeleteFunc(list, func(n explain.Node) bool {
-			return n.Kind == "source" || slices.Contains(except, n.ID)
+			return n.Kind == "source" || slices.Contains(ignoredIDs, n.ID)
 		})
 	}
 	return reflect.DeepEqual(nodes(p), nodes(other))

@@ -14,12 +14,12 @@ import (
 
 // Plan has the parts of a query plan that determine its stored state and its results.
 type Plan struct {
-	Query      *lower.Query // type-checked against the schemas of its topics
+	Query      *lower.Query // the query, type-checked against the schemas of its topics
 	Row        *codecs.Type // the type of the output rows
 	Sinks      []sink.Sink
 	Changes    bool                 // the query emits rows that it may later update or withdraw
 	Sources    []*sourcebind.Source // the input topics of all stages
-	Stages     []*Stage             // in dependency order
+	Stages     []*Stage             // the plan's stages, each after the stages that it reads
 	Aggregates []*expr.Aggregate    // the aggregates of all groupings and window functions
 	// StatefulNodes returns the stateful operators in graph order. It fails if the plan cannot be built.
 	StatefulNodes func() ([]StatefulNode, error)
@@ -29,14 +29,15 @@ type Plan struct {
 type Stage struct {
 	relation.Stage
 	Rows    *relation.Node       // the root of the stage's operator tree
-	Spec    *lower.Query         // nil for a stage that the planner has added
+	Spec    *lower.Query         // the stage's spec; nil if the planner added the stage
 	Sources []*sourcebind.Source // the stage's inputs; Topic is empty for an input that is another stage
 	Steps   []explain.Node
 	Columns []string // the names of the columns before grouping, by position
-	Stored  []string // equal to Columns if an operator keeps whole rows in its state; otherwise nil
+	// Stored names the columns kept in state. It equals Columns if an operator keeps whole rows, and is otherwise nil.
+	Stored []string
 	// OutputInputs are the positions in Columns of the columns from which the stage computes its output.
 	OutputInputs      []int
-	Ranking           *Ranking // nil unless the stage has a top-N operator
+	Ranking           *Ranking // the stage's top-N operator; nil if there is none
 	HasJoin           bool
 	AsksForEarlyPairs bool // the spec asks a join to emit matches on arrival, without waiting for the watermark
 	Joins06           bool // stream joins use the state format of release 0.6

@@ -26,9 +26,9 @@ type StatefulNode struct {
 	OnArrival bool `json:"on_arrival,omitempty"`
 }
 
-// fits reports whether operator n can continue with the state that operator other has stored.
-func (n StatefulNode) fits(other StatefulNode) bool {
-	return n.sameStep(other) && slices.Equal(n.Columns, other.Columns) && slices.Equal(n.Filters, other.Filters)
+// fits reports whether operator n can continue with the state that oldNode has stored.
+func (n StatefulNode) fits(oldNode StatefulNode) bool {
+	return n.sameStep(oldNode) && slices.Equal(n.Columns, oldNode.Columns) && slices.Equal(n.Filters, oldNode.Filters)
 }
 
 // sameStep reports whether both operators belong to the same plan step and, if they are joins, are the same kind of
@@ -40,15 +40,16 @@ func (n StatefulNode) sameStep(other StatefulNode) bool {
 // sumName matches the names that SQL generates for sum columns. They begin with the name of the function.
 var sumName = regexp.MustCompile(`\b(numeric_)?sum(_\d+)*\b`)
 
-// Accepts reports whether operator n can continue with the state that operator other has stored. staticTypes is true if
+// Accepts reports whether operator n can continue with the state that oldNode has stored. staticTypes is true if
 // the planner chooses aggregate functions by column type, as it does for SQL. In that case, a sum over integer and a
 // sum over bigint count as the same.
-func (n StatefulNode) Accepts(other StatefulNode, staticTypes bool) bool {
+func (n StatefulNode) Accepts(oldNode StatefulNode, staticTypes bool) bool {
 	sameName := func(a, b string) bool {
 		return sumName.ReplaceAllString(a, "sum") == sumName.ReplaceAllString(b, "sum")
 	}
-	return n.fits(other) || staticTypes && n.sameStep(other) && slices.EqualFunc(n.Columns, other.Columns, sameName) &&
-		slices.EqualFunc(n.Filters, other.Filters, sameName)
+	return n.fits(oldNode) || staticTypes && n.sameStep(oldNode) &&
+		slices.EqualFunc(n.Columns, oldNode.Columns, sameName) &&
+		slices.EqualFunc(n.Filters, oldNode.Filters, sameName)
 }
 
 // sameStateLayout reports whether each stateful operator of p can continue with the state of its counterpart in old.
