@@ -31,14 +31,14 @@ const maxFileBytes = 1 << 20
 type File struct {
 	Name     string
 	Settings []Setting
-	Exposed  bool // all users of the machine can read it
+	Exposed  bool // true if all users of the machine can read the file
 }
 
 // Setting is a key and its value from a configuration file. A list value is joined into one string, with the separator
 // that the key's environment variable uses.
 type Setting struct {
 	Key, Value string
-	line       int // 0 = not known
+	line       int // the line number in the file, or 0 if it is unknown
 }
 
 // separators returns the separator of each key that takes a list.
@@ -73,7 +73,7 @@ func (f *File) Place(s Setting) string { return fmt.Sprintf("%q in %s", s.Key, f
 
 // Read reads a flat configuration file, whose extension determines the format. If a key is unknown, the error suggests
 // a similar known key.
-func Read(name string, known []string) (File, error) {
+func Read(name string, knownKeys []string) (File, error) {
 	file := File{Name: name}
 	in, err := os.Open(name)
 	if errors.Is(err, os.ErrNotExist) {
@@ -107,8 +107,8 @@ func Read(name string, known []string) (File, error) {
 	}
 	seen := make(map[string]bool)
 	for _, s := range file.Settings {
-		if !slices.Contains(known, s.Key) {
-			return file, Errorf("%s: unknown key %q%s", file.Position(s), s.Key, suggest.OneOf(s.Key, known))
+		if !slices.Contains(knownKeys, s.Key) {
+			return file, Errorf("%s: unknown key %q%s", file.Position(s), s.Key, suggest.OneOf(s.Key, knownKeys))
 		}
 		if seen[s.Key] {
 			return file, Errorf("%s: %q is set twice", file.Position(s), s.Key)
@@ -164,7 +164,8 @@ func jsonSettings(text []byte) ([]Setting, error) {
 	if err != nil {
 		return nil, err
 	}
-	return yamlSettings(bytes.ReplaceAll(text, []byte{'\t'}, []byte{' '})) // safe: in valid JSON, tabs are only whitespace
+	// Valid JSON has tabs only as whitespace, so replacing them with spaces changes no value.
+	return yamlSettings(bytes.ReplaceAll(text, []byte{'\t'}, []byte{' '}))
 }
 
 func tomlSettings(text []byte) ([]Setting, error) {

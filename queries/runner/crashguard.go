@@ -86,14 +86,15 @@ type crashGuard struct {
 	node      supervisor.Node
 	topics    engine.Topics
 	owner     string   // identifies this process; see Config.Owner
-	crashes   CrashLog // may be nil
+	crashes   CrashLog // nil if crashes are not recorded
 	catalogue *catalogue.Catalogue
 	cause     string
 	suspects  []string      // IDs of the query versions that were catching up when the previous process crashed
 	counted   chan struct{} // closed once the suspects' crash counts are updated in the catalogue
 
-	mu         sync.Mutex
-	catchingUp []string // version IDs, in the order in which their runs started
+	mu sync.Mutex
+	// catchingUp holds the IDs of the query versions that are catching up, in the order in which their runs started.
+	catchingUp []string
 	lastStart  time.Time
 }
 
@@ -150,7 +151,7 @@ func (g *crashGuard) retry(ctx context.Context, try func() error) bool {
 }
 
 func (g *crashGuard) suspectedQueries() []*catalogue.Query {
-	all, _ := g.catalogue.All() // a query that cannot be decoded does not run
+	all, _ := g.catalogue.All() // ignore the error: a query that cannot be decoded does not run
 	return slices.DeleteFunc(all, func(q *catalogue.Query) bool { return !slices.ContainsFunc(g.suspects, q.Has) })
 }
 

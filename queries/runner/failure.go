@@ -37,8 +37,8 @@ func (u *Runner) recordFailure(r *Run, err error) {
 
 // generation returns the fencing token under which to record a failure of r. The token is the generation number in the
 // query's checkpoint, which each job increments when it claims the query. If r never claimed the query, the number is
-// the one from before r started. own is false if another node has claimed the query in the meantime.
-func (u *Runner) generation(r *Run) (generation uint64, own bool) {
+// the one from before r started. ok is false if another node has claimed the query in the meantime.
+func (u *Runner) generation(r *Run) (generation uint64, ok bool) {
 	beforeClaim := r.generationBeforeClaim.Load()
 	saved, version, err := checkpoint.Load(u.docs, r.query.Shard, r.query.ID)
 	if err != nil || version == 0 {

@@ -120,9 +120,9 @@ func (r rounds) Whole() (*log.Offset, error) {
 
 func (r rounds) Changed() <-chan struct{} { return r.docs.DocsChanged(r.version.Shard) }
 
-// awaitLogEnd waits until the final offset of a replaced version's log is known. For the current version, end is
+// awaitLogEnd waits until the final offset of a replaced version's log is known. For the current version, endOffset is
 // math.MaxInt64. ok is false if the run is stopped first.
-func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (end log.Offset, ok bool) {
+func (u *Runner) awaitLogEnd(r *Run, s catalogue.Sink) (endOffset log.Offset, ok bool) {
 	if s.Version.Role != catalogue.Replaced {
 		return math.MaxInt64, true
 	}

@@ -44,7 +44,7 @@ const maxCommitGap = 3 * time.Second
 // because such a query also needs the later records to save its state. If a query's checkpoint cannot be read, its
 // ranges cover all records.
 func (g *ReplayGuard) Replayed(ctx context.Context, topics []string) map[bus.TopicPartition][]bus.OffsetRange {
-	all, _ := g.catalogue.All() // a query that cannot be decoded does not run, so it reads nothing
+	all, _ := g.catalogue.All() // ignore the error: a query that cannot be decoded does not run or read anything
 	isWanted := func(s *spec.Source) bool { return s.Writer == nil && slices.Contains(topics, s.Topic) }
 	var readers []*catalogue.Query
 	for _, q := range all {
@@ -107,7 +107,7 @@ func (g *ReplayGuard) addPossibleReplays(
 		return
 	}
 	for _, source := range v.Parsed.Topics() {
-		topic, _ := g.topics.Topic(source.Topic) // a deleted topic has no partitions
+		topic, _ := g.topics.Topic(source.Topic) // a deleted topic yields the zero Topic, which has no partitions
 		for partition := range topic.Partitions {
 			at := bus.TopicPartition{Topic: source.Topic, Partition: partition}
 			ranges[at] = append(ranges[at], bus.OffsetRange{To: math.MaxInt64})

@@ -56,11 +56,11 @@ func newQueryRun(g *supervisor.Group, q *catalogue.Query, clock engine.Clock) *R
 	}
 }
 
-// hasMoved reports whether any version in r.earlier has moved to another shard since r's sinks started. latest holds
-// the same versions, freshly read from the catalogue.
-func (r *Run) hasMoved(latest []*catalogue.Query) bool {
+// hasMoved reports whether any version in r.earlier has moved to another shard since r's sinks started. It compares
+// r.earlier with the given versions, which the caller has just read from the catalogue.
+func (r *Run) hasMoved(versions []*catalogue.Query) bool {
 	return slices.ContainsFunc(r.earlier, func(old *catalogue.Query) bool {
-		return slices.ContainsFunc(latest, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
+		return slices.ContainsFunc(versions, func(v *catalogue.Query) bool { return v.ID == old.ID && v.Shard != old.Shard })
 	})
 }
 
@@ -100,29 +100,29 @@ func (r *Run) State() (state string, err error) {
 	return r.state, r.err
 }
 
-// Notify returns a channel that is closed when the result at offset next is available, or when the run ends. The caller
-// supplies the channel appended, which must be closed once the result is in the log. Calls for the same offset share
+// Notify returns a channel that is closed when the result at the given offset is available, or when the run ends.
+// The caller must arrange for appendSignal to be closed once the result is in the log. Calls for the same offset share
 // one returned channel and one goroutine.
-func (r *Run) Notify(next log.Offset, appended <-chan struct{}) <-chan struct{} {
+func (r *Run) Notify(offset log.Offset, appendSignal <-chan struct{}) <-chan struct{} {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if ch := r.waiters[next]; ch != nil {
+	if ch := r.waiters[offset]; ch != nil {
 		return ch
 	}
 	ch := make(chan struct{})
 	started := r.Go(func(context.Context) {
 		select {
-		case <-appended:
+		case <-appendSignal:
 		case <-r.ended:
 		case <-r.Context().Done():
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		delete(r.waiters, next)
+		delete(r.waiters, offset)
 		close(ch)
 	})
 	if started {
-		r.waiters[next] = ch
+		r.waiters[offset] = ch
 	} else {
 		close(ch)
 	}

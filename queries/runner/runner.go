@@ -62,7 +62,7 @@ type Config struct {
 	// ctx ends.
 	Values func(ctx context.Context) engine.Values
 	// Driver returns the sink driver that writes to the given target.
-	Driver func(to *sink.Target) sink.Driver
+	Driver func(target *sink.Target) sink.Driver
 	// Sample runs a spec as a preview, without creating a query, and returns the resulting rows.
 	Sample func(ctx context.Context, spec []byte) ([]json.RawMessage, error)
 	// ViewGrows reports whether the view of a query version is large and has many long-inactive keys.
@@ -165,7 +165,8 @@ func (u *Runner) update(r *Run, q *catalogue.Query) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
-	if readers, _ := u.catalogue.Readers(q.Name); readers != nil { // on error, the next catalogue change retries
+	// An error can be ignored, because update is called again at the next change of the catalogue.
+	if readers, _ := u.catalogue.Readers(q.Name); readers != nil {
 		r.markRead()
 	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {

@@ -76,16 +76,16 @@ func (Mover) DocumentsOf(logs []string) (keys []string) {
 // Move moves the queries that own the given log topics to the target shard. It calls copyLogs with all logs of those
 // queries, and retries if the catalogue changes concurrently. Then it updates the catalogue and the topics' shard
 // assignments in one transaction. If a query is deleted during the move, package cleanup later finds the orphaned data.
-func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func(all []string) error) error {
+func (m Mover) Move(ctx context.Context, logs []string, target uint64, copyLogs func(logs []string) error) error {
 	// Retries of the transaction never remove a log from moving.Topics. An earlier attempt may have fenced the log against
 	// writes, so its move must be completed.
-	moving := &bus.Reassign{Topics: slices.Clone(logs), To: to}
+	moving := &bus.Reassign{Topics: slices.Clone(logs), To: target}
 	err := m.catalogue.ChangeSlowly(ctx, func(t *bus.Txn, _ *catalogue.IDs) (bool, error) {
 		t.Frees, t.Reassign = true, moving
 		gone := idsOf(moving.Topics)
 		list, unreadable := m.catalogue.All()
 		for _, q := range list {
-			e, moved := entryAfterMove(q, gone, to)
+			e, moved := entryAfterMove(q, gone, target)
 			versions := q.Versions()
 			if at := slices.IndexFunc(versions, func(v *catalogue.Query) bool { return slices.Contains(gone, v.ID) }); at >= 0 {
 				gone, moved = slices.DeleteFunc(gone, q.Has), true
@@ -108,7 +108,7 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 		return false, copyLogs(moving.Topics)
 	})
 	if err != nil {
-		return fmt.Errorf("move a query to shard %d: %w", to, err)
+		return fmt.Errorf("move a query to shard %d: %w", target, err)
 	}
 	return nil
 }
@@ -116,12 +116,12 @@ func (m Mover) Move(ctx context.Context, logs []string, to uint64, copyLogs func
 // entryAfterMove returns a copy of q's catalogue entry in which the discarded versions listed in ids are assigned to
 // the target shard. Such versions exist if the query was restarted during the move. The result moved reports whether
 // any version was reassigned.
-func entryAfterMove(q *catalogue.Query, ids []string, to uint64) (e catalogue.Entry, moved bool) {
+func entryAfterMove(q *catalogue.Query, ids []string, target uint64) (e catalogue.Entry, moved bool) {
 	e = q.Entry
 	e.Discarded = slices.Clone(e.Discarded)
 	for i := range e.Discarded {
 		if slices.Contains(ids, e.Discarded[i].ID) {
-			e.Discarded[i].Shard, moved = to, true
+			e.Discarded[i].Shard, moved = target, true
 		}
 	}
 	return e, moved

@@ -23,7 +23,7 @@ const (
 
 // ageCache caches the age of the result of each view that has been read. It is safe for concurrent use.
 type ageCache struct {
-	byName sync.Map // of *ageCacheEntry
+	byName sync.Map // maps the name of a query to its *ageCacheEntry
 }
 
 type ageCacheEntry struct {
@@ -32,7 +32,7 @@ type ageCacheEntry struct {
 }
 
 type computedAge struct {
-	age
+	staleness
 	revision uint64 // revision of the query's catalogue entry when the age was computed
 	expires  time.Time
 }
@@ -74,7 +74,7 @@ func (ar *ageReader) StaleOf(q *catalogue.Query) *monitor.Stale {
 	if newer := v.last.Load(); newer != last && newer.revision == q.Revision {
 		return newer.stale(now)
 	}
-	next, ttl := &computedAge{age: *ar.newAgeCalculator().of(q), revision: q.Revision}, freshAgeTTL
+	next, ttl := &computedAge{staleness: *ar.newAgeCalculator().of(q), revision: q.Revision}, freshAgeTTL
 	if next.cause.Reason != "" {
 		ttl = staleAgeTTL
 	}

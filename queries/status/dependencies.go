@@ -62,7 +62,7 @@ func (sr *Reader) addSourceWait(s *Status, writer *catalogue.Query) {
 		if err != nil || saved.Whole == nil || q.Paused {
 			continue
 		}
-		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // an error is reported in q's own status
+		report, _ := monitor.Published(sr.docs, q.Shard, q.ID, &saved) // ignore the error: q's own status reports it
 		if text, ok := report.ExplainToReader(q.Name); ok {
 			if !slices.Contains(s.Warnings, text) {
 				s.Warnings = append(slices.Clip(s.Warnings), text)

@@ -37,7 +37,7 @@ type history struct {
 	node      supervisor.Node
 
 	mu      sync.Mutex
-	samples map[string][]Sample // by id of the query
+	samples map[string][]Sample // the samples of each query, keyed by query ID
 }
 
 // History returns the samples of a query, oldest first. The last sample holds the current counters. For a query created

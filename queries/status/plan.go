@@ -82,7 +82,8 @@ func (sr *Reader) stepStats(q *catalogue.Query, sinks []SinkStatus) (map[string]
 		if err != nil {
 			return nil, err
 		}
-		earlier := parts.Last().Base // rows of the query's earlier versions, which the statistics exclude
+		// The statistics exclude the rows that the query's earlier versions wrote to the log.
+		earlier := parts.Last().Base
 		list[plan.SinkStep(s.Log)] = explain.Figures{RowsIn: in, RowsOut: max(0, int64(s.Written-earlier))}
 	}
 	return list, nil

@@ -87,9 +87,9 @@ func (r *progressReader) isStalled(s *Status, saved *checkpoint.Checkpoint) bool
 }
 
 // logBytes returns the size of one of q's logs on this node's disk, including the logs of earlier versions.
-func (r *progressReader) logBytes(q *catalogue.Query, of output.Log) (bytes int64) {
+func (r *progressReader) logBytes(q *catalogue.Query, queryLog output.Log) (bytes int64) {
 	for _, v := range q.WithEarlier() {
-		if p, err := r.topics.Partition(of.Topic(v.ID), 0); err == nil { // an error means that the log does not exist
+		if p, err := r.topics.Partition(queryLog.Topic(v.ID), 0); err == nil { // an error means that the log does not exist
 			bytes += p.Bytes
 		}
 	}
@@ -135,9 +135,11 @@ func (r *progressReader) partitions(
 	sources []plan.Source, saved *checkpoint.Checkpoint, withAges bool,
 ) []PartitionStatus {
 	list := []PartitionStatus{}
-	var watermarks []dataflow.Time // one per partition; MaxTime if it has been read to its end
+	// watermarks holds the watermark of each partition, or MaxTime for a partition that has been read to its end.
+	var watermarks []dataflow.Time
 	lowest, active := dataflow.MaxTime, dataflow.MaxTime
-	for i := range min(len(sources), len(saved.Sources)) { // lengths differ if the checkpoint does not match the plan
+	// The plan and the checkpoint may have different numbers of sources if they do not match.
+	for i := range min(len(sources), len(saved.Sources)) {
 		topic := sources[i].Topic
 		described, _ := r.topics.Topic(topic)
 		for number, p := range saved.Sources[i].Partitions {
@@ -172,27 +174,27 @@ func (r *progressReader) partitions(
 }
 
 // lag returns the number of records left to read, or 0 if that is unknown. The count includes records that were deleted
-// unread, but not those of aborted transactions. held is the open producer transaction that blocks further reading, or
-// nil.
-func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgress) (records int64, held *bus.Hold) {
+// unread, but not those of aborted transactions. lag also returns the open producer transaction that blocks further
+// reading, or nil.
+func (r *progressReader) lag(topic string, p int32, s checkpoint.PartitionProgress) (records int64, hold *bus.Hold) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {
 		return 0, nil
 	}
-	held = now.Hold()
+	hold = now.Hold()
 	if s.Stop != nil && *s.Stop <= now.Next {
-		now.Next, held = *s.Stop, nil
+		now.Next, hold = *s.Stop, nil
 	}
 	offsets := max(0, int64(now.Next-s.Offset))
 	visible, err := r.topics.Lag(topic, now, s.Offset)
 	if err != nil {
-		return offsets, held
+		return offsets, hold
 	}
-	return min(offsets, now.Deleted(s.Offset)+visible), held
+	return min(offsets, now.Deleted(s.Offset)+visible), hold
 }
 
-// age returns the age of the first record with an offset >= from, or 0 if the age is unknown.
-func (r *progressReader) age(topic string, p int32, from log.Offset) (ms int64) {
+// age returns the age of the first record at or after startOffset, or 0 if the age is unknown.
+func (r *progressReader) age(topic string, p int32, startOffset log.Offset) (ms int64) {
 	now, err := r.topics.Partition(topic, p)
 	if err != nil {
 		return 0
@@ -202,12 +204,12 @@ func (r *progressReader) age(topic string, p int32, from log.Offset) (ms int64) 
 		buf = new([]byte)
 	}
 	defer r.buffers.Put(buf)
-	frames, err := r.topics.Read(topic, p, max(from, now.First), 1, *buf)
+	frames, err := r.topics.Read(topic, p, max(startOffset, now.First), 1, *buf)
 	if err != nil {
 		return 0
 	}
 	*buf = frames.Bytes()
-	cursor := frames.Records(from)
+	cursor := frames.Records(startOffset)
 	if record, ok := cursor.Next(); ok {
 		ms = max(0, r.clock.Now().UnixMilli()-record.TimeMs)
 	}

@@ -20,8 +20,8 @@ import (
 // Topics is the replicated log. Its errors have a fault.Kind.
 type Topics interface {
 	engine.Topics
-	// Lag returns the number of readable records in the offset range [from, p.Next).
-	Lag(topic string, p bus.Partition, from log.Offset) (int64, error)
+	// Lag returns the number of readable records in the offset range [startOffset, p.Next).
+	Lag(topic string, p bus.Partition, startOffset log.Offset) (int64, error)
 }
 
 // Config configures a Reader.

@@ -18,7 +18,7 @@ type SQLStatus struct {
 	Queries []string    `json:"queries,omitempty"` // the upstream queries that the statement reads
 	// Window is "fixed" or "session" if the query aggregates by windows, and otherwise empty.
 	Window string `json:"window,omitempty"`
-	Waits  bool   `json:"waits,omitempty"` // rows are emitted only once the watermark passes them
+	Waits  bool   `json:"waits,omitempty"` // true if rows are emitted only once the watermark passes them
 }
 
 // SQLColumn is a column of the results.

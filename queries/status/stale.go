@@ -38,14 +38,14 @@ import (
 // A query has an age only if it reads, directly or indirectly, a topic of a source or a topic with a long-running open
 // transaction.
 
-// age describes how far the result of one query lags behind its inputs, and why.
-type age struct {
-	tracked bool  // an age can be computed for this query; if false, the other fields are zero
-	first   bool  // the query has no result yet
-	asOfMs  int64 // the result reflects all changes up to this time
+// staleness describes how far the result of one query lags behind its inputs, and why.
+type staleness struct {
+	tracked bool  // true if the query has an age; if false, the other fields are zero
+	first   bool  // true if the query has no result yet
+	asOfMs  int64 // the time up to which the result reflects all changes
 	// cause is why the result is stale, or zero if the result is fresh.
 	cause monitor.Wait
-	query string // the name of the upstream query in which the cause lies, if any
+	query string // the name of the upstream query that causes the staleness, if any
 	// source is the most important cause of staleness that affects a whole source, rather than one of its tables.
 	source monitor.Wait
 	// stalled is true if this query or an upstream query is prevented from applying the changes in its inputs.
@@ -53,31 +53,31 @@ type age struct {
 }
 
 // reportCause makes cause the reported reason for a stale result, if it has a higher priority than the current reason.
-// Unlike addCause, it leaves a.source and a.stalled unchanged.
-func (a *age) reportCause(cause monitor.Wait, query string) {
-	if cause.Precedes(a.cause) {
-		a.cause, a.query = cause, query
+// Unlike addCause, it leaves st.source and st.stalled unchanged.
+func (st *staleness) reportCause(cause monitor.Wait, query string) {
+	if cause.Precedes(st.cause) {
+		st.cause, st.query = cause, query
 	}
 }
 
-func (a *age) addCause(cause monitor.Wait, query string) {
-	a.reportCause(cause, query)
-	if _, ok := cause.AsSourceWait(); ok && cause.Precedes(a.source) {
-		a.source = cause
+func (st *staleness) addCause(cause monitor.Wait, query string) {
+	st.reportCause(cause, query)
+	if _, ok := cause.AsSourceWait(); ok && cause.Precedes(st.source) {
+		st.source = cause
 	}
-	a.stalled = a.stalled || cause.Stalls()
+	st.stalled = st.stalled || cause.Stalls()
 }
 
-// stale converts a to a monitor.Stale. It returns nil if the query has no result yet, or if its result is fresh.
-func (a *age) stale(now time.Time) *monitor.Stale {
-	if a.cause.Reason == "" || a.first {
+// stale converts st to a monitor.Stale. It returns nil if the query has no result yet, or if its result is fresh.
+func (st *staleness) stale(now time.Time) *monitor.Stale {
+	if st.cause.Reason == "" || st.first {
 		return nil
 	}
 	s := &monitor.Stale{
-		AsOfMs: a.asOfMs, AgeMs: max(0, now.UnixMilli()-a.asOfMs), Wait: a.cause, Query: a.query, Stalled: a.stalled,
+		AsOfMs: st.asOfMs, AgeMs: max(0, now.UnixMilli()-st.asOfMs), Wait: st.cause, Query: st.query, Stalled: st.stalled,
 	}
-	if a.query != "" {
-		s.Message = `query "` + a.query + `", which it reads, is stale: ` + s.Message
+	if st.query != "" {
+		s.Message = `query "` + st.query + `", which it reads, is stale: ` + s.Message
 	}
 	return s
 }
@@ -89,7 +89,7 @@ type ageReader struct {
 	docs           catalogue.Documents
 	catalogue      *catalogue.Catalogue
 	sourceProgress func(name string) (source.Progress, error) // nil disables staleness checks of sources
-	health         Health                                     // may be nil
+	health         Health                                     // nil if the node always serves all shards
 	mirrors        *mirrors.Reader
 	cache          ageCache
 }
@@ -98,13 +98,14 @@ type ageReader struct {
 type ageCalculator struct {
 	*ageReader
 	now     time.Time
-	queries map[string]*age // the ages computed so far, by ID of the query version
+	queries map[string]*staleness // the ages computed so far, by ID of the query version
 	sources map[string]*source.Progress
 }
 
 func (ar *ageReader) newAgeCalculator() *ageCalculator {
 	return &ageCalculator{
-		ageReader: ar, now: ar.node.Clock.Now(), queries: map[string]*age{}, sources: map[string]*source.Progress{},
+		ageReader: ar, now: ar.node.Clock.Now(),
+		queries: map[string]*staleness{}, sources: map[string]*source.Progress{},
 	}
 }
 
@@ -117,19 +118,20 @@ func (ar *ageReader) mayFollowSource(q *catalogue.Query) bool {
 		}))
 }
 
-// of returns the age of the result of a query.
-func (g *ageCalculator) of(q *catalogue.Query) *age {
+// of returns the staleness of the result of a query.
+func (g *ageCalculator) of(q *catalogue.Query) *staleness {
 	if a := g.queries[q.ID]; a != nil {
 		return a
 	}
-	a := &age{}
+	a := &staleness{}
 	g.queries[q.ID] = a
 	held := blockingTxnOf(g.topics, q)
 	if !held.isOld(g.now) && !g.mayFollowSource(q) {
 		return a
 	}
 	saved, version, err := checkpoint.Load(g.docs, q.Shard, q.ID)
-	if err != nil || version == 0 || saved.Completed { // view reads and status requests report err themselves
+	// An error can be dropped here, because reads of the view and status requests report it themselves.
+	if err != nil || version == 0 || saved.Completed {
 		return a
 	}
 	a.asOfMs = g.now.UnixMilli()
@@ -150,7 +152,7 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 		a.addCause(monitor.TransactionCause(held.topic, held.Hold), "")
 	}
 	if !a.tracked {
-		*a = age{}
+		*a = staleness{}
 		return a
 	}
 	a.asOfMs = min(a.asOfMs, unappliedMs)
@@ -159,8 +161,8 @@ func (g *ageCalculator) of(q *catalogue.Query) *age {
 }
 
 // ownCause returns the reason why q is not applying the changes that are already in its inputs, for example that q is
-// paused. It returns the zero Wait if q keeps up. The parameter behind is the age of the first unapplied change.
-func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, behind time.Duration) monitor.Wait {
+// paused. It returns the zero Wait if q keeps up. The lag is the age of the first unapplied change.
+func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoint, lag time.Duration) monitor.Wait {
 	if q.Paused {
 		return monitor.PausedCause(q.Name)
 	}
@@ -171,7 +173,7 @@ func (g *ageCalculator) ownCause(q *catalogue.Query, saved *checkpoint.Checkpoin
 	if report.Held && len(report.Waits) > 0 {
 		return report.HeldCause()
 	}
-	if behind < monitor.StaleAfter+time.Duration(q.Parsed.ChangesEveryMs)*time.Millisecond {
+	if lag < monitor.StaleAfter+time.Duration(q.Parsed.ChangesEveryMs)*time.Millisecond {
 		return monitor.Wait{}
 	}
 	if !g.node.HasLeader(q.Shard) {
@@ -205,37 +207,37 @@ func (in *input) applied() log.Offset {
 	return p.Offset
 }
 
-// addInput updates the age a to account for one input of the query. If the input is stale, addInput also records the
-// cause. It returns the time of the input's first unapplied change, or 0 if there is none.
-func (g *ageCalculator) addInput(a *age, in *input) (unappliedMs int64, err error) {
+// addInput adds the staleness of one input, and its cause, to the query's total. It returns the time of the input's
+// first unapplied change, or 0 if there is none.
+func (g *ageCalculator) addInput(total *staleness, in *input) (unappliedMs int64, err error) {
 	topic, exists := g.topics.Topic(in.Topic)
 	if topic.Mirrored && topic.ID == in.read.TopicID && !in.UntilEnd {
-		a.tracked = true
-		return g.addMirror(a, in, topic)
+		total.tracked = true
+		return g.addMirror(total, in, topic)
 	}
 	if len(in.read.Partitions) != 1 || in.read.Partitions[0].Finished() {
 		return 0, nil
 	}
 	if in.Writer != nil {
-		return g.addWriter(a, in)
+		return g.addWriter(total, in)
 	}
 	if exists && topic.ID == in.read.TopicID {
 		if !topic.Owned {
 			return 0, nil
 		}
-		a.tracked = true
-		return g.addTable(a, in, topic)
+		total.tracked = true
+		return g.addTable(total, in, topic)
 	}
 	if !slices.ContainsFunc(in.query.Tables, func(t spec.SourceTable) bool { return t.Topic == in.Topic }) {
 		return 0, nil
 	}
 	// The input topic has been deleted, and the query will fail. Either its source was deleted, or its table was
 	// removed from the source.
-	a.tracked, a.asOfMs = true, min(a.asOfMs, in.saved.MeasuredMs)
+	total.tracked, total.asOfMs = true, min(total.asOfMs, in.saved.MeasuredMs)
 	name := (&bus.Topic{Name: in.Topic, Owned: true}).Source()
 	p, err := g.source(name)
 	if err == nil {
-		a.addCause(monitor.SourceCause(name, p, g.now), "")
+		total.addCause(monitor.SourceCause(name, p, g.now), "")
 	}
 	return 0, err
 }
@@ -255,20 +257,20 @@ func (g *ageCalculator) source(name string) (*source.Progress, error) {
 	return &p, nil
 }
 
-// addTable updates the age a to account for an input topic that a source copies from a database table. It returns the
-// time of the first change that the query has not applied, or 0.
-func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+// addTable adds to the total the staleness of an input topic that a source copies from a database table. It returns
+// the time of the first change that the query has not applied, or 0.
+func (g *ageCalculator) addTable(total *staleness, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	name := topic.Source()
 	p, err := g.source(name)
 	if err != nil {
 		return 0, err
 	}
-	a.addCause(monitor.SourceCause(name, p, g.now), "")
+	total.addCause(monitor.SourceCause(name, p, g.now), "")
 	if p.Cut.ClockMs == 0 {
-		a.asOfMs = min(a.asOfMs, in.saved.MeasuredMs)
+		total.asOfMs = min(total.asOfMs, in.saved.MeasuredMs)
 		return 0, nil
 	}
-	a.asOfMs = min(a.asOfMs, p.LocalMs(p.Cut.ClockMs))
+	total.asOfMs = min(total.asOfMs, p.LocalMs(p.Cut.ClockMs))
 	at := p.Cut.Topics[topic.ID]
 	if at.Whole && in.applied() >= at.End {
 		return 0, nil
@@ -288,14 +290,14 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 		leftMs = p.LocalMs(table.LeftMs)
 	}
 	if !at.Whole && (in.followsCuts() || table.State == store.Stopped) {
-		a.asOfMs = min(a.asOfMs, leftMs)
-		a.addCause(monitor.TableCause(name, topic.Name, &table, g.now.Sub(time.UnixMilli(leftMs))), "")
+		total.asOfMs = min(total.asOfMs, leftMs)
+		total.addCause(monitor.TableCause(name, topic.Name, &table, g.now.Sub(time.UnixMilli(leftMs))), "")
 	}
 	if in.applied() >= at.End {
 		return 0, nil
 	}
 	first, ok := g.firstUnapplied(in)
-	if !ok { // compaction has removed the record
+	if !ok { // compaction has removed the first unapplied record
 		return lastRoundMs, nil
 	}
 	committed, _ := first.Headers.Get([]byte(store.HeaderTime))
@@ -310,9 +312,9 @@ func (g *ageCalculator) addTable(a *age, in *input, topic bus.Topic) (unappliedM
 	return first.TimeMs, nil
 }
 
-// addMirror updates the age a to account for an input that mirrors a Kafka topic. It returns the time of the first
+// addMirror adds to the total the staleness of an input that mirrors a Kafka topic. It returns the time of the first
 // record that the query has not read, or 0.
-func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unappliedMs int64, err error) {
+func (g *ageCalculator) addMirror(total *staleness, in *input, topic bus.Topic) (unappliedMs int64, err error) {
 	p, err := g.source(topic.Source())
 	if err != nil {
 		return 0, err
@@ -322,9 +324,9 @@ func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unapplied
 		return 0, err
 	}
 	cause := monitor.MirrorCause(g.topics, topic, p, copied, g.now)
-	a.reportCause(cause, "")
-	a.addCause(monitor.MirrorEffect(cause), "")
-	a.asOfMs = min(a.asOfMs, copied.AsOfMs)
+	total.reportCause(cause, "")
+	total.addCause(monitor.MirrorEffect(cause), "")
+	total.asOfMs = min(total.asOfMs, copied.AsOfMs)
 	for number, read := range in.read.Partitions {
 		if ms, ok := output.TimeAt(g.topics, in.Topic, int32(number), read.Offset); ok {
 			unappliedMs = min(cmp.Or(unappliedMs, ms), ms)
@@ -333,9 +335,9 @@ func (g *ageCalculator) addMirror(a *age, in *input, topic bus.Topic) (unapplied
 	return unappliedMs, nil
 }
 
-// addWriter updates the age a to account for an input that is the results of an upstream query. It returns the time of
-// the first change that the query has not applied, or 0.
-func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err error) {
+// addWriter adds to the total the staleness of an input that is the results of an upstream query. It returns the time
+// of the first change that the query has not applied, or 0.
+func (g *ageCalculator) addWriter(total *staleness, in *input) (unappliedMs int64, err error) {
 	writer, err := g.catalogue.Find(in.Writer.Name)
 	if err != nil {
 		return 0, err
@@ -345,11 +347,11 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 		if err != nil || len(in.Writer.Sources) == 0 {
 			return 0, err
 		}
-		a.tracked, a.asOfMs = true, min(a.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
+		total.tracked, total.asOfMs = true, min(total.asOfMs, max(entry.UpdatedMs, in.saved.MeasuredMs))
 		if problem := storedfailure.Reason(g.docs, in.query.Rebuild); problem != "" {
-			a.addCause(failedRebuildCause(g.topics, g.docs, in.query, writer, problem), "")
-		} else if g.now.Sub(time.UnixMilli(a.asOfMs)) >= monitor.StaleAfter {
-			a.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
+			total.addCause(failedRebuildCause(g.topics, g.docs, in.query, writer, problem), "")
+		} else if g.now.Sub(time.UnixMilli(total.asOfMs)) >= monitor.StaleAfter {
+			total.addCause(monitor.RebuiltCause(in.query.Name, writer.Name), "")
 		}
 		return 0, nil
 	}
@@ -357,9 +359,10 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 	if !upstream.tracked {
 		return 0, nil
 	}
-	a.tracked, a.asOfMs, a.stalled = true, min(a.asOfMs, upstream.asOfMs), a.stalled || upstream.stalled
-	a.reportCause(upstream.cause, cmp.Or(upstream.query, writer.Name))
-	a.addCause(upstream.source, cmp.Or(upstream.query, writer.Name))
+	total.tracked, total.asOfMs = true, min(total.asOfMs, upstream.asOfMs)
+	total.stalled = total.stalled || upstream.stalled
+	total.reportCause(upstream.cause, cmp.Or(upstream.query, writer.Name))
+	total.addCause(upstream.source, cmp.Or(upstream.query, writer.Name))
 	if in.followsCuts() {
 		whole, err := checkpoint.LoadWhole(g.docs, writer.Shard, writer.ID)
 		if whole == nil || in.applied() >= *whole {
@@ -374,15 +377,15 @@ func (g *ageCalculator) addWriter(a *age, in *input) (unappliedMs int64, err err
 
 // firstUnapplied returns the first record of the input that the query's result does not reflect yet. ok is false if
 // there is none, or if it cannot be read.
-func (g *ageCalculator) firstUnapplied(in *input) (first log.Record, ok bool) {
+func (g *ageCalculator) firstUnapplied(in *input) (record log.Record, ok bool) {
 	from := in.applied()
 	frames, err := g.topics.Read(in.Topic, 0, from, 1, nil)
 	if err != nil {
-		return first, false
+		return record, false
 	}
 	records := frames.Records(from)
-	first, ok = records.Next()
-	return first, ok && first.Offset == from
+	record, ok = records.Next()
+	return record, ok && record.Offset == from
 }
 
 // addStale sets s.Stale. If a source causes the staleness, that cause is also added to s.Waiting and s.Warnings.

@@ -37,11 +37,11 @@ type Status struct {
 	// CatchingUp is present while a query over tables is catching up. The query first processes its backlog without
 	// emitting results, and then emits the accumulated rows.
 	CatchingUp *checkpoint.CatchUp `json:"catching_up,omitempty"`
-	Draining   bool                `json:"-"`                   // rows released by the watermark are still to be emitted
-	Restoring  bool                `json:"restoring,omitempty"` // the job is loading its state, e.g. after a restart
+	Draining   bool                `json:"-"`                   // true while rows behind the watermark await emission
+	Restoring  bool                `json:"restoring,omitempty"` // true while the job is loading its state
 	Sinks      []SinkStatus        `json:"sinks,omitempty"`
 	Busy       float64             `json:"busy"`              // fraction of time spent processing rows
-	Readers    []string            `json:"readers,omitempty"` // the queries that read its results
+	Readers    []string            `json:"readers,omitempty"` // the queries that read this query's results
 	Now        *NowStatus          `json:"now,omitempty"`     // absent if the query does not use now()
 	StateSize
 	StateCopy CopyStatus `json:"state_copy,omitzero"`
@@ -99,8 +99,9 @@ type StateSize struct {
 	StateMemoryBytes int64 `json:"state_memory_bytes"`
 	// StateDiskBytes is the size of the keys and values stored on disk. The option "max_disk_bytes" limits it.
 	StateDiskBytes int64 `json:"state_disk_bytes"`
-	StateMisses    int64 `json:"state_misses"`            // reads from disk, since the query was created
-	StateSpilled   bool  `json:"state_spilled,omitempty"` // part of the state is on disk only
+	// StateMisses is the number of times that state has been read from disk since the query was created.
+	StateMisses  int64 `json:"state_misses"`
+	StateSpilled bool  `json:"state_spilled,omitempty"` // true if part of the state is only on disk
 	// StateWarning warns that the state is close to a limit at which the query fails. The same text is in
 	// Status.Warnings.
 	StateWarning string `json:"state_warning,omitempty"`
@@ -108,9 +109,10 @@ type StateSize struct {
 
 // CopyStatus describes this node's on-disk store of a query's keyed state. The values may be a few seconds old.
 type CopyStatus struct {
-	DiskBytes int64 `json:"bytes"`    // size of the store's files
-	Lag       int64 `json:"lag"`      // records of the keyed log that a starting job would have to replay
-	Rebuilds  int64 `json:"rebuilds"` // times the store has been discarded since node startup
+	DiskBytes int64 `json:"bytes"` // size of the store's files
+	Lag       int64 `json:"lag"`   // records of the keyed log that a starting job would have to replay
+	// Rebuilds is the number of times that the store has been discarded since the node started.
+	Rebuilds int64 `json:"rebuilds"`
 }
 
 // PartitionStatus is the progress of a query in one input partition.
@@ -127,7 +129,7 @@ type PartitionStatus struct {
 	Offset    int64  `json:"offset"`
 	Lag       int64  `json:"lag"`
 	LagMs     int64  `json:"lag_ms"`
-	Watermark *int64 `json:"watermark"` // null before the first event time
+	Watermark *int64 `json:"watermark"` // null until a record with an event time has been read
 	Holds     bool   `json:"holds"`
 	Idle      bool   `json:"idle"`
 	// FollowsLogTime is true if the watermark can advance without new records. While any row is pending, the watermark
@@ -136,7 +138,7 @@ type PartitionStatus struct {
 	// HeldBy is the open producer transaction that blocks reading further records. Lag excludes the blocked records.
 	HeldBy *bus.Hold `json:"held_by,omitempty"`
 
-	guided bool // only idle markers advance the watermark; see checkpoint.PartitionProgress.Guided
+	guided bool // true if only idle markers advance the watermark; see checkpoint.PartitionProgress.Guided
 }
 
 // CheckpointStatus describes the last committed epoch.
@@ -154,9 +156,9 @@ type CheckpointStatus struct {
 // SinkStatus is the progress of one sink in copying a log of the query to its target.
 type SinkStatus struct {
 	Log        output.Log // the log that the sink copies: results, late rows or dead letters
-	Kind, Name string     // identify the target; encoded as one JSON field, such as "kv": "latest"
+	Kind, Name string     // the kind and name of the target, encoded as one JSON field such as "kv": "latest"
 	SinkProgress
-	warnings []string // shown among the warnings of the query
+	warnings []string // the sink's warnings, which are shown among those of the query
 }
 
 // SinkProgress is the part of SinkStatus that does not depend on the kind of the target.
@@ -215,7 +217,7 @@ func (sr *Reader) fullStatus(ctx context.Context, q *catalogue.Query) (Status, e
 // List returns the status of all queries, sorted by name. If a query's status cannot be read, the query is listed with
 // the error. It appears as waiting if one of its shards is unavailable, and otherwise as failed.
 func (sr *Reader) List(ctx context.Context) []Status {
-	queries, _ := sr.catalogue.All() // the runner logs catalogue entries that cannot be decoded
+	queries, _ := sr.catalogue.All() // ignore the error: the runner logs catalogue entries that cannot be decoded
 	list := make([]Status, 0, len(queries))
 	for _, q := range queries {
 		list = append(list, sr.Listed(ctx, q))

@@ -47,12 +47,12 @@ func (in blockingTxn) wait() *monitor.Wait {
 // awaitedTransaction returns the oldest open producer transaction that holds back q. The transaction may be in an input
 // of q, or in an input of an upstream query. Here, a query also counts as upstream if its sink writes to a topic that q
 // reads.
-func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blockingTxn) {
+func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (oldest blockingTxn) {
 	if s.State != runner.StateRunning {
-		return in
+		return oldest
 	}
 	for _, p := range s.Partitions {
-		in.add(p.Topic, p.HeldBy)
+		oldest.add(p.Topic, p.HeldBy)
 	}
 	seen := map[string]bool{q.Name: true}
 	for todo := sr.writersOf(q); len(todo) > 0; todo = todo[1:] {
@@ -62,12 +62,12 @@ func (sr *Reader) awaitedTransaction(q *catalogue.Query, s *Status) (in blocking
 		}
 		seen[writer.Name], todo = true, append(todo, sr.writersOf(writer)...)
 		upstream := blockingTxnOf(sr.topics, writer)
-		in.add(upstream.topic, upstream.Hold)
-		if in.Hold == upstream.Hold {
-			in.query = writer.Name
+		oldest.add(upstream.topic, upstream.Hold)
+		if oldest.Hold == upstream.Hold {
+			oldest.query = writer.Name
 		}
 	}
-	return in
+	return oldest
 }
 
 // writersOf returns q's upstream queries, and the queries whose sink writes to an unbounded input topic of q. It omits
@@ -92,14 +92,14 @@ func (sr *Reader) writersOf(q *catalogue.Query) (list []*catalogue.Query) {
 }
 
 // blockingTxnOf returns the oldest open transaction in the topics that q reads continuously.
-func blockingTxnOf(topics Topics, q *catalogue.Query) (in blockingTxn) {
+func blockingTxnOf(topics Topics, q *catalogue.Query) (oldest blockingTxn) {
 	if q.Parsed == nil {
-		return in
+		return oldest
 	}
 	for _, source := range q.Parsed.Topics() {
 		if !source.UntilEnd {
-			in.add(source.Topic, monitor.OldestHold(topics, source.Topic))
+			oldest.add(source.Topic, monitor.OldestHold(topics, source.Topic))
 		}
 	}
-	return in
+	return oldest
 }

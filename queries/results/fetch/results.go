@@ -92,9 +92,9 @@ func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int)
 	return rows, nil
 }
 
-// WaitResults returns a channel that is closed when the query may have a result with an offset >= after, or when the
-// query has ended. The channel may be closed spuriously, so callers must check again.
-func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, error) {
+// WaitResults returns a channel that is closed when the query may have a result at or beyond the given offset, or
+// when the query has ended. The channel may be closed spuriously, so callers must check again.
+func (f *Fetcher) WaitResults(name string, offset log.Offset) (<-chan struct{}, error) {
 	q, err := f.config.Catalogue.Find(name)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (f *Fetcher) WaitResults(name string, after log.Offset) (<-chan struct{}, e
 		return changed, nil // the query has not started yet, or is paused
 	}
 	// If the offset is beyond the end of the log, wake up at the next append.
-	next := max(0, min(after-last.Base, p.Next))
+	next := max(0, min(offset-last.Base, p.Next))
 	grown, err := f.config.Topics.Wait(output.Results.Topic(q.ID), 0, next)
 	if err != nil {
 		return nil, fmt.Errorf("wait for results: %w", err)

@@ -12,7 +12,7 @@ import (
 // document need not be deleted when the query starts again.
 type Record struct {
 	Generation uint64 `json:"generation"`
-	Error      string `json:"error"` // may be truncated
+	Error      string `json:"error"` // the error message, possibly truncated
 	// Deleted is true if the query failed because input records were deleted before it read them. When the query is
 	// resumed, it skips the missing records.
 	Deleted bool `json:"deleted,omitempty"`
