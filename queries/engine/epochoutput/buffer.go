@@ -25,12 +25,12 @@ type Buffer struct {
 	results, late, dead log.Block
 	rows                checkpoint.RowCounts // row counts of the batches and watermarks processed so far
 	before              int                  // bytes already in the epoch, excluding this buffer
-	full                int                  // threshold for Full, in bytes of the epoch and this buffer together
+	full                int                  // the size in bytes of the epoch plus this buffer at which Full reports true
 	encoder             rejectEncoder
 	// routed is the set of output logs that a sink reads. In these logs, a record's key encodes its input partition.
 	routed      map[output.Log]bool
 	origins     []plan.Origin // the stage that each plan step belongs to
-	branches    bool          // several stages of the plan read the same rows
+	branches    bool          // true if several stages of the plan read the same rows
 	key         []byte
 	stamper     stamper
 	steps       stepWork // statistics of each plan step, excluding the batch or watermark in progress
@@ -42,9 +42,9 @@ type Buffer struct {
 	pending     checkpoint.RowCounts
 	passed      []passedRows // row counts, by plan step
 	rejects     []rejectedRow
-	encoded     []byte // the records for the rows in rejects, concatenated
+	encoded     []byte // the encoded late rows and dead letters, concatenated
 	rejectBytes int    // approximate encoded size of the rejected rows
-	undoBytes   int    // len(results.Bytes) at Begin, which Undo restores
+	undoBytes   int    // the size of the results when Begin was called; Undo truncates them to this size
 	undoCount   int
 }
 
@@ -64,7 +64,7 @@ type rejectedRow struct {
 	source, row      int
 	offset           log.Offset // offset of the input record; 0 for a grouped or joined row
 	late             bool
-	operator, reason string // set only for a dead letter
+	operator, reason string // the operator that failed and its error message; empty for a late row
 	from, to         int    // the encoded row is Buffer.encoded[from:to]
 }
 
@@ -84,17 +84,17 @@ type BufferConfig struct {
 	Readers   []*input.Reader
 	Clock     Clock
 	FullBytes int  // output size at which an epoch should be committed
-	Branches  bool // several stages of the plan read the same rows
+	Branches  bool // true if several stages of the plan read the same rows
 }
 
 // NewBuffer returns an empty buffer for the output of the given graph.
-func NewBuffer(c BufferConfig, of *dataflow.Graph) Buffer {
+func NewBuffer(c BufferConfig, graph *dataflow.Graph) Buffer {
 	routed := map[output.Log]bool{}
 	for _, s := range c.Plan.Sinks {
 		routed[s.Log] = true
 	}
 	var origins []plan.Origin
-	for _, step := range of.Steps() {
+	for _, step := range graph.Steps() {
 		origins = append(origins, c.Origins[step.Name])
 	}
 	steps := newStepWork(len(origins))
@@ -212,7 +212,8 @@ func (o *Buffer) End() {
 func (o *Buffer) countRecordsOnce() {
 	var rejected int64
 	last := log.Offset(-1)
-	for _, r := range o.rejects { // sorted by offset, except for rows emitted when the watermark advances
+	// Rejected rows from input records are sorted by offset, so those of the same record are adjacent.
+	for _, r := range o.rejects {
 		if r.source >= 0 && r.offset != last && o.records > 0 {
 			rejected, last = rejected+1, r.offset
 		}
@@ -248,8 +249,8 @@ func (o *Buffer) reject(b *dataflow.Batch, r rejectedRow, record []byte) {
 
 // route returns the record key that tells a sink which input partition a row came from. The parameter source is the
 // index of that partition's reader, or -1 for a grouped or joined row. The key is nil if no sink reads the given log.
-func (o *Buffer) route(of output.Log, source int) []byte {
-	if !o.routed[of] {
+func (o *Buffer) route(outputLog output.Log, source int) []byte {
+	if !o.routed[outputLog] {
 		return nil
 	}
 	o.key = output.AppendRoute(o.key[:0], o.partition(source))
@@ -311,7 +312,8 @@ func (o *Buffer) Rows(b *dataflow.Batch) error {
 	if o.before+o.Bytes()+o.rejectBytes+size > MaxResultBytes {
 		return dataflow.ErrFull
 	}
-	o.results.Bytes = slices.Grow(o.results.Bytes, size) // growing row by row would allocate five times as much
+	// Grow the buffer once for the whole batch. Growing it row by row would allocate five times as much memory.
+	o.results.Bytes = slices.Grow(o.results.Bytes, size)
 	o.pending.Out += int64(len(b.Selected))
 	if len(b.Times) > 0 {
 		o.stamper.add(&o.results, b, o.partition(b.Source))

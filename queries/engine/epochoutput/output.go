@@ -25,8 +25,8 @@ type Output struct {
 	// committed holds the record buffers of earlier epochs, oldest first. A buffer can be reused once its epoch commit is
 	// no longer in flight.
 	committed [][3]log.Block
-	Rows      checkpoint.RowCounts // totals of the query, including this epoch
-	Read      int                  // input rows of this epoch
+	Rows      checkpoint.RowCounts // the query's total row counts, including the current epoch
+	Read      int                  // the number of input rows read in the current epoch
 	// Counted is a dirty flag: it is set when the row counts or input offsets change. It is cleared when an epoch begins,
 	// and when the job postpones the epoch commit (see Extended).
 	Counted bool

@@ -90,25 +90,25 @@ func (e *Output) RewindSteps(steps []dataflow.Step, c *checkpoint.Checkpoint) {
 // stepClock measures the time spent in each plan step while a graph runs.
 type stepClock struct {
 	clock Clock
-	busy  []time.Duration // by plan step
+	busy  []time.Duration // the time spent in each plan step
 	step  int             // the plan step being timed; 0 for none
 	since time.Time
 }
 
-// enter starts to time a plan step, and returns the step that was being timed before.
-func (c *stepClock) enter(step int) (before int) {
+// enter starts to time a plan step, and returns the step that was previously being timed.
+func (c *stepClock) enter(step int) (prevStep int) {
 	now := c.clock.Now()
 	if c.step != 0 {
 		c.busy[c.step] += now.Sub(c.since)
 	}
-	before, c.step, c.since = c.step, step, now
-	return before
+	prevStep, c.step, c.since = c.step, step, now
+	return prevStep
 }
 
-// RecordSteps adds this epoch's row counts and busy times to c.Steps. span is the duration of the epoch, and now is the
-// time of its end.
-func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, span time.Duration, now time.Time) {
-	work, old := &e.steps, checkpoint.Fading(span)
+// RecordSteps adds this epoch's row counts and busy times to c.Steps. The epoch had the given length and ended at
+// endTime.
+func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, length time.Duration, endTime time.Time) {
+	work, old := &e.steps, checkpoint.Fading(length)
 	if c.Steps = maps.Clone(c.Steps); c.Steps == nil {
 		c.Steps = map[string]checkpoint.StepProgress{}
 	}
@@ -117,7 +117,8 @@ func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, sp
 		p.RowsIn += passed.In
 		p.RowsOut += passed.Out
 		if step.CountedInputs > 0 {
-			unmatched := make([]int64, step.CountedInputs) // copy, because earlier checkpoints share p.Unmatched
+			// Update a copy of p.Unmatched, because earlier checkpoints share that slice.
+			unmatched := make([]int64, step.CountedInputs)
 			copy(unmatched, p.Unmatched)
 			for side := range unmatched {
 				unmatched[side] += passed.unmatched[side]
@@ -128,11 +129,11 @@ func (e *Output) RecordSteps(c *checkpoint.Checkpoint, steps []dataflow.Step, sp
 		if w := int64(step.Watermark); step.Watermark != dataflow.MinTime && (p.Watermark == nil || w > *p.Watermark) {
 			p.Watermark = &w
 		}
-		if span > 0 {
-			share := min(1, float64(work.busy[i+1])/float64(span))
+		if length > 0 {
+			share := min(1, float64(work.busy[i+1])/float64(length))
 			p.Busy = float32(float64(p.Busy)*old + share*(1-old))
 		}
 		c.Steps[step.Name] = p
 	}
-	c.MeasuredMs = now.UnixMilli()
+	c.MeasuredMs = endTime.UnixMilli()
 }

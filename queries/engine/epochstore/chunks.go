@@ -34,20 +34,20 @@ type chunkQueue struct {
 	unsent  []bus.Append // state chunks queued for the next transaction
 	writes  []*chunkWrite
 	spare   [][]byte // free list of buffers for state chunks
-	crowded bool     // memory is short, so the queue is limited to crowdedChunkWrites transactions
+	crowded bool     // true if the node is under memory pressure, which lowers the limit on queued transactions
 }
 
 // chunkWrite is one transaction that appends chunks of state ahead of an epoch commit.
 type chunkWrite struct {
 	chunks []bus.Append
-	done   chan struct{} // closed when the following fields are set
+	done   chan struct{} // closed when the write has finished and err and panic are set
 	err    error         // the error of this write, or of an earlier one
 	panic  any
 }
 
 // AppendState queues a copy of chunk, a block of state entries, to be appended to the given log before the next
 // checkpoint is written. An error means that the write of an earlier chunk has failed.
-func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block) error {
+func (s *Store) AppendState(ctx context.Context, stateLog output.Log, chunk log.Block) error {
 	q, bytes := &s.chunks, len(chunk.Bytes)
 	for _, other := range q.unsent {
 		bytes += len(other.Block.Bytes)
@@ -62,7 +62,7 @@ func (s *Store) AppendState(ctx context.Context, to output.Log, chunk log.Block)
 	if err := q.waitUntilAtMost(most - 1); err != nil {
 		return err
 	}
-	copied := bus.Append{Topic: to.Topic(s.ID)}
+	copied := bus.Append{Topic: stateLog.Topic(s.ID)}
 	if last := len(q.spare) - 1; last >= 0 {
 		copied.Block.Bytes, q.spare = q.spare[last], q.spare[:last]
 	}
@@ -88,7 +88,8 @@ func (s *Store) sendChunks(ctx context.Context) {
 	w, before := &chunkWrite{chunks: q.unsent, done: make(chan struct{})}, q.last()
 	q.unsent, q.writes = nil, append(q.writes, w)
 	txn := bus.Txn{Shard: s.Shard, Fence: &bus.Fence{Key: checkpoint.Key(s.ID), Version: s.version}, Appends: w.chunks}
-	go func() { // chunkQueue.waitUntilAtMost joins this goroutine through w.done
+	// chunkQueue.waitUntilAtMost waits for this goroutine to close w.done.
+	go func() {
 		defer close(w.done)
 		defer func() {
 			if w.panic = recover(); fault.LogPanic(s.Logger, "writing state", w.panic) {

@@ -42,12 +42,14 @@ const (
 // pendingCommit is an epoch commit in progress. The data of its transaction must not change until done is closed.
 type pendingCommit struct {
 	next  checkpoint.Checkpoint
-	value []byte // the encoding of next
+	value []byte // the encoded checkpoint that this commit stores
 	txn   bus.Txn
 
-	sent          chan struct{} // closed just before txn is first sent, or when the commit ends without sending it
-	attemptFailed atomic.Bool   // if set, the next epoch commit waits for this one instead of being pipelined
-	done          chan struct{} // closed when the following fields are set
+	sent chan struct{} // closed just before txn is first sent, or when the commit ends without sending it
+	// attemptFailed is set once an attempt to send the transaction has failed. The next epoch commit then waits for this
+	// one instead of being pipelined.
+	attemptFailed atomic.Bool
+	done          chan struct{} // closed when the epoch commit has finished and its result fields are set
 
 	// version is the version of the checkpoint document after this commit. If the commit's reply was lost, the Store reads
 	// the version from the document, which a later commit may already have updated.
@@ -85,9 +87,9 @@ func (s *Store) pendingAt(n int) *pendingCommit {
 }
 
 // Begin starts an epoch commit in the background. The commit first waits until the state queued by AppendState is
-// written. It then stores next as the new checkpoint, atomically with the appends and trims in txn.
-func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.Txn) {
-	p := &pendingCommit{next: next, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
+// written. It then stores the checkpoint cp, atomically with the appends and trims in txn.
+func (s *Store) Begin(ctx context.Context, cp checkpoint.Checkpoint, txn bus.Txn) {
+	p := &pendingCommit{next: cp, txn: txn, sent: make(chan struct{}), done: make(chan struct{})}
 	// To limit the number of epoch commits in flight, p waits for an older commit, mustFinish.
 	before, mustFinish := s.pendingAt(1), s.pendingAt(MaxInFlight)
 	if s.serial > 0 {
@@ -96,7 +98,8 @@ func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.T
 	s.pending = append(s.pending, p)
 	s.sendChunks(ctx)
 	lastChunk, version := s.chunks.last(), s.version
-	go func() { // FinishOldest joins this goroutine through p.done
+	// FinishOldest waits for this goroutine to close p.done.
+	go func() {
 		defer close(p.done)
 		defer p.markSent()
 		defer func() {
@@ -104,7 +107,7 @@ func (s *Store) Begin(ctx context.Context, next checkpoint.Checkpoint, txn bus.T
 				p.err = fault.New(fault.Internal, "internal", "commit an epoch: %v", p.panic)
 			}
 		}()
-		p.value = bus.EncodeDoc(next)
+		p.value = bus.EncodeDoc(cp)
 		p.txn.Shard, p.txn.Puts = s.Shard, []bus.Doc{{Key: checkpoint.Key(s.ID), Value: p.value}}
 		if mustFinish != nil {
 			<-mustFinish.done
@@ -219,7 +222,8 @@ func (s *Store) FinishOldest() error {
 		s.pending = s.pending[:1]
 	}
 	s.pending[0], s.pending = nil, s.pending[1:]
-	_ = s.chunks.waitUntilAtMost(0) // safe to ignore: a failed write of state also sets p.err
+	// The error can be ignored, because a failed write of state chunks also fails the epoch commit and sets p.err.
+	_ = s.chunks.waitUntilAtMost(0)
 	if p.panic != nil {
 		panic(p.panic) // re-panic on the job's goroutine, whose caller can recover
 	}

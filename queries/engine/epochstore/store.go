@@ -23,16 +23,17 @@ type Store struct {
 	Config
 
 	Saved     checkpoint.Checkpoint // the last durable checkpoint
-	version   uint64                // version of the document that stores Saved
+	version   uint64                // version of the document that holds the last durable checkpoint
 	StateNext log.Offset            // end offset of the log that stores non-keyed operator state
 	// KeyedEnd and KeyedNext are offsets in the log that stores keyed state. KeyedEnd is the end of the last complete
 	// epoch, and KeyedNext is the end of the log.
 	KeyedEnd, KeyedNext log.Offset
 	pending             []*pendingCommit // epoch commits in flight, oldest first
-	entry               uint64           // raft index of the transaction that wrote Saved; 0 if unknown
+	entry               uint64           // raft index at which the last durable checkpoint was written; 0 if unknown
 	serial              int              // number of upcoming epoch commits to send without pipelining
 	chunks              chunkQueue
-	confirmed           atomic.Uint64 // CheckOwner's cache: the last checkpoint version known to belong to this job
+	// confirmed caches, for CheckOwner, the last version of the checkpoint that is known to belong to this job.
+	confirmed atomic.Uint64
 }
 
 // Config identifies a query and the job that runs it, and says where the query is stored.

@@ -41,16 +41,16 @@ func askSources(ctx context.Context, ask func(context.Context) error) (answered 
 	return err == nil, err
 }
 
-// nextTimeCheck returns how long to wait before polling the inputs again. due is the timestamp at which a pending row
-// can be emitted, and clock is the inputs' current time.
-func nextTimeCheck(due, clock dataflow.Time) time.Duration {
+// nextTimeCheck returns how long to wait before polling the inputs again. A pending row can be emitted at emitTime, and
+// inputTime is the inputs' current time.
+func nextTimeCheck(emitTime, inputTime dataflow.Time) time.Duration {
 	switch {
-	case clock > due.Plus(sourceTimeout.Milliseconds()): // the row is overdue, so an input must be lagging
+	case inputTime > emitTime.Plus(sourceTimeout.Milliseconds()): // the row is overdue, so an input must be lagging
 		return sourceTimeout / 4
-	case due > clock.Plus(MaxTimeCheck.Milliseconds()):
+	case emitTime > inputTime.Plus(MaxTimeCheck.Milliseconds()):
 		return MaxTimeCheck
 	}
-	return max(minTimeCheck, time.Duration(due-clock)*time.Millisecond)
+	return max(minTimeCheck, time.Duration(emitTime-inputTime)*time.Millisecond)
 }
 
 // timeSource tells up to which time a query has seen all changes of one of its inputs.
@@ -89,7 +89,7 @@ type timeSourceEnv struct {
 	clock    Clock
 	mirrors  *mirrors.Reader
 	writers  Writers                       // finds upstream queries; nil if there are none
-	cutClock func(*plan.Source) (ms int64) // returns the database's time at the current cut
+	cutClock func(*plan.Source) (ms int64) // returns the source database's time at an input's current cut
 }
 
 // open returns a timeSource for each of the given inputs, which belong to the job's plan or to an upstream query.
@@ -119,14 +119,14 @@ func (e *timeSourceEnv) open(sources []plan.Source) (list timeSources) {
 	return list
 }
 
-// completeUpTo returns the time up to which a query has seen all changes of all its inputs. The parameter at holds the
-// read positions, by input and partition.
+// completeUpTo returns the time up to which a query has seen all changes of all its inputs. The query's read positions
+// are indexed by input and partition.
 func (list timeSources) completeUpTo(
-	ctx context.Context, at [][]checkpoint.Position, wanted dataflow.Time,
+	ctx context.Context, positions [][]checkpoint.Position, wanted dataflow.Time,
 ) (completeness, error) {
 	all := completeness{dataflow.MaxTime, dataflow.MaxTime}
 	for i, s := range list {
-		one, err := s.completeUpTo(ctx, at[i], wanted)
+		one, err := s.completeUpTo(ctx, positions[i], wanted)
 		if err != nil {
 			return all, err
 		}
@@ -140,7 +140,7 @@ func (list timeSources) completeUpTo(
 type topicTime struct {
 	topics  Topics
 	topic   string
-	bounded bool // the run is bounded, so it ignores partitions that are added to the topic
+	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
 	buf     []byte
 }
 
@@ -175,17 +175,18 @@ func (t *topicTime) logTimes(ctx context.Context, wanted dataflow.Time) ([]bus.P
 	return times, nil
 }
 
-// appendTime returns the append time of the first record with an offset >= from, or MinTime if that is unknown.
-func (t *topicTime) appendTime(partition int32, from log.Offset) (dataflow.Time, error) {
-	frames, err := t.topics.Read(t.topic, partition, from, 1, t.buf)
-	if fault.KindOf(err) == fault.OutOfRange { // safe to ignore: input.Reader reports the deleted records
+// appendTime returns the append time of the first record at or after startOffset, or MinTime if that is unknown.
+func (t *topicTime) appendTime(partition int32, startOffset log.Offset) (dataflow.Time, error) {
+	frames, err := t.topics.Read(t.topic, partition, startOffset, 1, t.buf)
+	if fault.KindOf(err) == fault.OutOfRange {
+		// The record has been deleted, so its time is unknown. Reporting the deletion is left to input.Reader.
 		return dataflow.MinTime, nil
 	}
 	if err != nil {
-		return 0, fmt.Errorf("read %s/%d from offset %d: %w", t.topic, partition, from, err)
+		return 0, fmt.Errorf("read %s/%d from offset %d: %w", t.topic, partition, startOffset, err)
 	}
 	t.buf = frames.Bytes()
-	cursor := frames.Records(from)
+	cursor := frames.Records(startOffset)
 	if _, timeMs, _, ok := cursor.NextValue(); ok {
 		return dataflow.Time(timeMs), nil
 	}
@@ -207,11 +208,11 @@ type queryTime struct {
 	writers Writers
 	writer  *spec.Writer
 	open    func([]plan.Source) timeSources
-	sources timeSources // the upstream query's inputs; nil before the first call
+	sources timeSources // the upstream query's inputs; nil until they are first needed
 
 	ofWatermark bool // if true, completeUpTo returns the results' watermark instead of a time for now()
 
-	cutClock func() (ms int64) // returns the database's time at the current cut
+	cutClock func() (ms int64) // returns the source database's time at the cut that the job is reading
 	reached  dataflow.Time
 	// pending holds a computed time and an offset in the results. The time is not reported until the job has read up to
 	// that offset. pending may be nil.

@@ -47,7 +47,7 @@ type idleDetector struct {
 	stateful  bool
 	nextCheck time.Time
 	advance   idleAdvance
-	allIdle   bool // all partitions were idle at the last call of newMarkers
+	allIdle   bool // true if all partitions were idle when newMarkers last ran
 }
 
 // mayIdle reports whether partition r can become idle. No partition of a bounded run can, because each is read to its

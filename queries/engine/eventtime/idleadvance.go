@@ -20,7 +20,7 @@ import (
 type idleAdvance struct {
 	holds func() bool
 	ms    int64     // how long all partitions have been idle, as of the last measurement
-	next  time.Time // when to measure again
+	next  time.Time // when to measure the idle time again
 }
 
 // reset restarts the measurement of idle time. It is called when any partition is active.

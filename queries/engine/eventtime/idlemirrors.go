@@ -18,7 +18,7 @@ const minGateCheck = 50 * time.Millisecond
 // confirmedIdle tracks the Kafka broker's confirmations that an idle mirror partition has no new records. It is zero
 // for all other partitions.
 type confirmedIdle struct {
-	atMs int64 // the time of the last confirmation
+	atMs int64 // when the Kafka broker last confirmed that the partition has no new records
 	gate mirrors.Gate
 }
 

@@ -33,14 +33,16 @@ type logTimeFollower struct {
 	sources   *timedSources
 	operators waitingOperators
 	stateful  bool
-	inputs    []watermarkSource // indexed like Plan.Sources; nil if an input's watermark cannot advance with the log time
-	bounds    []watermarkBound  // the result of polling each partition; indexed like Sources.Readers
+	// inputs holds a watermarkSource for each input in Plan.Sources. An element is nil if that input's watermark cannot
+	// advance with the log time, and the slice is nil if no input's can.
+	inputs []watermarkSource
+	bounds []watermarkBound // the polled watermark of each partition in Sources.Readers
 
-	due     dataflow.Time // the watermark that the job needed when it last polled the inputs
+	target  dataflow.Time // the watermark that the job needed when it last polled the inputs
 	asked   time.Time     // when the inputs were last polled
 	next    time.Time     // when to poll again; zero if no poll is scheduled
 	backoff time.Duration // the pause after a failed poll; 0 if the last poll succeeded
-	blocked bool          // the watermark is held back by an input that cannot advance with the log time
+	blocked bool          // true if an input that cannot advance with the log time holds back the watermark
 }
 
 // watermarkSource is an input whose watermark advances with the log time.
@@ -76,22 +78,22 @@ func (f *logTimeFollower) follow(ctx context.Context) (moved bool, err error) {
 	if f.inputs == nil || !f.stateful {
 		return false, nil
 	}
-	due, err := f.neededWatermark()
+	target, err := f.neededWatermark()
 	if err != nil {
 		return false, err
 	}
-	ceiling := f.ceiling(due)
-	f.blocked = due < dataflow.MaxTime && due > ceiling
-	if due == dataflow.MaxTime || f.blocked {
+	ceiling := f.ceiling(target)
+	f.blocked = target < dataflow.MaxTime && target > ceiling
+	if target == dataflow.MaxTime || f.blocked {
 		f.next = time.Time{}
 		return false, nil
 	}
-	if err := f.askIfDue(ctx, due); err != nil {
+	if err := f.askIfDue(ctx, target); err != nil {
 		return false, err
 	}
 	s := f.sources
 	for i, r := range s.timed {
-		if p := f.bounds[i]; f.lags(i, due) && p.watermark >= due && r.Next >= p.from {
+		if p := f.bounds[i]; f.lags(i, target) && p.watermark >= target && r.Next >= p.from {
 			r.Marker = &checkpoint.IdleMarker{Offset: r.Next, Watermark: min(p.watermark, ceiling)}
 			s.Times[i].SetMark(i, r.Marker.Watermark)
 			moved = true
@@ -116,12 +118,12 @@ func (f *logTimeFollower) neededWatermark() (dataflow.Time, error) {
 // ceiling returns the highest watermark that the job may derive from the log time. Only inputs whose watermarks do not
 // advance with the log time impose a limit:
 //
-//  1. An input without "idle_timeout" blocks the job while its watermark is below the target watermark, due. The result
-//     is then MinTime.
+//  1. An input without "idle_timeout" blocks the job while its watermark is below the target watermark. The result is
+//     then MinTime.
 //  2. An input with "idle_timeout" limits the result to the highest watermark among these inputs. Its idle partitions
 //     adopt the watermark of the other partitions, so a higher result could make its next rows late. The exception is
 //     an idle input with "idle_advance", which accepts late rows and imposes no limit.
-func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
+func (f *logTimeFollower) ceiling(target dataflow.Time) dataflow.Time {
 	s := f.sources
 	highest, mayIdle := dataflow.MinTime, false
 	for i, r := range s.timed {
@@ -129,7 +131,7 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 			continue
 		}
 		w := s.Times[i].Watermark(i)
-		if w < due && r.Source.IdleTimeout == 0 {
+		if w < target && r.Source.IdleTimeout == 0 {
 			return dataflow.MinTime
 		}
 		advances := r.Source.IdleAdvance && r.idleAt == r.Next
@@ -141,20 +143,20 @@ func (f *logTimeFollower) ceiling(due dataflow.Time) dataflow.Time {
 	return dataflow.MaxTime
 }
 
-// lags reports whether a partition's watermark advances with the log time and is still below the target watermark, due.
+// lags reports whether a partition's watermark advances with the log time and is still below the target watermark.
 // The partition is given by its index in Sources.Readers.
-func (f *logTimeFollower) lags(reader int, due dataflow.Time) bool {
+func (f *logTimeFollower) lags(reader int, target dataflow.Time) bool {
 	s := f.sources
 	r := s.timed[reader]
-	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < due
+	return f.inputs[r.Input] != nil && !r.Finished() && s.Times[reader].Watermark(reader) < target
 }
 
-// askIfDue polls the log time of each input that may still be behind the target watermark (due), and schedules the next
+// askIfDue polls the log time of each input that may still be behind the target watermark, and schedules the next
 // poll. It does not poll before the scheduled time.
-func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error {
-	var lacking []int // indexes in Plan.Sources
+func (f *logTimeFollower) askIfDue(ctx context.Context, target dataflow.Time) error {
+	var lacking []int // the inputs that must be polled, as indexes into Plan.Sources
 	for i, r := range f.sources.timed {
-		if f.lags(i, due) && f.bounds[i].watermark < due && !slices.Contains(lacking, r.Input) {
+		if f.lags(i, target) && f.bounds[i].watermark < target && !slices.Contains(lacking, r.Input) {
 			lacking = append(lacking, r.Input)
 		}
 	}
@@ -162,7 +164,7 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 		f.next = time.Time{}
 		return nil
 	}
-	if f.next.IsZero() || due < f.due {
+	if f.next.IsZero() || target < f.target {
 		f.next = f.asked.Add(max(minTimeCheck, f.backoff))
 	}
 	if f.clock.Now().Before(f.next) {
@@ -172,31 +174,31 @@ func (f *logTimeFollower) askIfDue(ctx context.Context, due dataflow.Time) error
 	answered, err := askSources(ctx, func(ctx context.Context) error {
 		at := f.sources.Positions()
 		for _, input := range lacking {
-			list, own, err := f.inputs[input].watermarkBounds(ctx, at[input], due)
+			list, own, err := f.inputs[input].watermarkBounds(ctx, at[input], target)
 			if err != nil {
 				return err
 			}
-			f.keep(input, list, due)
+			f.keep(input, list, target)
 			clock = min(clock, own)
 		}
 		return nil
 	})
-	f.due, f.asked = due, f.clock.Now()
+	f.target, f.asked = target, f.clock.Now()
 	if !answered || clock == dataflow.MinTime {
 		f.backoff = min(max(2*f.backoff, minTimeCheck), MaxTimeCheck)
 		f.next = f.asked.Add(f.backoff)
 	} else {
 		f.backoff = 0
-		f.next = f.asked.Add(nextTimeCheck(due, clock))
+		f.next = f.asked.Add(nextTimeCheck(target, clock))
 	}
 	return err
 }
 
 // keep caches the polled watermarks of an input's partitions. It does not overwrite a cached watermark that has already
-// reached the target watermark, due. A newer one may be valid only from a later offset, which would delay the marker.
-func (f *logTimeFollower) keep(input int, list []watermarkBound, due dataflow.Time) {
+// reached the target watermark. A newer one may be valid only from a later offset, which would delay the marker.
+func (f *logTimeFollower) keep(input int, list []watermarkBound, target dataflow.Time) {
 	for i, r := range f.sources.timed {
-		if r.Input == input && list != nil && f.bounds[i].watermark < due {
+		if r.Input == input && list != nil && f.bounds[i].watermark < target {
 			f.bounds[i] = list[r.Partition]
 		}
 	}

@@ -20,7 +20,7 @@ type mirrorTime struct {
 	mirrors *mirrors.Reader
 	clock   Clock
 	topic   string
-	bounded bool // the job stops at fixed offsets, so it ignores newly added partitions
+	bounded bool // true if the job stops at fixed offsets, and so ignores newly added partitions
 }
 
 func (m *mirrorTime) completeUpTo(_ context.Context, at []checkpoint.Position, _ dataflow.Time) (completeness, error) {

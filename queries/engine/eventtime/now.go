@@ -26,8 +26,8 @@ import (
 
 // timeEnv is what a NowKeeper needs from its job.
 type timeEnv struct {
-	operators timedOperators                 // nil if the query does not use now()
-	sources   timeSources                    // nil if now() is fixed or unused
+	operators timedOperators                 // the operators that depend on now(); nil if there are none
+	sources   timeSources                    // the inputs from which now() is derived; nil if now() is fixed or unused
 	positions func() [][]checkpoint.Position // returns how far the job has read each source
 	noteDue   func()                         // called when now() has advanced enough to emit a pending row
 	clock     Clock
@@ -42,9 +42,11 @@ type timedOperators interface {
 // NowKeeper maintains the value of now(). The zero value serves a query that does not use now().
 type NowKeeper struct {
 	dataflow.Now
-	env          timeEnv
-	backoffUntil time.Time     // after a failed poll, Follow is a no-op until this time; Await still polls
-	wait         time.Duration // the delay for NowKeeper.Timer; 0 if no row is pending
+	env timeEnv
+	// backoffUntil is the end of the pause after a failed poll of the inputs. During the pause, Follow does nothing, but
+	// Await still polls.
+	backoffUntil time.Time
+	wait         time.Duration // the delay until the inputs are polled again; 0 if no row is waiting for now() to advance
 }
 
 // NewNowKeeper returns a NowKeeper for operators that use now(). If saved is not nil, now() resumes from that
@@ -199,9 +201,9 @@ func (t *Tracker) FixedNow(ctx context.Context) (*checkpoint.NowProgress, error)
 	return &checkpoint.NowProgress{Time: now, Settled: now}, err
 }
 
-// limitToCuts caps now so that it is not later than the newest cut of any database source that the run reads. It
-// ignores a cut whose time is unknown.
-func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
+// limitToCuts caps timestamp so that it is not later than the newest cut of any database source that the run reads.
+// It ignores a cut whose time is unknown.
+func (c *Config) limitToCuts(timestamp dataflow.Time) (dataflow.Time, error) {
 	for _, name := range c.Plan.Topics() {
 		topic, _ := c.Topics.Topic(name)
 		if !topic.Owned || c.Transient {
@@ -216,8 +218,8 @@ func (c *Config) limitToCuts(now dataflow.Time) (dataflow.Time, error) {
 			return 0, fmt.Errorf("ask for the time of source %q: %w", topic.Source(), err)
 		}
 		if cut.ClockMs > 0 {
-			now = min(now, dataflow.Time(cut.ClockMs))
+			timestamp = min(timestamp, dataflow.Time(cut.ClockMs))
 		}
 	}
-	return now, nil
+	return timestamp, nil
 }

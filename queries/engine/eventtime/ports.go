@@ -1,4 +1,4 @@
-// Package eventtime advances a job's event time while its input partitions are idle.
+// Package eventtime advances a job's event time while its input partitions are idle, and computes the value of now().
 //
 // The watermark of a job is the minimum over its partitions, so a partition without records would hold it back. A
 // Tracker gives such a partition an idle marker, which raises its watermark, in three cases:

@@ -17,11 +17,12 @@ import (
 // sourceTime is the timeSource of a topic that a database source writes. It uses the database's time: the time of the
 // cut if the topic has been read up to the cut, and otherwise the commit time of the next unread record.
 type sourceTime struct {
-	topics   Topics
-	finder   *moments.Finder
-	clock    Clock
-	topic    bus.Topic
-	cutClock func() (ms int64) // the database's time at the job's cut, which may not be the newest cut
+	topics Topics
+	finder *moments.Finder
+	clock  Clock
+	topic  bus.Topic
+	// cutClock returns the source database's time at the cut that the job is reading, which may not be the newest cut.
+	cutClock func() (ms int64)
 	buf      []byte
 }
 
@@ -57,7 +58,8 @@ func (s *sourceTime) completeUpTo(_ context.Context, at []checkpoint.Position, _
 // or comes from the initial copy of a table.
 func (s *sourceTime) commitTime(offset log.Offset) (ms int64, err error) {
 	frames, err := s.topics.Read(s.topic.Name, 0, offset, 1, s.buf)
-	if fault.KindOf(err) == fault.OutOfRange { // safe to ignore: input.Reader reports the deleted records
+	if fault.KindOf(err) == fault.OutOfRange {
+		// The record has been deleted, so its time is unknown. Reporting the deletion is left to input.Reader.
 		return 0, nil
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ type Config struct {
 	Finder    *moments.Finder
 	Writers   Writers // finds upstream queries; nil if there are none
 	Mirrors   *mirrors.Reader
-	Transient bool // no later job will resume from this job's checkpoints
+	Transient bool // true if no later job will resume from this job's checkpoints
 
 	HasReader       func() bool  // reports whether the job has a downstream query
 	ReaderWaits     func() bool  // reports whether a downstream query depends on the job's watermark
@@ -42,7 +42,7 @@ type Tracker struct {
 // timedSources holds the job's input partitions and the Tracker's state for each.
 type timedSources struct {
 	*input.Sources
-	timed []*timedPartition // indexed like Sources.Readers
+	timed []*timedPartition // the event-time state of each partition in Sources.Readers
 }
 
 // timedPartition is an input partition with the state from which its idle markers are computed.

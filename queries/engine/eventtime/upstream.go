@@ -43,7 +43,7 @@ type Writers interface {
 	Writer(ctx context.Context, source int) (Writer, error)
 	// Progress returns the inputs of a direct or indirect upstream query, and its progress as of its latest checkpoint.
 	// The results up to that checkpoint can be read on this node.
-	Progress(ctx context.Context, of *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
+	Progress(ctx context.Context, writer *spec.Writer) ([]plan.Source, checkpoint.Frontier, error)
 }
 
 // Writer is an upstream query whose sink writes one of the job's input topics.
@@ -51,9 +51,8 @@ type Writer interface {
 	// Unordered reports whether the rows may be out of order in event time, see plan.Upstream.
 	Unordered() bool
 	// Earliest returns a lower bound on the event times of the query's future rows in each partition, or nil if no bound
-	// is known. No bound exceeds the parameter seen, which is the highest watermark that the caller has derived from the
-	// topic's rows.
-	Earliest(ctx context.Context, partitions int, seen dataflow.Time) ([]dataflow.Time, error)
+	// is known. No bound exceeds maxWatermark, the highest watermark that the caller has derived from the topic's rows.
+	Earliest(ctx context.Context, partitions int, maxWatermark dataflow.Time) ([]dataflow.Time, error)
 	// Computed returns the number of rows that the query has computed. The count is never stale: it is at least the count
 	// at the start of the call.
 	Computed(ctx context.Context) (log.Offset, error)
@@ -76,7 +75,7 @@ type upstream struct {
 	links   []link
 
 	read     log.Offset // the sum of the read offsets of all partitions at the last poll
-	waiting  bool       // keep polling even if no record arrives, because an upstream query may advance
+	waiting  bool       // true if an upstream query may advance, so polling must go on even if no record arrives
 	interval time.Duration
 	next     time.Time
 }
@@ -87,7 +86,8 @@ type link struct {
 	from, to int // the input's partitions are upstream.timed[from:to]
 	writer   Writer
 	bounds   []dataflow.Time // lower bounds on future event times, by partition; nil until they are fetched
-	rows     log.Offset      // how many rows the sink must write before bounds is valid
+	// rows is the number of rows that the upstream query's sink must write before the event-time bounds are valid.
+	rows log.Offset
 }
 
 // A watermarkBound guarantees that the rows of a partition at offsets >= from have event times >= watermark.
@@ -110,18 +110,18 @@ func (c *Config) follows(source int) bool {
 	return c.Writers != nil && (from.Writer != nil || needsWriter)
 }
 
-// Guide marks inputs as guided in the first checkpoint of a query. Only idle markers advance the watermark of a guided
+// Guide marks inputs as guided in cp, a query's first checkpoint. Only idle markers advance the watermark of a guided
 // input; its rows do not. An input is marked if its upstream query writes rows out of event-time order. Guide skips
 // inputs with "max_out_of_orderness" or "allowed_lateness", because the user has already bounded their disorder.
-func (t *Tracker) Guide(ctx context.Context, first *checkpoint.Checkpoint) {
+func (t *Tracker) Guide(ctx context.Context, cp *checkpoint.Checkpoint) {
 	c := &t.config
-	for i := range first.Sources {
+	for i := range cp.Sources {
 		if !c.follows(i) || c.Plan.Sources[i].WatermarkDelay() > 0 {
 			continue
 		}
 		w, _ := c.Writers.Writer(ctx, i) // ignore errors, so that the job starts even if the upstream shard is down
-		for p := range first.Sources[i].Partitions {
-			first.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
+		for p := range cp.Sources[i].Partitions {
+			cp.Sources[i].Partitions[p].Guided = w != nil && w.Unordered()
 		}
 	}
 }
@@ -214,7 +214,8 @@ func (u *upstream) follow(ctx context.Context, l *link) error {
 		return nil
 	}
 	u.waiting = true
-	ctx, stop := context.WithTimeout(ctx, maxWriterCheck) // the upstream query's shard may have no leader
+	// Set a timeout, because the calls below could block while the upstream query's shard has no leader.
+	ctx, stop := context.WithTimeout(ctx, maxWriterCheck)
 	defer stop()
 	if l.bounds == nil {
 		bounds, err := w.Earliest(ctx, l.to-l.from, seen)
@@ -259,7 +260,8 @@ func (u *upstream) noteEnds(l *link) error {
 		if err != nil {
 			return err
 		}
-		r.bound = &watermarkBound{from: at.End(), watermark: bound} // End includes rows withheld by an open transaction
+		// The end offset includes records that readers cannot see yet because of an open transaction.
+		r.bound = &watermarkBound{from: at.End(), watermark: bound}
 	}
 	l.bounds = nil
 	return nil
