@@ -19,7 +19,7 @@ import (
 // Touched lists the topics and schema subjects that a query reads or writes.
 type Touched struct {
 	Topics   []string // topics and key-value namespaces, including those of lookups and sinks, and the paths of files
-	Subjects []string // schema registry subjects of its inputs and outputs
+	Subjects []string // the schema registry subjects of the query's inputs and outputs
 	// Queries is true if the spec reads other queries or has a "sql" field; only TouchedBySpec sets it. Topics and
 	// Subjects then omit those inputs, and access to them is checked during compilation (see WithAccess).
 	Queries bool
@@ -77,7 +77,8 @@ func (t *Touched) add(name string) {
 // TouchedByQuery returns what all versions of a stored query read and write. It is empty if the spec cannot be parsed.
 func TouchedByQuery(q *catalogue.Query) Touched {
 	var t Touched
-	for _, v := range q.Versions() { // the results also contain rows of earlier versions
+	// Include earlier versions, because the query's results also contain the rows that they wrote.
+	for _, v := range q.Versions() {
 		of := TouchedByVersion(v)
 		t.Topics, t.Subjects = append(t.Topics, of.Topics...), append(t.Subjects, of.Subjects...)
 	}
@@ -102,11 +103,11 @@ func TouchedByVersion(v *catalogue.Query) (t Touched) {
 	return t
 }
 
-// CheckCreatorMayRead checks that q's creator may read every topic that the new plan (next) adds to q's inputs. Without
-// this check, replacing a view could leak restricted rows to q's sink.
-func CheckCreatorMayRead(q *catalogue.Query, next *plan.Query) error {
+// CheckCreatorMayRead checks that q's creator may read every topic that newSpec adds to q's inputs. Without this check,
+// replacing a view could leak restricted rows to q's sink.
+func CheckCreatorMayRead(q *catalogue.Query, newSpec *plan.Query) error {
 	present := TouchedByVersion(q).Topics
-	for _, topic := range touchedBy(next, nil).Topics {
+	for _, topic := range touchedBy(newSpec, nil).Topics {
 		covers := func(prefix string) bool { return strings.HasPrefix(topic, prefix) }
 		if !slices.Contains(present, topic) && !slices.ContainsFunc(q.SchemasOf, covers) {
 			return fmt.Errorf("it would read topic %q, which the token that has created it does not cover", topic)

@@ -21,12 +21,12 @@ import (
 // a view without bindings is a breaking change.
 
 // checkMeaning returns an error if a column reference in the SQL of version v would resolve to a different column in
-// next, the new plan for v.
-func checkMeaning(v *catalogue.Query, next *plan.Plan) error {
+// newPlan.
+func checkMeaning(v *catalogue.Query, newPlan *plan.Plan) error {
 	if v.SQL == nil {
 		return nil
 	}
-	before, after := sqltable.NewCatalog(v.SQL, false), sqltable.NewCatalog(next.SQLPins(), false)
+	before, after := sqltable.NewCatalog(v.SQL, false), sqltable.NewCatalog(newPlan.SQLPins(), false)
 	return sql.CheckMeaning(spec.SQLOf(v.Spec), nil, before.Options(), after.Options())
 }
 

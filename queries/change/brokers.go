@@ -22,7 +22,7 @@ type brokers struct {
 	// origin reports whether a local topic is a mirror. If so, it returns the kind of the external system, the
 	// connection to it, and the topic's name there. The field may be nil.
 	origin func(topic string) (kind, connection, name string, ok bool)
-	dryRun bool // create no topic, and register no schema
+	dryRun bool // if true, no Kafka topic is created and no schema is registered
 }
 
 func (b brokers) driver(to *sink.Target) sink.BrokerDriver {

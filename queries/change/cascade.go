@@ -52,7 +52,7 @@ type cascade struct {
 type pass struct {
 	future     *forecast
 	rebuilding map[string]bool // queries that will be rebuilt, or are being rebuilt already
-	caused     map[string]bool // queries that are rebuilt because of this change
+	caused     map[string]bool // queries whose rebuild is caused by the change being checked
 	updates    []update
 	obstacles  []obstacle
 	accepted   []string // warnings about rebuilds that lose or repeat rows, which AllowLoss permits
@@ -64,7 +64,7 @@ type pass struct {
 type update struct {
 	query *catalogue.Query
 	entry catalogue.Entry
-	plan  *plan.Plan // plan of the query's new version if this change starts a rebuild; otherwise nil
+	plan  *plan.Plan // the plan of the query's new version; nil if the update starts no rebuild
 }
 
 // run adds the updated catalogue entries of the dependent queries to c.txn. The caller has already added the changed
@@ -134,7 +134,7 @@ func (c *cascade) walk(affected []*catalogue.Query) error {
 			names = append(names, q.Name)
 		}
 	}
-	if c.repeated && len(names) == 1 { // nothing changes, so no view can break
+	if c.repeated && len(names) == 1 { // the change repeats the current definition, so no view can break
 		return nil
 	}
 	if err := c.checkViews(names); err != nil {
@@ -310,18 +310,18 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 	return err
 }
 
-// rebuild records in the simulated catalogue that q is rebuilt as version next. dueToChange is false if q needs the
-// rebuild only because of an earlier change.
+// rebuild records in the simulated catalogue that a rebuild replaces q with newVersion. dueToChange is false if q needs
+// the rebuild only because of an earlier change.
 //
 // If dueToChange is true, the user must have permission to change q, and the rebuild must lose no rows unless AllowLoss
 // is set. If either check fails, rebuild only adds the reason to c.obstacles.
-func (c *cascade) rebuild(q, next *catalogue.Query, dueToChange bool) error {
+func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) error {
 	if dueToChange && !c.isAuthorized(q) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
 		return nil
 	}
 	if dueToChange {
-		switch loss := c.editor.losses.Of(q, next, c.change.Topic); {
+		switch loss := c.editor.losses.Of(q, newVersion, c.change.Topic); {
 		case loss == "":
 		case c.change.AllowLoss:
 			c.accepted = append(c.accepted, sweep.Warning(q.Name, loss))
@@ -331,7 +331,7 @@ func (c *cascade) rebuild(q, next *catalogue.Query, dueToChange bool) error {
 		}
 	}
 	c.rebuilding[q.Name], c.caused[q.Name] = true, dueToChange
-	return c.future.switchTo(c.ctx, q, next.Version)
+	return c.future.switchTo(c.ctx, q, newVersion.Version)
 }
 
 // checkViews records an obstacle for each non-materialized view that the change would break. It checks only the views

@@ -28,7 +28,7 @@ type editor struct {
 	clock       engine.Clock
 	topics      engine.Topics
 	docs        Documents
-	sinks       topic.Topics // may be nil
+	sinks       topic.Topics // creates the topics that sinks write to; if nil, the editor creates none
 	kinds       sink.Kinds
 	catalogue   *catalogue.Catalogue
 	compiler    *compiler

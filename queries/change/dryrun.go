@@ -47,15 +47,16 @@ func (t dryRunTables) SourceTable(name string) (*spec.SourceTable, error) {
 	}
 }
 
-// ChangeTables replaces the definitions of a source's tables with those in next; a nil value removes the table. If that
-// would break a view or a query, it changes nothing, and the error has the SQLSTATE DependentObjectsStillExist.
-func (t DryRun) ChangeTables(ctx context.Context, source string, next map[string]*store.Table) error {
-	topics, planned := slices.Sorted(maps.Keys(next)), t.service.compiler.planned
+// ChangeTables simulates replacing the definitions of a source's tables with those in newTables; a nil value stands for
+// a removed table. The real source is unaffected, but the rest of the dry run sees the new definitions. If they would
+// break a view or a query, ChangeTables discards them, and the error has the SQLSTATE DependentObjectsStillExist.
+func (t DryRun) ChangeTables(ctx context.Context, source string, newTables map[string]*store.Table) error {
+	topics, planned := slices.Sorted(maps.Keys(newTables)), t.service.compiler.planned
 	before, err := t.brokenDependents(ctx, topics)
 	if err != nil {
 		return err
 	}
-	maps.Copy(planned, next)
+	maps.Copy(planned, newTables)
 	after, err := t.brokenDependents(ctx, topics)
 	for _, dependent := range slices.Sorted(maps.Keys(after)) {
 		if before[dependent] == "" && err == nil {
@@ -95,7 +96,7 @@ func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[stri
 			return nil, err
 		}
 		old, err := t.service.catalogue.Compile(all, newest(q))
-		if err != nil { // the query is broken regardless of the change
+		if err != nil { // the query is broken regardless of the simulated table change
 			continue
 		}
 		if reason, err := t.service.compiler.checkSpec(all, newest(q), old); err != nil {
@@ -107,8 +108,8 @@ func (t DryRun) brokenDependents(ctx context.Context, topics []string) (map[stri
 	return found, err
 }
 
-// DeclarationProblem says why a table or a non-materialized view cannot be read. It returns "" if it can be read, or if
-// the check itself fails.
+// DeclarationProblem says why a table or a non-materialized view could not be read after the changes simulated so far.
+// It returns "" if the table or view could be read, or if the check itself fails.
 func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	err := t.service.compiler.checkView(ctx, name)
 	if err == nil || ctx.Err() != nil || fault.Retryable(err) || fault.KindOf(err) == fault.Forbidden {
@@ -117,8 +118,8 @@ func (t DryRun) DeclarationProblem(ctx context.Context, name string) string {
 	return errorMessage(err)
 }
 
-// QueryProblem describes a source table change that is incompatible with the named query and requires the user to edit
-// the query. It returns "" if there is no such change, or if the query cannot be examined.
+// QueryProblem describes a real or simulated change of a source table that is incompatible with the named query and
+// requires the user to edit the query. It returns "" if there is no such change, or if the query cannot be examined.
 func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	q, err := t.service.catalogue.Find(name)
 	if err != nil || authz.CheckQuery(ctx, q) != nil || len(newest(q).Tables)+len(newest(q).Reads) == 0 {
@@ -142,7 +143,8 @@ func (t DryRun) QueryProblem(ctx context.Context, name string) string {
 	return ""
 }
 
-// Switch completes the rebuilds of the named queries at once, as if they had caught up.
+// Switch simulates the completion of the named queries' rebuilds: within the dry run, each query switches to its new
+// version at once, as if that version had caught up.
 func (t DryRun) Switch(ctx context.Context, names []string) error {
 	list, err := t.service.redefiner.inDependencyOrder(names)
 	for i := 0; i < len(list) && err == nil; i++ {

@@ -85,8 +85,8 @@ func fieldsMissingInOldRows(old, edited *catalogue.Query) (added []string) {
 }
 
 // putText stores body as the user's original text, with its comments and white space, in the newest version of q. The
-// spec itself stays the same. done is true if the text is unchanged, so that there is nothing to store.
-func putText(t *bus.Txn, q *catalogue.Query, body []byte) (done bool, err error) {
+// spec itself stays the same. It reports whether the text is unchanged, in which case it stores nothing.
+func putText(t *bus.Txn, q *catalogue.Query, body []byte) (unchanged bool, err error) {
 	e := q.Entry
 	of := &e.Version
 	if e.Rebuild != nil {

@@ -24,17 +24,17 @@ func (c *compiler) labelsSeen(ctx context.Context, p *plan.Plan) (seen plan.Labe
 	return seen, err
 }
 
-// editedLabelsSeen returns the value that v.LabelsSeen should have after an edit; old and next are the plans before and
-// after the edit. A change of enum labels stops the query unless LabelsSeen acknowledges that change. An edit
-// acknowledges renamed labels only if it updates the spec to use the new names.
+// editedLabelsSeen returns the value that v.LabelsSeen should have after an edit that replaces oldPlan with newPlan. A
+// change of enum labels stops the query unless LabelsSeen acknowledges that change. An edit acknowledges renamed labels
+// only if it updates the spec to use the new names.
 func (c *compiler) editedLabelsSeen(
-	ctx context.Context, v *catalogue.Query, old, next *plan.Plan,
+	ctx context.Context, v *catalogue.Query, oldPlan, newPlan *plan.Plan,
 ) (plan.LabelsSeen, error) {
-	present, err := old.PresentTables(c.currentTables(ctx))
-	if err != nil || slices.Equal(old.Strings(), next.Strings()) || old.LabelsKeptBy(next, present) != "" {
+	present, err := oldPlan.PresentTables(c.currentTables(ctx))
+	if err != nil || slices.Equal(oldPlan.Strings(), newPlan.Strings()) || oldPlan.LabelsKeptBy(newPlan, present) != "" {
 		return v.LabelsSeen, err
 	}
-	return c.labelsSeen(ctx, next)
+	return c.labelsSeen(ctx, newPlan)
 }
 
 // formerLabels returns a warning if the database has renamed an enum label that version v uses, and the new plan still

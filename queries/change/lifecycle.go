@@ -154,7 +154,8 @@ func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 			return false, catalogue.Put(t, e)
 		}
 		next := *e.Rebuild
-		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next // version IDs must increase
+		// The rebuild needs a new ID too, because its ID must be greater than that of the current version.
+		next.ID, next.Shard, e.Rebuild = ids.Next(), e.Shard, &next
 		lc.catalogue.PutCleanup(t, q.Rebuild)
 		return false, catalogue.Put(t, e)
 	}

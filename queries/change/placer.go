@@ -55,8 +55,9 @@ type placer struct {
 
 // jobLoad is the resource usage of a job, according to its checkpoint.
 type jobLoad struct {
-	busy, memory float64 // fraction of time spent working; fraction of the node's state memory in use
-	completed    bool
+	busy      float64 // the fraction of its time that the job spends working
+	memory    float64 // the size of the job's state, as a fraction of a node's memory for query state
+	completed bool
 }
 
 // shardFor chooses the shard for a query version that starts with empty state. ignoredQuery is empty, or names a query

@@ -68,29 +68,30 @@ func (r upstreamUpdates) applyTo(q, v *catalogue.Query, sameID bool) *catalogue.
 
 func sameJSON(a, b *spec.Writer) bool { return slices.Equal(bus.EncodeDoc(a), bus.EncodeDoc(b)) }
 
-// recompileDownstream recompiles the queries that read a changed query, directly or indirectly. The parameter edit is
-// true if that query was edited in place, and false if it is being rebuilt.
+// recompileDownstream recompiles the queries that read the given upstream query, directly or indirectly. inPlace is
+// true if the upstream query was edited in place, and false if it is being rebuilt.
 //
 // It calls visit for each affected version that has a job. visit receives the stored version, a copy updated for the
 // new upstream results, and the plan of that copy. The error is Conflict "query_has_readers" if a downstream query no
 // longer compiles.
 func (g *readerGuard) recompileDownstream(
-	ctx context.Context, changed *catalogue.Query, edit bool, visit func(v, next *catalogue.Query, p *plan.Plan) error,
+	ctx context.Context, upstream *catalogue.Query, inPlace bool,
+	visit func(v, next *catalogue.Query, p *plan.Plan) error,
 ) error {
-	dependents, err := g.catalogue.Dependents(changed.Name)
+	dependents, err := g.catalogue.Dependents(upstream.Name)
 	if err != nil || dependents == nil {
 		return err
 	}
-	w, _, err := describe(ctx, g.catalogue, changed)
+	w, _, err := describe(ctx, g.catalogue, upstream)
 	if err != nil {
 		return err
 	}
 	r := upstreamUpdates{w.Name: w}
 	for _, q := range dependents {
 		for _, v := range q.Jobs() {
-			next := r.applyTo(q, v, edit)
+			next := r.applyTo(q, v, inPlace)
 			// If q is being rebuilt too, skip its current version, which will never read the rebuilt upstream query.
-			if next == nil || !edit && v == q && q.Rebuild != nil {
+			if next == nil || !inPlace && v == q && q.Rebuild != nil {
 				continue
 			}
 			var w *spec.Writer
@@ -105,7 +106,7 @@ func (g *readerGuard) recompileDownstream(
 				}
 				continue
 			}
-			if !edit || v == q {
+			if !inPlace || v == q {
 				r[q.Name] = w
 			}
 			if err := visit(v, next, p); err != nil {
@@ -133,9 +134,9 @@ func (g *readerGuard) explainBreak(ctx context.Context, v *catalogue.Query, err 
 	return errBreaks(v.Name, reason)
 }
 
-// checkReadersFit returns an error if the rebuilt version next would break a query that depends on it.
-func (g *readerGuard) checkReadersFit(ctx context.Context, next *catalogue.Query) error {
-	return g.recompileDownstream(ctx, next, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
+// checkReadersFit returns an error if rebuilding a query as newVersion would break one of its downstream queries.
+func (g *readerGuard) checkReadersFit(ctx context.Context, newVersion *catalogue.Query) error {
+	return g.recompileDownstream(ctx, newVersion, false, func(_, _ *catalogue.Query, _ *plan.Plan) error { return nil })
 }
 
 // editReaders updates the queries downstream of an edited query, in transaction t. It replaces each query's stored

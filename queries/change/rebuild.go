@@ -104,19 +104,19 @@ func AllowingLoss(ctx context.Context) context.Context {
 	return context.WithValue(ctx, allowLossKey{}, true)
 }
 
-// reasonToKeep returns a warning if q should keep its current version instead of being rebuilt, because the spec is
-// unchanged and a rebuild would lose rows. Otherwise it returns "". The parameter built is the proposed new version,
-// and next is its plan.
-func (ed *editor) reasonToKeep(ctx context.Context, q, built *catalogue.Query, next *plan.Plan) string {
+// reasonToKeep returns a warning if q should keep its current version instead of being rebuilt as newVersion, because
+// the spec is unchanged and a rebuild would lose rows. Otherwise it returns "". newPlan is the plan of newVersion.
+func (ed *editor) reasonToKeep(ctx context.Context, q, newVersion *catalogue.Query, newPlan *plan.Plan) string {
 	hasSpec := func(v *catalogue.Query) bool {
-		return v != nil && spec.Differences(spec.Reworded(v.Spec, built.Spec), built.Spec) == nil
+		return v != nil && spec.Differences(spec.Reworded(v.Spec, newVersion.Spec), newVersion.Spec) == nil
 	}
 	if ctx.Value(allowLossKey{}) != nil || !hasSpec(q) || hasSpec(q.Rebuild) {
 		return ""
 	}
-	losses, lacksRecords := ed.losses.WithReaders(q, built)
-	moves := built.Shard != q.Shard // the caller asks to move the query, and is not merely resending its spec
-	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, next, q) {
+	losses, lacksRecords := ed.losses.WithReaders(q, newVersion)
+	// A different shard means that the caller asks to move the query, and is not merely resending its spec.
+	moves := newVersion.Shard != q.Shard
+	if len(losses) == 0 || moves && !lacksRecords || corrects04(ctx, newPlan, q) {
 		return ""
 	}
 	if p, err := ed.catalogue.Compile(ctx, q); err == nil && ed.tablesHaveChanged(ctx, p) {
@@ -135,14 +135,14 @@ const (
 // no rebuild is in progress.
 func SaysNotRebuilt(warning string) bool { return strings.HasPrefix(warning, notRebuilt) }
 
-// isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels. next
-// is a fresh plan for that spec.
-func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, next *plan.Plan) bool {
+// isOutdated reports whether rebuilding version v with the same spec would change its keys, types or enum labels.
+// newPlan is a freshly compiled plan for that spec.
+func (ed *editor) isOutdated(ctx context.Context, v *catalogue.Query, newPlan *plan.Plan) bool {
 	if v.Tables == nil && v.SQL == nil && v.Reads == nil {
 		return false
 	}
 	p, err := ed.catalogue.Compile(ctx, v)
-	return err == nil && (ed.tablesHaveChanged(ctx, p) || p.TablesDiffer(next))
+	return err == nil && (ed.tablesHaveChanged(ctx, p) || p.TablesDiffer(newPlan))
 }
 
 // tablesHaveChanged reports whether a migration of a source table has changed keys, column types or enum labels that p

@@ -73,8 +73,8 @@ func (rb *rebuilder) runRebuilds(ctx context.Context) {
 	}
 }
 
-// advanceRebuild starts, completes or cleans up after a rebuild of q, whichever is due. done is true if nothing is left
-// to do, so that the caller need not poll.
+// advanceRebuild starts, completes or cleans up after a rebuild of q, whichever is due. It returns true if nothing is
+// left to do, so that the caller need not poll.
 func (rb *rebuilder) advanceRebuild(ctx context.Context, q *catalogue.Query) (done bool, err error) {
 	ctx, stop := context.WithTimeout(ctx, stepTimeout)
 	defer stop()

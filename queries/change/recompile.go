@@ -28,52 +28,52 @@ func successor(v *catalogue.Query, id string) *catalogue.Version {
 }
 
 // refreshDependencies compiles the spec of q against the current catalogue, and records the plan's dependencies in
-// next, a new version with the same spec. The dependencies are upstream queries, tables, formats, time zone rules and
+// newVersion, which has the same spec. The dependencies are upstream queries, tables, formats, time zone rules and
 // stateful operators.
 //
 // If the spec does not compile with the current SQL declarations, the declarations stored with q are used. If it still
-// does not compile, next gets no formats, time zone rules or operators, and its job reports the error.
-func (c *compiler) refreshDependencies(ctx context.Context, q *catalogue.Query, next *catalogue.Version) error {
+// does not compile, newVersion gets no formats, time zone rules or operators, and its job reports the error.
+func (c *compiler) refreshDependencies(ctx context.Context, q *catalogue.Query, newVersion *catalogue.Version) error {
 	tableDefs, changed, err := c.tables.Redeclared(q)
 	if err != nil {
 		return err
 	}
-	p, compileErr, err := c.recompile(ctx, q, tableDefs, next)
+	p, compileErr, err := c.recompile(ctx, q, tableDefs, newVersion)
 	if compileErr != nil && changed != nil {
-		p, _, err = c.recompile(ctx, q, q.SQL, next)
+		p, _, err = c.recompile(ctx, q, q.SQL, newVersion)
 	}
 	if p != nil {
-		next.Formats, err = p.Pins(ctx)
+		newVersion.Formats, err = p.Pins(ctx)
 	}
 	return err
 }
 
 // recompile compiles the spec of q with the SQL table definitions in tableDefs, and records the plan's dependencies in
-// next. It leaves next.Formats nil, because filling that field may register a schema. Exactly one result is non-nil:
-// the plan, compileErr for an invalid spec, or err for a transient error.
+// newVersion. It leaves newVersion.Formats nil, because filling that field may register a schema. Exactly one result is
+// non-nil: the plan, compileErr for an invalid spec, or err for a transient error.
 func (c *compiler) recompile(
-	ctx context.Context, q *catalogue.Query, tableDefs *sqltable.Pins, next *catalogue.Version,
+	ctx context.Context, q *catalogue.Query, tableDefs *sqltable.Pins, newVersion *catalogue.Version,
 ) (_ *plan.Plan, compileErr, err error) {
-	if next.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
+	if newVersion.Reads, err = currentWriters(ctx, c.catalogue, q); err != nil {
 		return nil, nil, err
 	}
 	names := c.names(ctx, nil, q.SchemasOf)
-	names.Existing, names.Semantics, names.Others = true, next.Semantics(), next.Reads
+	names.Existing, names.Semantics, names.Others = true, newVersion.Semantics(), newVersion.Reads
 	if tableDefs != q.SQL { // a redefined view may read upstream queries that q did not read before
-		names.Others = pinnedResolver{next.Reads, c.resolver(ctx)}
+		names.Others = pinnedResolver{newVersion.Reads, c.resolver(ctx)}
 	}
-	next.Formats, next.Zones, next.StatefulNodes = nil, nil, nil
+	newVersion.Formats, newVersion.Zones, newVersion.StatefulNodes = nil, nil, nil
 	names.SQLTables = tableDefs.Renewed(c.tables.Resolver(ctx, names))
-	// Default to the old table definitions. If the SQL no longer compiles, next keeps these stale definitions, and its job
-	// detects that the tables have changed.
+	// Default to the old table definitions. If the SQL no longer compiles, newVersion keeps these stale definitions, and
+	// its job detects that the tables have changed.
 	if q.SQL != nil {
-		next.Tables, next.SQL = q.Tables, q.SQL
-		for i := range next.Reads {
-			next.SQL = next.SQL.WithWriter(&next.Reads[i])
+		newVersion.Tables, newVersion.SQL = q.Tables, q.SQL
+		for i := range newVersion.Reads {
+			newVersion.SQL = newVersion.SQL.WithWriter(&newVersion.Reads[i])
 		}
 	} else if parsed, _ := names.Parse(q.Spec); parsed != nil {
 		// Store the tables now, in case compiling fails. The stored spec cannot be parsed without their keys.
-		next.Tables = parsed.SourceTables
+		newVersion.Tables = parsed.SourceTables
 	}
 	p, _, problems := names.Compile(ctx, q.Spec)
 	switch refusal := problems.Fault(); {
@@ -89,8 +89,8 @@ func (c *compiler) recompile(
 			return nil, compileErr, nil
 		}
 	}
-	next.Zones, next.Tables, next.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
-	next.SQL, next.Reads = p.SQLPins(), p.Reads()
+	newVersion.Zones, newVersion.Tables, newVersion.StatefulNodes = p.Zones(), p.SourceTables(), p.StatefulNodes()
+	newVersion.SQL, newVersion.Reads = p.SQLPins(), p.Reads()
 	return p, nil, nil
 }
 

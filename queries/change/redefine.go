@@ -59,7 +59,7 @@ type Redefinition struct {
 // Redefined is the result of a Redefinition. Its lists are in dependency order, and name only queries that the caller
 // may read.
 type Redefined struct {
-	Rebuilt []string // the queries that are computed again because of the change
+	Rebuilt []string // the names of the queries that are rebuilt because of the redefinition
 	// Awaited lists the queries that must switch to their new versions before the change is complete. It includes all of
 	// Rebuilt, and any affected query whose rebuild was already in progress.
 	Awaited  []string
@@ -179,7 +179,7 @@ func (c *cascade) replaceSpec() error {
 	var compact bytes.Buffer
 	if reader, root := spec.NewReader(usertext.PlainJSON(body)); root == nil || reader.Found() > 0 ||
 		json.Compact(&compact, usertext.PlainJSON(body)) != nil {
-		_, _, _, err := c.compiler.compile(c.ctx, body) // only for its error message
+		_, _, _, err := c.compiler.compile(c.ctx, body) // the spec is malformed; compile it to get a detailed error
 		return err
 	}
 	e, err := c.entryWithSpec(q, compact.Bytes())

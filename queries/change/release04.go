@@ -12,17 +12,17 @@ import (
 )
 
 // dependsOn04 reports whether version v still runs with the semantics of release 0.4, and would give different results
-// with the current rules for keys and arithmetic. next is a fresh plan for the spec of v.
-func dependsOn04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
+// with the current rules for keys and arithmetic. newPlan is a freshly compiled plan for the spec of v.
+func dependsOn04(ctx context.Context, newPlan *plan.Plan, v *catalogue.Query) bool {
 	hasFalseKey := func(w spec.Writer) bool { return w.ExactKey != nil }
-	return v.Semantics().As04() && (v.KeyWarnings() != nil || slices.ContainsFunc(next.Reads(), hasFalseKey) ||
-		next.DiffersFrom04(ctx) != plan.Difference04{})
+	return v.Semantics().As04() && (v.KeyWarnings() != nil || slices.ContainsFunc(newPlan.Reads(), hasFalseKey) ||
+		newPlan.DiffersFrom04(ctx) != plan.Difference04{})
 }
 
-// corrects04 reports whether version v has results that depend on the semantics of release 0.4, and a rebuild with the
-// plan next would correct them.
-func corrects04(ctx context.Context, next *plan.Plan, v *catalogue.Query) bool {
-	return next.ExactKeys && dependsOn04(ctx, next, v)
+// corrects04 reports whether version v has results that depend on the semantics of release 0.4, and a rebuild with
+// newPlan would correct them.
+func corrects04(ctx context.Context, newPlan *plan.Plan, v *catalogue.Query) bool {
+	return newPlan.ExactKeys && dependsOn04(ctx, newPlan, v)
 }
 
 // retypedSince04 returns a warning for each result field that gains a date or time type when q is rebuilt. Such fields

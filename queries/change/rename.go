@@ -45,13 +45,13 @@ func (ed *editor) Rename(ctx context.Context, from, to string) error {
 	})
 }
 
-// checkContinues checks that the jobs of q can keep their state if next becomes q's catalogue entry. It also returns an
-// error if the caller may not change q.
-func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, next catalogue.Entry) error {
+// checkContinues checks that the jobs of q can keep their state if newEntry becomes q's catalogue entry. It also
+// returns an error if the caller may not change q.
+func (ed *editor) checkContinues(ctx context.Context, q *catalogue.Query, newEntry catalogue.Entry) error {
 	if authz.CheckQuery(ctx, q) != nil {
 		return fault.New(fault.Forbidden, "forbidden", "a query that the token does not cover reads it")
 	}
-	for _, v := range q.WithEntry(next).Jobs() {
+	for _, v := range q.WithEntry(newEntry).Jobs() {
 		p, err := ed.catalogue.Compile(ctx, v)
 		if err == nil {
 			_, err = p.StateNumbers()

@@ -51,7 +51,7 @@ func (tf *tableFollower) blockedMonitor(v *catalogue.Query) *monitor.Monitor {
 }
 
 // followTables adapts q if a schema change in a source table has blocked its job. If q cannot be adapted, followTables
-// adds advice for the user to the query's status. changed is true if q's catalogue entry may have been updated.
+// adds advice for the user to the query's status. It reports whether q's catalogue entry may have been updated.
 func (tf *tableFollower) followTables(ctx context.Context, q *catalogue.Query) (changed bool, err error) {
 	advice := "it is being rebuilt, and then continues by itself"
 	if v := newest(q); tf.blockedMonitor(v) != nil {
@@ -148,7 +148,8 @@ func (tf *tableFollower) rebuildForChange(
 			return fmt.Sprintf("query %q would have to be rebuilt, and %s", one.Name, loss), nil
 		}
 	}
-	if err = tf.startRebuild(ctx, q); isRefusal(err) { // for example, the sink topic rejects the new schema
+	// A rebuild can be refused, for example because the sink's topic rejects the new schema.
+	if err = tf.startRebuild(ctx, q); isRefusal(err) {
 		return err.Error(), nil
 	}
 	if err == nil {

@@ -47,7 +47,7 @@ type CatchUp struct {
 	starting  bool         // the job is still reading its initial backlog
 	unaligned bool         // the job has read records since its inputs were last consistent
 	ends      []log.Offset // the offset that the job is currently reading up to, for each partition
-	backlog   int64        // unread records when ends was last updated; used only while starting is true
+	backlog   int64        // the number of unread records at the start of the pass; only for the initial backlog
 }
 
 // IsConsistent reports whether the job has read its inputs to offsets that are consistent with each other. The job may

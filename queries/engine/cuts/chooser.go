@@ -87,21 +87,21 @@ func (c *chooser) newest(ctx context.Context) (*moments.Cut, error) {
 	switch {
 	case !c.aligns:
 		return finder.Newest(c.seeker.Topics)
-	case c.hasTimedOut(): // the job now reads without cuts, so release its pin
+	case c.hasTimedOut(): // the job has waited too long for a cut and reads without one, so release its pin
 		c.seeker.Unpin()
 		return finder.At(ctx, c.seeker.Topics, 0)
 	}
 	return c.seeker.Try(ctx)
 }
 
-// pinnedBefore keeps the job from skipping a pinned moment. If a pending pinned moment may precede the cut newest, it
-// returns the cut of the earliest such moment. Otherwise it returns newest. The returned cut may still lack the offsets
-// of some inputs.
+// pinnedBefore keeps the job from skipping a pinned moment. If a pending pinned moment may precede newestCut, it
+// returns the cut of the earliest such moment. Otherwise it returns newestCut. The returned cut may still lack the
+// offsets of some inputs.
 func (c *chooser) pinnedBefore(
-	ctx context.Context, newest *moments.Cut, canTake func(*moments.Cut) bool,
+	ctx context.Context, newestCut *moments.Cut, canTake func(*moments.Cut) bool,
 ) (*moments.Cut, error) {
 	for _, ms := range c.pending() {
-		if !newest.MayExceed(ms) {
+		if !newestCut.MayExceed(ms) {
 			break
 		}
 		cut, err := c.seeker.Finder.At(ctx, c.seeker.Topics, ms)
@@ -111,15 +111,15 @@ func (c *chooser) pinnedBefore(
 		case cut.IsWhole() && canTake(cut):
 			c.doneMs = ms
 			return cut, nil
-		case cut.IsWhole(), cut.Lost, c.seeker.Waited() >= pinTimeout && (newest.IsWhole() || c.stream):
+		case cut.IsWhole(), cut.Lost, c.seeker.Waited() >= pinTimeout && (newestCut.IsWhole() || c.stream):
 			c.doneMs = ms
 		case c.aligns:
 			return cut, nil
-		default: // the upstream query has the same pin, but has not reached that moment yet
-			return newest, nil
+		default: // the moment is pinned for the upstream query too, which has not reached it yet
+			return newestCut, nil
 		}
 	}
-	return newest, nil
+	return newestCut, nil
 }
 
 // hasTimedOut reports whether a job whose result is a stream has waited too long for a cut, and should read on without

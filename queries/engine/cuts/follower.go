@@ -44,12 +44,14 @@ const CheckInterval = time.Second
 
 // Follower stops a job's partition readers at one cut after another. A nil *Follower never stops them.
 type Follower struct {
-	topics   input.Topics
-	docs     moments.Documents
-	chooser  chooser
-	stream   bool // the job's result is a stream, not a table
-	members  []*cutMember
-	byReader []*cutMember // indexed like input.Sources.Readers; nil if the partition reader does not stop at cuts
+	topics  input.Topics
+	docs    moments.Documents
+	chooser chooser
+	stream  bool // the job's result is a stream, not a table
+	members []*cutMember
+	// byReader has the cutMember of each partition reader in input.Sources.Readers, at the same index. The element is nil
+	// for a partition reader that does not stop at cuts.
+	byReader []*cutMember
 	sources  []*sourceCut
 
 	taken *moments.Cut // the current cut; nil before the first one, and while the job skips cuts

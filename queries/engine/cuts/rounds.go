@@ -31,16 +31,19 @@ type RoundsEnv struct {
 	Held   func() bool
 	Pinned func() []int64       // returns the pinned moments; nil if the job ignores pins
 	Clock  func() dataflow.Time // the database time up to which the job has read; 0 or less if unknown
-	Tables string               // identifies the schemas of the plan's tables, see Checkpoint.WholeTables
+	// Tables identifies the schemas of the source tables that the job's plan reads; see Checkpoint.WholeTables.
+	Tables string
 }
 
 // Rounds tracks where the rounds of a job end in its results. It is nil if the job's inputs have no cuts.
 type Rounds struct {
-	env     RoundsEnv
-	first   log.Offset // the offset of the first result of the current epoch
-	whole   log.Offset // the result offset at which the last complete round ends; may be uncommitted
-	clockMs int64      // the source database's time at the end of the last complete round
-	tables  string     // identifies the table schemas that the last complete round used
+	env   RoundsEnv
+	first log.Offset // the offset of the first result of the current epoch
+	// whole is the result offset at which the last complete round ends. The epoch that contains that offset may not be
+	// committed yet.
+	whole   log.Offset
+	clockMs int64  // the source database's time at the end of the last complete round
+	tables  string // identifies the table schemas that the last complete round used
 
 	// wholeFrom is the result offset from which epoch boundaries are also round boundaries. This holds up to the end of
 	// the last complete round.
@@ -49,11 +52,12 @@ type Rounds struct {
 	moments   []checkpoint.MomentEnd
 }
 
-// NewRounds returns a Rounds that continues from the saved checkpoint. end is the end offset of the query's results.
-func NewRounds(env RoundsEnv, saved *checkpoint.Checkpoint, end log.Offset) *Rounds {
+// NewRounds returns a Rounds that continues from the saved checkpoint. resultsEnd is the offset after the query's last
+// result.
+func NewRounds(env RoundsEnv, saved *checkpoint.Checkpoint, resultsEnd log.Offset) *Rounds {
 	return &Rounds{
-		env: env, first: end, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
-		wholeFrom: saved.WholeFrom, partial: end > *saved.Whole, moments: saved.Moments,
+		env: env, first: resultsEnd, whole: *saved.Whole, clockMs: saved.WholeMs, tables: saved.WholeTables,
+		wholeFrom: saved.WholeFrom, partial: resultsEnd > *saved.Whole, moments: saved.Moments,
 	}
 }
 
@@ -91,9 +95,9 @@ func (r *Rounds) NoteMoment(momentMs int64) {
 	}
 }
 
-// Describe stores the result offset of each pinned moment in next.Moments, and drops moments that are no longer pinned.
+// Describe stores the result offset of each pinned moment in cp.Moments, and drops moments that are no longer pinned.
 // Unlike Commit, it may be called for an epoch that will not be committed.
-func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
+func (r *Rounds) Describe(cp *checkpoint.Checkpoint) {
 	if r == nil || len(r.moments) == 0 {
 		return
 	}
@@ -101,7 +105,7 @@ func (r *Rounds) Describe(next *checkpoint.Checkpoint) {
 	r.moments = slices.DeleteFunc(slices.Clone(r.moments), func(m checkpoint.MomentEnd) bool {
 		return !slices.Contains(pinned, m.Ms)
 	})
-	next.Moments = r.moments
+	cp.Moments = r.moments
 }
 
 // EndedAfter reports whether a round has ended since the given checkpoint was made.
@@ -113,16 +117,16 @@ func (r *Rounds) EndedAfter(last *checkpoint.Checkpoint) bool {
 	return r.whole > *last.Whole || r.tables != last.WholeTables
 }
 
-// Commit stores the end of the last round in next, the checkpoint of the current epoch, and begins the next epoch.
-func (r *Rounds) Commit(next *checkpoint.Checkpoint) {
+// Commit stores the end of the last round in cp, the checkpoint of the current epoch, and begins the next epoch.
+func (r *Rounds) Commit(cp *checkpoint.Checkpoint) {
 	if r == nil {
 		return
 	}
-	r.markRoundEnd(next.Completed)
-	next.Whole, next.WholeMs, next.WholeTables = new(r.whole), r.clockMs, r.tables
+	r.markRoundEnd(cp.Completed)
+	cp.Whole, cp.WholeMs, cp.WholeTables = new(r.whole), r.clockMs, r.tables
 	r.first += log.Offset(r.env.Results())
 	r.partial = r.first > r.whole
 	if r.env.Pinned == nil {
-		next.WholeFrom = r.wholeFrom
+		cp.WholeFrom = r.wholeFrom
 	}
 }

@@ -16,7 +16,7 @@ type Scope struct {
 	AwaitsMoments bool
 
 	Some   bool // at least one input is read only up to the current cut
-	others bool // cuts also apply to unbounded inputs that do not come from a database
+	others bool // unbounded inputs that do not come from a database are read only up to the current cut
 	Total  bool // all inputs are read only up to one shared cut
 	Stream bool // the result is a stream, so the job writes its rows without waiting for a cut
 }

@@ -67,7 +67,7 @@ func (s *sourceCut) leaveOutPendingColumns() {
 	for _, m := range s.members {
 		if at := s.cut.Topics[m.topicID]; m.Source.ReadsAny(at.PendingColumns) {
 			at.Whole = false
-			s.cut.Topics = maps.Clone(s.cut.Topics) // other jobs share the map
+			s.cut.Topics = maps.Clone(s.cut.Topics) // copy the map before changing it, because other jobs share it
 			s.cut.Topics[m.topicID] = at
 		}
 	}

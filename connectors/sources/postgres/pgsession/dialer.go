@@ -138,5 +138,5 @@ func (d *Dialer) Dial(ctx context.Context, connection string, adjust func(*pgcon
 func Disconnect(conn *pgconn.PgConn) {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
-	_ = conn.Close(ctx) // the socket is closed in any case
+	_ = conn.Close(ctx) // Close closes the socket even if it returns an error
 }

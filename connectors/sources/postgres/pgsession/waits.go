@@ -69,7 +69,7 @@ func (c *Control) ReportBlockers(
 			"ROLLBACK PREPARED %s", purpose, pgsql.QuoteText(prepared)))
 		return nil
 	}
-	if began != "" { // the start time is visible only to privileged users
+	if began != "" { // Postgres shows the start time of a transaction only to privileged users
 		began = ", open since " + began
 	}
 	report(fmt.Sprintf("the source waits for the transaction of process %s (user %s, database %s%s) %s: let it "+

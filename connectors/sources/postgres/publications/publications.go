@@ -1,5 +1,8 @@
 // Package publications creates the publications of a source, and keeps their tables and options up to date. It never
 // changes a publication that the user has named in the spec.
+//
+// A source has up to two publications. The insert-only publication is for the tables whose updates and deletes are not
+// published. The main publication is for all other tables.
 package publications
 
 import (
@@ -33,10 +36,12 @@ type Set struct {
 	named   bool   // the source's spec names a publication that the user manages
 	isOwn   string // an SQL predicate that matches the publications created by the source
 
-	publication string // the name of the main publication
-	own         uint32 // the OID of the main publication; 0 if the user manages it
-	inserts     Publication
-	former      []member // the tables in the publications at the previous Repair
+	publication string // the name of the main publication, which is the one not for insert-only tables
+	// own is the OID of the main publication (the one not for insert-only tables), or 0 if the user manages that
+	// publication.
+	own     uint32
+	inserts Publication
+	former  []member // the tables in the publications at the previous Repair
 }
 
 // New returns the Set for the source s, whose slot has the given name. It does not access the database.
@@ -52,7 +57,7 @@ func New(c *pgsession.Control, s cdc.Source, slot string, logger *slog.Logger) *
 // and defaults to the name of the replication slot.
 func FirstName(s cdc.Source, slot string) string { return cmp.Or(s.Options[Option], slot) }
 
-// Name returns the name of the main publication.
+// Name returns the name of the main publication, which is the one not for insert-only tables.
 func (p *Set) Name() string { return p.publication }
 
 // Inserts returns the publication for insert-only tables.

@@ -14,7 +14,7 @@ import (
 type member struct {
 	publication string
 	oid         uint32
-	name        string // quoted
+	name        string // the table's name, quoted for use in SQL
 	schema      uint32 // the OID of the table's schema
 	allOwn      string // SQL array of the OIDs of all the source's publications, even empty ones
 }
@@ -36,8 +36,11 @@ func (p *Set) members(ctx context.Context) (members []member, err error) {
 
 // State describes the source's publications, apart from their tables, as read from the Postgres catalogs.
 type State struct {
-	OID     uint32 // of the main publication; 0 if it does not exist
-	Altered bool   // the main publication's options differ from those that the source has set
+	// OID identifies the source's main publication, which is the one not for insert-only tables. OID is 0 if that
+	// publication does not exist.
+	OID uint32
+	// Altered is true if the main publication's options differ from those that the source has set.
+	Altered bool
 	// InsertsDropped is true if the publication for insert-only tables no longer exists. InsertsAltered is true if that
 	// publication's options have been changed.
 	InsertsDropped, InsertsAltered bool

@@ -26,15 +26,15 @@ func (s *Stream) IdentifySystem(ctx context.Context) (pglogrepl.IdentifySystemRe
 	return system, nil
 }
 
-// TimelineEnd returns the WAL position at which an earlier timeline ended, according to the history of the current
-// timeline. It returns 0 if the earlier timeline is not in that history, or if the server cannot supply the history.
-func (s *Stream) TimelineEnd(ctx context.Context, current, earlier int32) (pglogrepl.LSN, error) {
-	history, err := pglogrepl.TimelineHistory(ctx, s.conn, current)
+// TimelineEnd returns the WAL position at which oldTimeline ended, according to the history of currentTimeline. It
+// returns 0 if oldTimeline is not in that history, or if the server cannot supply the history.
+func (s *Stream) TimelineEnd(ctx context.Context, currentTimeline, oldTimeline int32) (pglogrepl.LSN, error) {
+	history, err := pglogrepl.TimelineHistory(ctx, s.conn, currentTimeline)
 	if err != nil && !pgerror.IsStatementError(err) && pgerror.SQLState(err) != pgerror.UndefinedFile {
-		return 0, fmt.Errorf("read the history of timeline %d: %w", current, err)
+		return 0, fmt.Errorf("read the history of timeline %d: %w", currentTimeline, err)
 	}
 	for line := range strings.Lines(string(history.Content)) {
-		if fields := strings.Fields(line); len(fields) >= 2 && pgsql.ParseInt(fields[0]) == int64(earlier) {
+		if fields := strings.Fields(line); len(fields) >= 2 && pgsql.ParseInt(fields[0]) == int64(oldTimeline) {
 			return pgsql.ParseLSN(fields[1]), nil
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // Message sizes in the replication protocol, including the type byte.
 const (
 	keepaliveBytes  = 18
-	dataHeaderBytes = 25 // the XLogData header, which precedes each pgoutput message
+	dataHeaderBytes = 25 // the size of the XLogData header, which precedes each pgoutput message
 )
 
 // postgresEpochUs is the epoch of Postgres timestamps, 2000-01-01, as Unix time in microseconds.

@@ -52,7 +52,7 @@ type Stream struct {
 // deadline for each read.
 type socketReader struct {
 	from  io.Reader
-	steps atomic.Uint64 // incremented before and after each read, so it is odd during one
+	steps atomic.Uint64 // a counter that is incremented before and after each read, so it is odd during a read
 }
 
 func (s *socketReader) Read(p []byte) (int, error) {
@@ -105,17 +105,17 @@ func (s *Stream) Recycle(batch []byte) { s.free <- batch }
 // EnableConfirming allows Confirm to report the caller's stored position to Postgres. Until then, Confirm reports none.
 func (s *Stream) EnableConfirming() { s.confirming.Store(true) }
 
-// Start begins streaming at the WAL position from: Postgres sends the transactions whose commit records begin at or
-// after it. If the slot's confirmed position is later, Postgres silently starts there instead.
-func (s *Stream) Start(ctx context.Context, slot string, publications []string, from pglogrepl.LSN) error {
+// Start begins streaming: Postgres sends the transactions whose commit records begin at or after startLSN. If the
+// slot's confirmed position is later than startLSN, Postgres silently starts at the confirmed position instead.
+func (s *Stream) Start(ctx context.Context, slot string, publications []string, startLSN pglogrepl.LSN) error {
 	names := make([]string, len(publications))
 	for i, name := range publications {
 		names[i] = pgsql.QuoteName(name)
 	}
-	err := pglogrepl.StartReplication(ctx, s.conn, slot, from, pglogrepl.StartReplicationOptions{PluginArgs: []string{
+	options := pglogrepl.StartReplicationOptions{PluginArgs: []string{
 		"proto_version '1'", "messages 'true'", "publication_names " + pgsql.QuoteText(strings.Join(names, ",")),
-	}})
-	if err != nil {
+	}}
+	if err := pglogrepl.StartReplication(ctx, s.conn, slot, startLSN, options); err != nil {
 		return fmt.Errorf("start to read the slot %s: %w", slot, err)
 	}
 	return nil
@@ -166,7 +166,7 @@ func (s *Stream) Receive(ctx context.Context) error {
 				return errors.New("the server has ended the stream of changes, as it does when it shuts down")
 			}
 		}
-		s.received <- batch // never blocks, because the channel has room for all batches
+		s.received <- batch // this send never blocks, because the channel has room for all batches
 	}
 }
 
@@ -192,7 +192,7 @@ func (s *Stream) Confirm(ctx context.Context, tick, timeout time.Duration, store
 	ticker := time.NewTicker(min(confirmInterval, tick))
 	defer ticker.Stop()
 	var (
-		sent          pglogrepl.LSN // the last position sent; initially 0, which Postgres ignores
+		sent          pglogrepl.LSN // the WAL position last reported to Postgres; initially 0, which Postgres ignores
 		steps         uint64
 		heard, pinged time.Time
 	)

@@ -4,7 +4,7 @@ import "slices"
 
 // Tuple is a row in a message. It refers to the memory of that message.
 type Tuple struct {
-	Texts [][]byte // nil for NULL, and for the columns in Unchanged
+	Texts [][]byte // each column's value as text; nil for NULL, and for the columns listed in Tuple.Unchanged
 	// Unchanged has the indexes of the columns that Postgres has not sent, because their values are stored out of line
 	// (TOAST) and the update did not change them.
 	Unchanged []int
@@ -12,11 +12,11 @@ type Tuple struct {
 
 func (t *Tuple) reset() { t.Texts, t.Unchanged = t.Texts[:0], t.Unchanged[:0] }
 
-// FillFrom fills in the Unchanged columns of t from before, the old row, where possible. The old row has all columns if
-// the replica identity is FULL, and otherwise only the key.
-func (t *Tuple) FillFrom(before *Tuple) {
+// FillFrom copies the values of the columns in t.Unchanged from oldRow, where possible. Postgres sends all columns of
+// the old row if the replica identity is FULL, and otherwise only the key.
+func (t *Tuple) FillFrom(oldRow *Tuple) {
 	t.Unchanged = slices.DeleteFunc(t.Unchanged, func(i int) bool {
-		t.Texts[i] = before.Texts[i]
+		t.Texts[i] = oldRow.Texts[i]
 		return t.Texts[i] != nil
 	})
 }

@@ -33,7 +33,7 @@ type Monitor struct {
 
 // Progress is what a source has stored about its slot.
 type Progress struct {
-	Slot       string // the slot that LSN belongs to; "" if the source has none yet
+	Slot       string // the name of the source's replication slot; "" if the source has none yet
 	LSN        pglogrepl.LSN
 	Switchover Switchover
 }

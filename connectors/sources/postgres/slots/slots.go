@@ -20,7 +20,8 @@ import (
 // BaseName returns the prefix of a source's slot name. It is the same in the original Leat cluster and in clusters
 // restored from its backups.
 func BaseName(s cdc.Source) string {
-	const maxBytes = 24 // limit for the source's name, because a Postgres identifier has at most 63 bytes
+	// Only a prefix of the source's name is used, because a Postgres identifier has at most 63 bytes.
+	const maxBytes = 24
 	name := strings.Map(func(r rune) rune {
 		if r >= 'a' && r <= 'z' || r >= '0' && r <= '9' {
 			return r

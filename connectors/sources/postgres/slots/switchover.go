@@ -71,7 +71,7 @@ func (m Monitor) SwitchoverWarnings(ctx context.Context, s cdc.Source, last Swit
 // serversOf returns host:port for each server that a connection lists. It returns nil if there is only one.
 func (m Monitor) serversOf(connection string) []string {
 	config, err := m.Dialer.Settings(connection)
-	if err != nil { // Measure reports the same error
+	if err != nil { // safe to ignore: Monitor.Measure reports this error when it connects
 		return nil
 	}
 	var servers []string
@@ -117,7 +117,7 @@ func (m Monitor) findStaleSlot(ctx context.Context, connection, server, name str
 		c.Host, c.Port, c.TLSConfig, c.Fallbacks = targets[0].Host, targets[0].Port, targets[0].TLSConfig, targets[1:]
 		c.ValidateConnect = nil
 	})
-	if err != nil { // an old primary is often down, which is not an error
+	if err != nil { // a former primary server is often down, so a failure to connect is not reported
 		return staleSlot{}
 	}
 	defer pgsession.Disconnect(conn)
