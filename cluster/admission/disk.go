@@ -18,8 +18,10 @@ import (
 //
 //  1. The leader of a shard admits a write only if every reachable replica has space for it. See Admitter.CheckDisk.
 //  2. A follower that is almost out of space refuses raft entries and snapshots. It falls behind, but keeps serving.
-//     This protects a follower that must catch up with writes admitted while it was down. Such a follower cannot apply
-//     deletions either, so the leader's check treats it as unreachable. See followeradmission.Gate.
+//     This protects a follower that must catch up with writes admitted while it was down. See followeradmission.Gate.
+//
+// A follower that refuses entries cannot apply deletions either, so it would never free space. The leader therefore
+// ignores it, as long as the other replicas form a majority.
 //
 // In both checks, data that a node has accepted but not yet written counts as used space. See
 // followeradmission.Backlog.

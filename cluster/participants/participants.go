@@ -162,7 +162,8 @@ func (p *Partitions) End(
 	return cmp.Or(p.run(ctx, step)...)
 }
 
-// run executes a transaction step in all partitions of step.Targets, and returns one result for each target.
+// run applies step.Action, such as prepare, commit or abort, to each partition in step.Targets. It returns one error
+// for each target, which is nil on success.
 func (p *Partitions) run(ctx context.Context, step proposal.TxnStep) []error {
 	errs, _ := p.runTimed(ctx, step)
 	return errs

@@ -18,8 +18,8 @@ type FromNow uint8
 const (
 	// FromNowUnavailable rebuilds the query. The user's command has no option to apply the spec to new records only.
 	FromNowUnavailable FromNow = iota
-	// FromNowOffered rebuilds the query. The user's command could apply the spec to new records only, but that option is
-	// not set. If the rebuild is refused and an in-place edit would work, the error suggests the option.
+	// FromNowOffered rebuilds the query. The user's command has an option to apply the spec to new records only, but the
+	// user did not set it. If the rebuild is refused, the error suggests that option where it would work.
 	FromNowOffered
 	// FromNowRequested keeps the existing rows, and applies the spec to new records only. The query is rebuilt only if it
 	// cannot be edited in place.

@@ -40,7 +40,7 @@ import (
 
 // staleness describes how far the result of one query lags behind its inputs, and why.
 type staleness struct {
-	tracked bool  // true if the query has an age; if false, the other fields are zero
+	tracked bool  // true if the lag of the result is measured; if false, the other fields are zero
 	first   bool  // true if the query has no result yet
 	asOfMs  int64 // the time up to which the result reflects all changes
 	// cause is why the result is stale, or zero if the result is fresh.

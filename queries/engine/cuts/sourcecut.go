@@ -12,11 +12,12 @@ import (
 	tablestore "leat/queries/source/store"
 )
 
-// The topics of a database source form a consistent snapshot of the database only at the source's cut. A job can use a
-// cut only if each of its input tables is fully copied at that cut, and has the schema that the plan expects.
+// The topics of a database source form a consistent snapshot of the database only at the source's cut. A job emits
+// results at a cut only if each of its input tables is fully copied at that cut, and has the schema that the plan
+// expects.
 //
-// A table that is still being copied is read to the end of its topic, because any future cut that includes the table
-// will include those records.
+// Until then, the job reads a table that is still being copied to the end of its topic. That is safe, because the first
+// cut that includes the table will include those records.
 
 // sourceCut is the part of a job's cut that belongs to one database source.
 type sourceCut struct {

@@ -122,8 +122,8 @@ func (k *Keyed) UpdateAllowance() (held int64) {
 	return u.Memory + cached
 }
 
-// Evict drops keyed entries from memory until the state is below its memory limit. The caller must have committed all
-// changes of the state.
+// Evict drops keyed entries from memory until the state is below its memory limit. An epoch commit must have stored
+// all changes of the state.
 func (k *Keyed) Evict(ctx context.Context) error {
 	if err := k.disk.Advance(ctx, k.Logs.KeyedEnd); err != nil {
 		return fmt.Errorf("write the state to disk: %w", err)

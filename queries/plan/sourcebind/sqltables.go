@@ -49,7 +49,8 @@ func (s *Source) SetColumns(paths []codecs.Path, meta []dataflow.MetaColumn) {
 	}
 }
 
-// FormatIDOf returns the FormatID that the source would have if it read other paths.
+// FormatIDOf returns the ID that the source's decoding settings would have if it decoded the columns in paths instead
+// of those in s.Paths.
 func (s *Source) FormatIDOf(paths []codecs.Path) string {
 	if !s.ConvertsColumns() {
 		return s.FormatID
