@@ -43,7 +43,7 @@ var doors = map[string]string{
 	"github.com/getkin/kin-openapi":     "(tests)",
 	"github.com/spf13/cobra":            "cmd/leat cmd/internal",
 	"github.com/jedib0t/go-pretty":      "cmd/internal/output",
-	"github.com/pelletier/go-toml":      "cmd/server",
+	"github.com/pelletier/go-toml":      "cmd/config",
 	"github.com/HdrHistogram":           "cmd/internal/topiccmd",
 	"github.com/ncruces/go-sqlite3":     "(tests)",
 	"github.com/anishathalye/porcupine": "(tests) tests/history tests/sim",

@@ -23,7 +23,7 @@ var unsimulated = map[string]string{
 		"cluster/host/files.go queries/engine/localstore/adapter.go",
 	"it tunes a connection if that is a socket": "api/gate/socket_ cluster/peer/tcp_",
 	"it concerns the whole process":             "internal/headroom/ cmd/server/notify.go",
-	"the operator's files are not in the data directory": "cmd/server/configfile.go cmd/server/certificates.go " +
+	"the operator's files are not in the data directory": "cmd/config/file.go cmd/server/certificates.go " +
 		"cmd/server/issuecerts.go cmd/server/rafttls.go internal/usertext/pem.go codecs/zone.go",
 	"backups, sources and sinks are outside of the cluster": "internal/objectstore/ internal/diskfile/ " +
 		"cluster/backup/chain.go connectors/",
