@@ -88,8 +88,7 @@ func (s *Store) sendChunks(ctx context.Context) {
 	w, before := &chunkWrite{chunks: q.unsent, done: make(chan struct{})}, q.last()
 	q.unsent, q.writes = nil, append(q.writes, w)
 	txn := bus.Txn{Shard: s.Shard, Fence: &bus.Fence{Key: checkpoint.Key(s.ID), Version: s.version}, Appends: w.chunks}
-	// chunkQueue.waitUntilAtMost waits for this goroutine to close w.done.
-	go func() {
+	go func() { // chunkQueue.waitUntilAtMost waits for this goroutine to close w.done
 		defer close(w.done)
 		defer func() {
 			if w.panic = recover(); fault.LogPanic(s.Logger, "writing state", w.panic) {

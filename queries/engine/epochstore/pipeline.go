@@ -98,8 +98,7 @@ func (s *Store) Begin(ctx context.Context, cp checkpoint.Checkpoint, txn bus.Txn
 	s.pending = append(s.pending, p)
 	s.sendChunks(ctx)
 	lastChunk, version := s.chunks.last(), s.version
-	// FinishOldest waits for this goroutine to close p.done.
-	go func() {
+	go func() { // FinishOldest waits for this goroutine to close p.done
 		defer close(p.done)
 		defer p.markSent()
 		defer func() {
