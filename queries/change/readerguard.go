@@ -147,7 +147,7 @@ func (g *readerGuard) editReaders(ctx context.Context, t *bus.Txn, edited *catal
 		old, err := g.catalogue.Compile(ctx, v)
 		if err == nil && !p.ReadsAlike(old) && !g.compiler.continuesWidened(p, old) {
 			return fault.New(fault.Conflict, codeHasReaders, "the state of query %q, which depends on its results, does not "+
-				"fit the new spec, because other members tell the rows apart: %s computes both anew",
+				"fit the new spec, because other fields tell the rows apart: %s computes both anew",
 				v.Name, howto.RebuildWithSpec.For(edited.Name)).With("readers", []string{v.Name})
 		}
 		if err == nil && !p.ComparesAlike(old) {

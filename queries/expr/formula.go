@@ -34,7 +34,7 @@ func splitFormula(text string) string {
 	if calls == nil {
 		return ""
 	}
-	return fmt.Sprintf(`write {%s} in "aggregate", and %q in "select", which lists all members of the output row`,
+	return fmt.Sprintf(`write {%s} in "aggregate", and %q in "select", which lists all fields of the output row`,
 		strings.Join(members, ", "), formula+string(source[copied:]))
 }
 

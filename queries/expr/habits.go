@@ -35,7 +35,7 @@ func (s *rewriter) foreign(t token) string {
 	case t.text == "&", t.text == "|" && !s.peek(2).is("("):
 		return t.text + map[string]string{"&": " is written and", "|": " is written or"}[t.text]
 	case t.text == "*" && before.kind == tokenEnd && next.kind == tokenEnd:
-		return `* is no value; without "select" a row has all its members, and "select": {"*": true, "b": "a"} adds one`
+		return `* is no value; without "select" a row has all its fields, and "select": {"*": true, "b": "a"} adds one`
 	case pair == "::":
 		return ":: is not available in expressions; write string(x), int(x), float(x) or decimal(x)"
 	case t.text == "||" && s.joinsText():

@@ -134,7 +134,7 @@ func TestOtherLanguages(t *testing.T) {
 		`a > 1 | b > 2`:           `| is written or`,
 		`a eq 'x'`:                `eq is written ==`,
 		`a gt 5`:                  `gt is written >`,
-		`*`:                       `without "select" a row has all its members`,
+		`*`:                       `without "select" a row has all its fields`,
 		`LCASE(a)`:                `write lower(s)`,
 		`len(distinct(a))`:        `write uniq(list)`,
 		`DATE_FORMAT(a, 'yyyy')`:  `write format_time(t, format[, zone])`,

@@ -18,7 +18,7 @@ func (p *parser) selects(n *Node) {
 		if n.Kind == codecs.String && strings.TrimSpace(n.Value.Str) == "*" {
 			hint = `; leave it out for all that a row has`
 		}
-		p.Invalid(n, `"select" is an object from member to expression like {"airport": "origin"}%s`, hint)
+		p.Invalid(n, `"select" is an object from field to expression like {"airport": "origin"}%s`, hint)
 		return
 	}
 	if len(n.Children) > MaxSelect {

@@ -73,7 +73,7 @@ func (p *Reader) AddedValues(q *Query, values *Node, example string) (list []Sel
 	}
 	for _, m := range values.Children {
 		if slices.Contains(q.Added, m.Name) {
-			p.Invalid(m, "another step adds a member %q", m.Name)
+			p.Invalid(m, "another step adds a field %q", m.Name)
 		}
 		text, ok := p.Text(m)
 		switch {

@@ -61,7 +61,7 @@ func (p *parser) top(n *Node) {
 	}
 	by, count := n.Member("by"), n.Member("n")
 	if by == nil || count == nil {
-		p.Invalid(n, `%s: "by" is a member of the output rows, with - the greatest first, and "n" how many rows to keep`, form)
+		p.Invalid(n, `%s: "by" is a field of the output rows, with - the greatest first, and "n" how many rows to keep`, form)
 		return
 	}
 	p.topBy(by)
@@ -88,7 +88,7 @@ func (p *parser) topBy(n *Node) {
 	if n.Kind == codecs.Array {
 		list = n.Children
 		if len(list) == 0 || len(list) > MaxGroupBy {
-			p.Invalid(n, `"by" is a member of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
+			p.Invalid(n, `"by" is a field of the output rows, or a list of 1 to %d, like ["-total", "name"]`, MaxGroupBy)
 			return
 		}
 	}
@@ -120,7 +120,7 @@ func (p *parser) topPer(n *Node) {
 	case n.Kind == codecs.String:
 		t.Per = []Field{p.outputField(n.Value.Str, n)}
 	case n.Kind != codecs.Array:
-		p.Invalid(n, `"per" is a list of members of the output rows, like ["country"]`)
+		p.Invalid(n, `"per" is a list of fields of the output rows, like ["country"]`)
 	default:
 		for _, m := range n.Children {
 			if text, ok := p.Text(m); ok {

@@ -35,7 +35,7 @@ func (p *parser) values(n *Node, s *Source) {
 
 // constantRows reads a list of objects. It returns nil after a problem.
 func (p *parser) constantRows(n *Node) *Values {
-	const form = `"values" is a list of rows with members, like [{"code": "JFK", "city": "New York"}]`
+	const form = `"values" is a list of rows with fields, like [{"code": "JFK", "city": "New York"}]`
 	v, columns := &Values{}, map[string]int{}
 	for _, row := range n.Children {
 		if n.Kind != codecs.Array || row.Kind != codecs.Object || row.written("") != nil {

@@ -172,7 +172,7 @@ func TestChangesThatWouldBreakAReader(t *testing.T) {
 		m.create(named("q", strings.Replace(perRange, `"w"`, `"middle"`, 1)))
 		renamed := named("w", timedIn+`,"select":{"value":"v"}`)
 		for _, call := range []specCall{m.Edit, m.Rebuild} {
-			wantFault(t, m.send(call, renamed), codeHasReaders, nil, `break query "q"`, `"/aggregate/v"`, `"v" is not a member`)
+			wantFault(t, m.send(call, renamed), codeHasReaders, nil, `break query "q"`, `"/aggregate/v"`, `"v" is not a field`)
 		}
 		wantFault(t, m.send(m.Rebuild, named("w", tableIn+`,"select":{"v":"v"}`)), codeHasReaders, nil, `break query "q"`)
 		if err := m.send(m.Edit, named("w", timedIn+`,"select":{"v":"v * 10","more":"t"}`)); err != nil {

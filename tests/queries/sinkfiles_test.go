@@ -240,7 +240,7 @@ func TestFileSinkMistakes(t *testing.T) {
 			`"files":"lake","max_bytes":1e12`:                      "number of bytes",
 			`"files":"lake","compression":"lz4"`:                   `"zstd", "gzip" or "none"`,
 			`"files":"lake","format":"csv","compression":"snappy"`: "for Parquet",
-			`"files":"lake","columns":{"dya":"int"}`:               `no member "dya"`,
+			`"files":"lake","columns":{"dya":"int"}`:               `no field "dya"`,
 			`"files":"lake","columns":{"day":"double"}`:            `did you mean "float"`,
 			`"files":"lake","columns":{"day":["dat"]}`:             `did you mean "date"`,
 			`"files":"lake","columns":{"day":"decimal(39,2)"}`:     "from 1 to 38 digits",
@@ -248,7 +248,7 @@ func TestFileSinkMistakes(t *testing.T) {
 			`"files":"lake","columns":["day"]`:                     "has a type for members",
 			`"files":"lake","format":"ndjson","columns":{}`:        "goes with Parquet and CSV",
 			`"files":"lake","key":"day"`:                           `"key"`,
-			`"files":"lake","partition_by":["dya"]`:                `no member "dya"`,
+			`"files":"lake","partition_by":["dya"]`:                `no field "dya"`,
 			`"files":"lake","partition_by":"date(day)"`:            `in "select"`,
 		} {
 			spec := `{"name":"q","source":{"topic":"in"},"select":{"day":"day"},"sink":{` + sink + `}}`

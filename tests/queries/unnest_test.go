@@ -36,7 +36,7 @@ func TestUnnestList(t *testing.T) {
 		m.wantRowsWithoutWarnings(`"source":{"topic":"small"},"unnest":[{"path":"a","as":"x"},{"path":"x","as":"y"}]`,
 			`{"a":[[1]],"x":[1],"y":1}`)
 		remedyIn(t, m.diagnostics(named("q", in+`"unnest":[]`)), "1 to 32")
-		remedyIn(t, m.diagnostics(named("q", in+`"unnest":[{"path":"a","as":"x"},{"path":"x.b","as":"x"}]`)), `add a member "x"`)
+		remedyIn(t, m.diagnostics(named("q", in+`"unnest":[{"path":"a","as":"x"},{"path":"x.b","as":"x"}]`)), `add a field "x"`)
 
 		m.bus.SetTime(1_800_000_000_000)
 		m.fill("old", nestedSpans)

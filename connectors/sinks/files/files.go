@@ -148,7 +148,7 @@ func (d *options) readColumns(r *spec.Reader, n *spec.Node) (members []*spec.Nod
 	case n == nil:
 		return nil
 	case n.Kind != codecs.Object:
-		r.Invalid(n, `"columns" has a type for members of the output row, like {"price": "float"}`)
+		r.Invalid(n, `"columns" has a type for fields of the output row, like {"price": "float"}`)
 		return nil
 	case d.format == formatNDJSON:
 		r.Invalid(n, `"columns" goes with Parquet and CSV: NDJSON has the rows as they are`)

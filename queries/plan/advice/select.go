@@ -34,7 +34,7 @@ func Select(names, more []string) string {
 	}
 	text := `"select": {` + strings.Join(append(members, more...), ", ")
 	if names == nil || len(members) < len(names) {
-		return text + `, …}, where … lists all other members that the rows should keep`
+		return text + `, …}, where … lists all other fields that the rows should keep`
 	}
 	return text + "}"
 }

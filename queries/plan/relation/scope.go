@@ -108,7 +108,7 @@ func (p *Properties) Field(path codecs.Path) (expr.Type, error) {
 		}
 	}
 	return t, UnknownName(func() string {
-		return fmt.Sprintf("%q is not a member of the %s, which has %s%s", name, what, strings.Join(p.Members, ", "),
+		return fmt.Sprintf("%q is not a field of the %s, which has %s%s", name, what, strings.Join(p.Members, ", "),
 			suggest.DidYouMean(meant, p.Members))
 	})
 }

@@ -77,7 +77,7 @@ func (n *Node) member(path codecs.Path) (t expr.Type, err error) {
 		err = fmt.Errorf("%q of stage %q is %s, and has no fields", name, stage.Name, n.Type(codecs.MemberPath(name)).Kinds)
 	default:
 		err = UnknownName(func() string {
-			return fmt.Sprintf("%q is not a member of the rows of stage %q, which have %s%s", expr.PathText(path),
+			return fmt.Sprintf("%q is not a field of the rows of stage %q, which have %s%s", expr.PathText(path),
 				stage.Name, strings.Join(n.Members, ", "), suggest.DidYouMean(name, n.Members))
 		})
 	}

@@ -91,7 +91,7 @@ func (f *resultFormat) typeIn(row *codecs.Type, path codecs.Path) (*codecs.Type,
 	}
 	t, err := row.At(f.stored(path))
 	if steps := f.stored(path).Steps(); err != nil && w.Members != nil && !slices.Contains(w.Members, steps[0].Member) {
-		err = fmt.Errorf("%q is not a member of the rows of query %q, which have %s%s", expr.PathText(path), w.Name,
+		err = fmt.Errorf("%q is not a field of the rows of query %q, which have %s%s", expr.PathText(path), w.Name,
 			strings.Join(w.Members, ", "), suggest.DidYouMean(steps[0].Member, w.Members))
 	} else if err != nil {
 		err = fmt.Errorf("in query %q, %w", w.Name, err)

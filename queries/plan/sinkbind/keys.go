@@ -37,7 +37,7 @@ func bindKeptKey(q *lower.Query, c Config, s *sink.Sink, r *spec.Reader) bool {
 		return false
 	}
 	topics, err := q.Rows.RecordTopics()
-	const advice = "use members of the output row as the key"
+	const advice = "use fields of the output row as the key"
 	switch {
 	case identifies:
 		s.KeptKey = sink.KeyInIdentity
@@ -128,7 +128,7 @@ type OutputScope struct {
 // Field implements expr.Scope.
 func (s *OutputScope) Field(path codecs.Path) (col int, t expr.Type, err error) {
 	if steps := path.Steps(); s.Members != nil && len(steps) > 0 && !slices.Contains(s.Members, steps[0].Member) {
-		return 0, t, fmt.Errorf("the output row has no member %q%s", steps[0].Member,
+		return 0, t, fmt.Errorf("the output row has no field %q%s", steps[0].Member,
 			suggest.OneOf(steps[0].Member, s.Members))
 	}
 	return s.Fields.Field(path)

@@ -33,7 +33,7 @@ func (b *binder) checkRetractions() {
 			if n == nil {
 				n = b.query.Sources[0].At
 			}
-			b.Invalid(n, "%q marks withdrawn rows: give this member another name", name)
+			b.Invalid(n, "%q marks withdrawn rows: give this field another name", name)
 		}
 	}
 	if b.query.Sink == nil {

@@ -132,7 +132,7 @@ func (c Config) parseSinks(q *lower.Query, r *spec.Reader) (sinks []sink.Sink) {
 func checkNeeds(s *sink.Sink, r *spec.Reader) {
 	for _, n := range s.Needs {
 		if name := n.Value.Str; s.Members != nil && !slices.Contains(s.Members, name) {
-			r.Invalid(n, "the output row has no member %q%s", name, suggest.OneOf(name, s.Members))
+			r.Invalid(n, "the output row has no field %q%s", name, suggest.OneOf(name, s.Members))
 		}
 	}
 }

@@ -153,10 +153,10 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 	identity := b.query.Identity()
 	switch {
 	case identity[missingIndex].Name == relation.Rank:
-		return fmt.Sprintf(`, which is not a member: if the field is unique, read the source as a table with `+
+		return fmt.Sprintf(`, which is not an output field: if the field is unique, read the source as a table with `+
 			`"table": {"key": %q}`, to.Keys[0].Text)
 	case identity[missingIndex].Hidden && strings.Contains(identity[missingIndex].Name, relation.Serial):
-		return fmt.Sprintf(`, which is not a member: group the rows by %q`, to.Keys[0].Text)
+		return fmt.Sprintf(`, which is not an output field: group the rows by %q`, to.Keys[0].Text)
 	case identity[missingIndex].Hidden && strings.Contains(identity[missingIndex].Name, relation.ElementIndex):
 		return `: give it a name with "index" in "unnest"`
 	case identity[missingIndex].Hidden:

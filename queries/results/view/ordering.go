@@ -48,12 +48,12 @@ func parseOrdering(q *plan.Query, row *codecs.Type, text string) (by ordering, e
 	for i, name := range names {
 		var known bool
 		if keys[i], known = parseSortKey(name, members, row); !known && err == nil {
-			err = invalid("order", "the rows of query %q have no member %q; they have %s", q.Name,
+			err = invalid("order", "the rows of query %q have no field %q; they have %s", q.Name,
 				strings.TrimPrefix(name, "-"), strings.Join(members, ", "))
 		}
 	}
 	if len(names) > maxSortKeys {
-		err = invalid("order", "order has at most %d members, not %d", maxSortKeys, len(names))
+		err = invalid("order", "order has at most %d fields, not %d", maxSortKeys, len(names))
 	}
 	// The members of whole records and of nested objects are unknown, so the text may also name one with a comma.
 	switch one, known := parseSortKey(text, members, row); {

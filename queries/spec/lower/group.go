@@ -50,9 +50,9 @@ func (s *names) take(n *spec.Node, name, what string) {
 	case name == "":
 		s.Invalid(n, "%s has an empty name", what)
 	case owner == what:
-		s.Invalid(n, "two members of the row are named %q, each %s", name, what)
+		s.Invalid(n, "two fields of the row are named %q, each %s", name, what)
 	case owner != "":
-		s.Invalid(n, "two members of the row are named %q: %s and %s", name, owner, what)
+		s.Invalid(n, "two fields of the row are named %q: %s and %s", name, owner, what)
 	default:
 		s.taken[name] = what
 	}

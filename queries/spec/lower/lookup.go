@@ -31,7 +31,7 @@ var lookupKind = kind{
 		for i := range list {
 			l := &list[i]
 			if slices.ContainsFunc(list[:i], func(before lookup) bool { return l.as != "" && before.as == l.as }) {
-				b.Invalid(l.at.Member("as"), "two lookups add a member %q", l.as)
+				b.Invalid(l.at.Member("as"), "two lookups add a field %q", l.as)
 				continue
 			}
 			b.lookup(l)
@@ -131,7 +131,7 @@ func (b *binder) newMember(n *spec.Node, name string) relation.Column {
 	case q.Join == nil, q.FiltersLeft() && name != "left":
 		b.newField(n, 0, name)
 	case slices.Contains(append(q.VisibleSides(), relation.WindowStart, relation.WindowEnd), name):
-		b.Add(n, fault.Unprocessable, spec.CodeInvalid, "the joined row has a member %q of its own: take another name", name)
+		b.Add(n, fault.Unprocessable, spec.CodeInvalid, "the joined row has a field %q of its own: take another name", name)
 	}
 	return relation.NewColumn(name)
 }

@@ -60,7 +60,7 @@ func (b *binder) over(o *spec.Over) {
 	}
 	for _, v := range o.Values {
 		if slices.Contains(b.rows.Members, v.Name) {
-			b.Invalid(v.At, "the rows have a member %q already: take another name", v.Name)
+			b.Invalid(v.At, "the rows have a field %q already: take another name", v.Name)
 		}
 		call := b.overCall(v)
 		call.Column, call.Frame = relation.NewColumn(v.Name), frame

@@ -150,11 +150,11 @@ func (q *Query) KeyWarnings() (warnings spec.Warnings) {
 			warnings = append(warnings, text)
 		}
 		for _, member := range stage.falseKeys {
-			warn("the readers of %s take %q for its key, although that member has other values than the key, so rows with "+
+			warn("the readers of %s take %q for its key, although that field has other values than the key, so rows with "+
 				"the same one", of, member)
 		}
 		if stage.readsFalseKey {
-			warn("the query takes a member for the key of query %q, although it has other values than the key, so rows with "+
+			warn("the query takes a field for the key of query %q, although it has other values than the key, so rows with "+
 				"the same one", stage.Writer().Name)
 		}
 		for _, path := range stage.wholeValues {

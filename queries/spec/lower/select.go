@@ -35,7 +35,7 @@ var selectKind = kind{
 }
 
 // continuesJoin reports whether the reader of a stage can write "left.id" for the field "id", as the steps after a semi
-// join can. It can if the stage is the part of a spec before its filter with now(), unless the rows have a member
+// join can. It can if the stage is the part of a spec before its filter with now(), unless the rows have a field
 // "left".
 func (b *binder) continuesJoin() bool {
 	isLeft := func(member string) bool { return member == "left" || strings.HasPrefix(member, "left.") }

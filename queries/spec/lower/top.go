@@ -53,7 +53,7 @@ func (b *binder) ranked(f *spec.Field) relation.Column {
 		path = codecs.MemberPath(f.Text)
 	case named:
 		if _, err := b.rows.Value(path); err != nil && !b.stage.Flawed {
-			b.Invalid(f.At, "%q is not a member of the output rows, which have %s%s", f.Text, strings.Join(members, ", "),
+			b.Invalid(f.At, "%q is not a field of the output rows, which have %s%s", f.Text, strings.Join(members, ", "),
 				suggest.DidYouMean(f.Text, members))
 		}
 	case len(path.Steps()) == 0:

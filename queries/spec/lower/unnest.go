@@ -85,7 +85,7 @@ func readUnnest(r *spec.Reader, n *spec.Node) *unnestMember {
 	}
 	if index := n.Member("index"); index != nil {
 		if u.index, _ = r.Text(index); index.Kind == codecs.String && (u.index == "" || u.index == u.as) {
-			r.Invalid(index, `"index" is the name of a further member, with the position of the element: like "position"`)
+			r.Invalid(index, `"index" is the name of a further field, with the position of the element: like "position"`)
 		}
 	}
 	u.keepEmpty = r.Flag(n.Member("keep_empty"))
