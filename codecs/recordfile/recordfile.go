@@ -236,7 +236,7 @@ func (r *Reader) Line() int { return r.records.at() }
 // HasLines reports whether Line counts the lines of a single text, and not records.
 func (r *Reader) HasLines() bool { return r.repairer != nil }
 
-// Notes returns a sentence for everything that has two plausible readings. It names the reading that is used, the other
+// Notes returns a warning for each ambiguity in the input. It names the reading that is used, the other
 // one, and the hint that selects it. Rows after the sample may add notes.
 func (r *Reader) Notes() []string {
 	var notes []string

@@ -23,7 +23,7 @@ import (
 //	02 or 03, text    the alias, see names.go; 03 if it is shared
 //	04, two numbers   the debezium.Position
 //	05, two numbers   the debezium.Commit, if the row has an alias
-//	06, number        the pass in which the row was last read again, see again.go
+//	06, number        the pass in which the row was last read again, see reread.go
 //
 // 1, the summary. It has an entry with the key 'n' and the numbers of Table.counts, unless all are 0. The entry 't' has
 // for each truncation its append time, partition, offset and position, and a byte that is 1 while rows remain to be

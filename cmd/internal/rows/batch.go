@@ -106,7 +106,7 @@ func (b *Batches) add(out *Batch, record []byte) (full bool, err error) {
 	return out.Lines == batchLines || isContainer && len(out.Bytes) >= batchBytes, nil
 }
 
-// Notes returns sentences about what has two plausible readings. It must not be called while Prompt reads the file.
+// Notes returns warnings about ambiguous input. It must not be called while Prompt reads the file.
 func (b *Batches) Notes() []string { return b.file.Notes() }
 
 // append appends a record as a line for produce-ndjson.

@@ -20,7 +20,7 @@ func (s fileTopics) check(hints *recordfile.Hints) error {
 	return hints.Check(files...)
 }
 
-// notes returns sentences about what has two plausible readings in the inputs.
+// notes returns warnings about ambiguous input.
 func (s fileTopics) notes() (list spec.Warnings) {
 	for name, f := range s {
 		for _, note := range f.in.file.Notes() {

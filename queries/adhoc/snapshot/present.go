@@ -92,7 +92,7 @@ type presentPartition struct {
 	rows   log.Block
 }
 
-// read returns some rows, beginning with the one that has a number.
+// read returns up to maxBytes of rows, starting at row from.
 func (p *presentPartition) read(from log.Offset, maxBytes int, buf []byte, read readFunc) (log.Frames, error) {
 	if from >= p.count {
 		return log.Frames{}, nil
