@@ -83,7 +83,7 @@ QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOG
 build demo test test-all check test-clients kafka seeds race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 # The packages in tests have much code that runs only briefly. Without inlining they compile a third faster.
-test test-all: export GOFLAGS += '-gcflags=leat/tests/...=-dwarf=false -l'
+test test-all check test-clients: export GOFLAGS += '-gcflags=leat/tests/...=-dwarf=false -l'
 
 .PHONY: test
 test test-all race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
