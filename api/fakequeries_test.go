@@ -138,7 +138,9 @@ func (f *fakeQueries) Preview(ctx context.Context, body []byte, records, limit i
 
 func (f *fakeQueries) Search(_ context.Context, s browse.Search) (browse.Found, error) {
 	value := json.RawMessage(`{"flight":"UA1714","dep_delay":4}`)
-	record := browse.Record{Partition: s.Partition, Offset: 1, TimeMs: 1700000000000, Size: len(value), Value: value}
+	record := browse.Record{
+		Partition: s.Partition, Offset: 1, TimeMs: 1700000000000, Key: new("UA"), Size: len(value), Value: value,
+	}
 	return browse.Found{Records: []browse.Record{record}, Scanned: 2, Next: -1, Oldest: 1700000000000}, nil
 }
 
