@@ -245,7 +245,7 @@ func TestFileSinkMistakes(t *testing.T) {
 			`"files":"lake","columns":{"day":["dat"]}`:             `did you mean "date"`,
 			`"files":"lake","columns":{"day":"decimal(39,2)"}`:     "from 1 to 38 digits",
 			`"files":"lake","columns":{"day":[]}`:                  "a type is a name",
-			`"files":"lake","columns":["day"]`:                     "has a type for members",
+			`"files":"lake","columns":["day"]`:                     "has a type for fields",
 			`"files":"lake","format":"ndjson","columns":{}`:        "goes with Parquet and CSV",
 			`"files":"lake","key":"day"`:                           `"key"`,
 			`"files":"lake","partition_by":["dya"]`:                `no field "dya"`,

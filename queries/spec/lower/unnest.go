@@ -59,7 +59,7 @@ func readUnnests(r *spec.Reader, n *spec.Node) (list []*unnestMember) {
 		u := readUnnest(r, element)
 		for _, name := range []string{u.as, u.index} {
 			if name != "" && slices.Contains(taken, name) {
-				r.Invalid(element, `two elements of "unnest" add a member %q`, name)
+				r.Invalid(element, `two elements of "unnest" add a field %q`, name)
 			}
 		}
 		list, taken = append(list, u), append(taken, u.as, u.index)
