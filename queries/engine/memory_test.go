@@ -50,6 +50,7 @@ func wantLittleMemory(t *testing.T, most int64, cases []memoryCase) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			b := querytest.Bus(t, c.records)
+			b.SegmentBytes = 1 << 20 // the files are in the heap, and one that grows is briefly there twice
 			query := `{"name":"q",` + c.query + `}`
 			if c.failure != "" {
 				query = `{"max_state_bytes":8000000,` + query[1:]

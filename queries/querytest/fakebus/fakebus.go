@@ -19,6 +19,9 @@ import (
 
 // Bus is the log and the documents. It is safe for concurrent use.
 type Bus struct {
+	// SegmentBytes is the size of the segment files of topics that are created afterwards, or 0 for the default.
+	SegmentBytes int64
+
 	mu      sync.Mutex
 	files   *crashfs.Disk
 	topics  map[string]*topic
@@ -150,7 +153,7 @@ func (b *Bus) create(name string, partitions int32, shard uint64, internal bool)
 		ID: b.lastID, Name: name, Partitions: partitions, Internal: internal, CreatedMs: b.timeMs,
 	}}
 	for i := range partitions {
-		p, err := log.Open(fmt.Sprintf("/%d/%d", t.ID, i), log.Options{FS: b.files})
+		p, err := log.Open(fmt.Sprintf("/%d/%d", t.ID, i), log.Options{FS: b.files, SegmentBytes: b.SegmentBytes})
 		if err != nil {
 			return bus.Topic{}, fmt.Errorf("open partition: %w", err)
 		}
@@ -166,7 +169,7 @@ func (b *Bus) Grow(name string, partitions int32) error {
 	defer b.mu.Unlock()
 	t := b.topics[name]
 	for i := t.Partitions; i < partitions; i++ {
-		p, err := log.Open(fmt.Sprintf("/%d/%d", t.ID, i), log.Options{FS: b.files})
+		p, err := log.Open(fmt.Sprintf("/%d/%d", t.ID, i), log.Options{FS: b.files, SegmentBytes: b.SegmentBytes})
 		if err != nil {
 			return fmt.Errorf("open partition: %w", err)
 		}
