@@ -150,7 +150,7 @@ race:
 IN_PAUSES = nice -n 10
 
 .PHONY: faults
-faults: ## run the long fault tests (about an hour)
+faults: ## run the long fault tests (up to an hour)
 	@log=$$(mktemp); \
 	run() { "$$@" --no-print-directory || echo "make faults: failed"; }; \
 	{ run $(IN_PAUSES) $(MAKE) oracle; run $(IN_PAUSES) $(MAKE) simulate; } >$$log.virtual 2>&1 | \
