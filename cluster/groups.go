@@ -138,7 +138,7 @@ func (c *Consumers) Committed(g bus.GroupOffset) (offset log.Offset, ok bool, er
 }
 
 // Groups returns the sorted names of the consumer groups that have a committed offset in any partition of a topic. It
-// returns at most limit names, and only those that sort after the argument after. The result is empty if the topic does
+// returns at most limit names, starting past the name given in after. The result is empty if the topic does
 // not exist.
 func (c *Consumers) Groups(topic, after string, limit int) (names []string, err error) {
 	found := c.shards.Topic(topic)

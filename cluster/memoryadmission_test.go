@@ -183,6 +183,7 @@ func testWritesWaitForTheValuesOfABackup(t *testing.T) {
 		}
 	}
 	used := budget.Pool(memory.Keys).Used()
+	// Keys may use half of the budget, and overwritten values another sixteenth (retainedShare in package admission).
 	if fault.CodeOf(err) != "overloaded" || used > smallMemory/2+smallMemory/16 {
 		t.Errorf("replacing all values ends with %v and %d bytes", err, used)
 	}

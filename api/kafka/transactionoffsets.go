@@ -131,8 +131,9 @@ func memberCode(code coordinator.Code) int16 {
 	return int16(code)
 }
 
-// storePending stores offsets in a transaction and sets their error codes. fenced has the offsets whose condition has
-// failed, and is empty once ctx has ended. superseded has those that were not sent because the fence has advanced.
+// storePending stores offsets in a transaction and sets their error codes. It returns two lists of offsets that it did
+// not store. fenced lists those whose fencing check failed, and is empty if ctx is done. superseded lists those that
+// it did not send, because their fence is stale.
 func (r groupCall) storePending(
 	ctx context.Context, t bus.Transactor, offsets []pendingOffset, fence int32, again bool,
 ) (fenced, superseded []pendingOffset) {
