@@ -13,7 +13,6 @@ import (
 type Filter struct {
 	condition dataflow.Expr
 	many      dataflow.Selector // the condition if it implements Selector, otherwise nil
-	selected  []int32           // buffer for the result of many
 }
 
 // selectRows is the maximum number of rows in a call of a Selector.
@@ -43,11 +42,14 @@ func (f *Filter) Process(_ int, b *dataflow.Batch, out dataflow.Emitter) error {
 // split returns the selected rows that pass, in the memory of b.Selected, and those for which the condition fails.
 func (f *Filter) split(b *dataflow.Batch) (kept []int32, dead []Rejected) {
 	kept = b.Selected[:0]
+	var selected []int32 // not a field, because the batches of different sources are split concurrently
+	if f.many != nil {
+		selected = make([]int32, min(len(b.Selected), selectRows))
+	}
 	for rows := range slices.Chunk(b.Selected, selectRows) {
 		if f.many != nil {
-			f.selected = codecs.Resize(f.selected, len(rows))
-			if n, ok := f.many.Select(b, rows, f.selected); ok {
-				kept = append(kept, f.selected[:n]...)
+			if n, ok := f.many.Select(b, rows, selected); ok {
+				kept = append(kept, selected[:n]...)
 				continue
 			}
 		}

@@ -138,6 +138,38 @@ func TestFilter(t *testing.T) {
 	}
 }
 
+// interruptedSelector keeps one row of each batch: the one with the number of its source. Before it returns for source
+// 0, it calls interrupt.
+type interruptedSelector struct {
+	dataflow.Expr
+	interrupt func()
+}
+
+func (s *interruptedSelector) Select(b *dataflow.Batch, _, kept []int32) (n int, ok bool) {
+	kept[0] = int32(b.Source)
+	if b.Source == 0 {
+		s.interrupt()
+	}
+	return 1, true
+}
+
+// TestFilterOfConcurrentSources: a batch keeps its own rows if another source is filtered at the same time.
+func TestFilterOfConcurrentSources(t *testing.T) {
+	t.Parallel()
+	var selector interruptedSelector
+	filter := NewFilter(&selector)
+	process := func(source int) {
+		b := operatortest.Column(codecs.IntValue(0), codecs.IntValue(1))
+		b.Source = source
+		var out operatortest.Collector
+		if err := filter.Process(0, b, &out); err != nil || !slices.Equal(out.Selected, []int32{int32(source)}) {
+			t.Errorf("source %d kept %v, %v", source, out.Selected, err)
+		}
+	}
+	selector.interrupt = func() { process(1) }
+	process(0)
+}
+
 // TestWholeRecordHasNoMark: a record that begins with a byte-order mark is a row like others.
 func TestWholeRecordHasNoMark(t *testing.T) {
 	t.Parallel()
