@@ -386,6 +386,7 @@ func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
 	if err != nil {
 		return err
 	}
+	n.raftLog.DB().BeginReplay(s.ID, s.ReplicaID, s.Store.Applied())
 	heartbeat, election := shards.RaftTicks(n.peers.IsLone())
 	err = n.host.StartOnDiskReplica(first, joined, create, dbconfig.Config{
 		IsNonVoting:        joined && !votes,

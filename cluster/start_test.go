@@ -2,6 +2,8 @@ package cluster
 
 import (
 	"maps"
+	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -156,8 +158,43 @@ func testStartupReadsOnlyTheTail(t *testing.T) {
 	few, many := readToStart(t, 200_000), readToStart(t, 2_000_000)
 	t.Logf("read until ready: %d bytes after 200 k records, %d after 2 M", few, many)
 	// Up to 4 MiB of entries follow the last snapshot, depending on when it was taken. The raft log verifies them once,
-	// and dragonboat reads them about three times while it starts.
+	// and reads them again for dragonboat, without the payloads of those that are already applied.
 	if limit := int64(48 << 20); few > limit || many > limit {
 		t.Errorf("a start reads %d bytes after 200 k records, %d after 2 M", few, many)
+	}
+}
+
+// TestStartReadsAppliedPayloadsOnce: the raft log verifies the payloads after the last snapshot, but does not load them
+// again for raft, which would keep them in memory.
+func TestStartReadsAppliedPayloadsOnce(t *testing.T) { virtual(t, testStartReadsAppliedPayloadsOnce) }
+func testStartReadsAppliedPayloadsOnce(t *testing.T) {
+	disk := &metered{FS: log.OS()}
+	c := Config{Dir: t.TempDir(), FS: disk, CheckpointEvery: time.Hour}
+	r, ctx := start(t, c), within(t, testenv.Patience)
+	_, err := r.CreateTopic(ctx, "orders", 1)
+	must(t, err)
+	var want []string
+	var written int64
+	for i := range 30 {
+		want = append(want, largeValue(i))
+		written += int64(len(want[i]))
+		_, err := r.Append(ctx, bus.Append{Topic: "orders", Block: block(want[i])})
+		must(t, err)
+	}
+	disk.dead.Store(true)
+	must(t, r.stop())
+	disk.dead.Store(false)
+	disk.takeRead()
+	r = start(t, c)
+	_, byFile := disk.takeRead()
+	var read int64
+	for _, name := range payloadFiles(filepath.Join(c.Dir, "raft")) {
+		read += byFile[name]
+	}
+	if read < written || read > written*3/2 {
+		t.Errorf("a start reads %d bytes of the %d in the payload files of the raft log", read, written)
+	}
+	if !slices.Equal(r.values(t, "orders", 0), want) {
+		t.Error("the records differ")
 	}
 }

@@ -2,7 +2,6 @@ package host
 
 import (
 	"fmt"
-	"math"
 	"unsafe"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
@@ -50,12 +49,12 @@ func (s *RaftLog) Stored(shard, replica, index uint64, id state.PartitionID) (*l
 
 // Proposal reads the proposal of an entry that has payloads. intact is false if it has wrong bytes.
 func (s *RaftLog) Proposal(shard, replica, index uint64) (p []byte, intact bool, err error) {
-	entries, _, err := s.DB().IterateEntries(nil, 0, shard, replica, index, index+1, math.MaxUint64)
+	e, ok, err := s.DB().Entry(shard, replica, index)
 	if err != nil {
 		return nil, false, err
 	}
-	if len(entries) == 0 || blocksOf(&entries[0]) == nil {
+	if !ok || blocksOf(&e) == nil {
 		return nil, false, fmt.Errorf("the raft log has no entry %d with records in shard %d", index, shard)
 	}
-	return entries[0].Cmd[1:], len(raftlog.Sendable(entries)) == 1, nil
+	return e.Cmd[1:], len(raftlog.Sendable([]pb.Entry{e})) == 1, nil
 }

@@ -22,10 +22,11 @@ import (
 //   - Before the state machine applies an entry, it asks WasDamaged. If that is true, it reads the entry again.
 //   - The node looks for the bytes of the pieces that Damaged lists, and passes them to Repair.
 
-// damagedMark is in the field RespondedTo of an entry with wrong bytes. Only client sessions use that field.
+// damagedMark is in the field RespondedTo of an entry with wrong bytes, or without its command. Only client sessions
+// use that field.
 const damagedMark = math.MaxUint64
 
-// Sendable returns the entries before the first one that was read with a damaged payload.
+// Sendable returns the entries before the first one that was read with a damaged payload or without its command.
 func Sendable(entries []pb.Entry) []pb.Entry {
 	for i := range entries {
 		if entries[i].RespondedTo == damagedMark {

@@ -12,6 +12,7 @@ import (
 // It stops after the entry whose upper size limit takes the sum above maxSize, or above Options.ReadBytes; 0 means no
 // limit. The sum that it returns is above maxSize in both cases: that tells the caller that there are more entries.
 // Damage in a segment is a fault Corrupt, raft_log_corrupt. An entry with a damaged payload is marked, see damage.go.
+// During a replay, the entries that were applied before the start have no commands, see replay.go.
 //
 // Dragonboat asks for one entry with the limit 0 only to look up its term. That entry has only its index and its term.
 func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, high, maxSize uint64) (
@@ -32,17 +33,39 @@ func (db *DB) IterateEntries(entries []pb.Entry, size, shardID, replicaID, low, 
 	read := db.readEntries
 	if maxSize == 0 && high == low+1 {
 		read = db.readTerm
-	} else if db.beforeRead != nil {
-		db.beforeRead(shardID, low)
+	} else {
+		r.omitUpTo = db.replays.advance(r.id, low)
+		if db.beforeRead != nil {
+			db.beforeRead(shardID, low)
+		}
 	}
 	if err := read(&r); err != nil {
 		return nil, 0, fmt.Errorf("read entries %d to %d of shard %d replica %d: %w",
 			low, high-1, shardID, replicaID, err)
 	}
+	if r.omitUpTo != 0 && r.next > r.omitUpTo {
+		db.replays.end(r.id)
+	}
 	if capped && r.size > limit {
 		r.size = max(r.size, maxSize+1)
 	}
 	return r.entries, r.size, nil
+}
+
+// Entry returns one entry with its command, which is marked if its payload is damaged. ok is false if the log does not
+// have the entry.
+func (db *DB) Entry(shardID, replicaID, index uint64) (e pb.Entry, ok bool, err error) {
+	r := entryReader{
+		id: raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}, next: index, end: index + 1,
+		payloads: db.journal.payloads,
+	}
+	if err := db.readEntries(&r); err != nil {
+		return e, false, fmt.Errorf("read entry %d of shard %d replica %d: %w", index, shardID, replicaID, err)
+	}
+	if len(r.entries) == 0 {
+		return e, false, nil
+	}
+	return r.entries[0], true, nil
 }
 
 func (db *DB) readEntries(r *entryReader) error {
@@ -80,6 +103,7 @@ type entryReader struct {
 	size      uint64    // sum of the upper size limits of the entries
 	maxSize   uint64    // reading stops once size is above it
 	payloads  *payloads // if it is nil, linked entries get no commands
+	omitUpTo  uint64    // proposals up to this index get no commands
 }
 
 // read appends the wanted entries of one span. buf has the size of the span.
@@ -120,6 +144,10 @@ func (r *entryReader) readLinked(s *span, body []byte) error {
 	if !ok {
 		return corrupt(s.seg.name, s.pos, "entry %d cannot be decoded", r.next)
 	}
+	if r.omits(&e) {
+		r.addWithoutCommand(e, len(e.Cmd)+int(pieceBytes(l.pieces)))
+		return nil
+	}
 	intact := true
 	if r.payloads == nil {
 		e.Cmd = nil
@@ -138,6 +166,20 @@ func (r *entryReader) add(e pb.Entry) {
 	r.next++
 }
 
+// omits reports whether the next entry, e, is read without its command. Raft itself decodes the commands of the other
+// types of entries, such as membership changes.
+func (r *entryReader) omits(e *pb.Entry) bool {
+	return r.next <= r.omitUpTo && e.Type == pb.EncodedEntry
+}
+
+// addWithoutCommand appends the next entry without its command. The size of the command still counts, so that one read
+// does not scan the whole log.
+func (r *entryReader) addWithoutCommand(e pb.Entry, commandBytes int) {
+	e.Cmd, e.RespondedTo = nil, damagedMark
+	r.add(e)
+	r.size += uint64(commandBytes)
+}
+
 // decode appends the wanted entries of a record, which begins with the entry first. It returns false with the index of
 // an entry that is invalid.
 func (r *entryReader) decode(body []byte, first, end uint64) (index uint64, ok bool) {
@@ -148,6 +190,10 @@ func (r *entryReader) decode(body []byte, first, end uint64) (index uint64, ok b
 		}
 		body = body[used:]
 		if index < r.next {
+			continue
+		}
+		if r.omits(&e) {
+			r.addWithoutCommand(e, len(e.Cmd))
 			continue
 		}
 		if e.Cmd != nil {

@@ -83,6 +83,7 @@ type DB struct {
 	indexFile *indexFile
 	buffers   buffers
 	terms     knownTerms
+	replays   replays
 
 	readBytes  uint64
 	beforeRead func(shardID, first uint64)
