@@ -11,6 +11,8 @@ import (
 	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/queries"
+	"leat/queries/change"
+	"leat/queries/plan"
 	"leat/queries/querytest"
 )
 
@@ -53,9 +55,9 @@ func TestInferredMessageIsKept(t *testing.T) {
 			check("an edit", "1", err)
 			m.must(m.Restart)
 			check("a restart", "2", nil)
-			p, _, problems := m.CompileSpec(t.Context(), edited)
-			if problems != nil || p.Sources[0].Protobuf().Inferred != "Order" || len(p.Row.Fields) != 1 {
-				t.Errorf("a rebuild does not keep the message: %v", problems)
+			p, _ := m.planAndRebuild(edited)
+			if got := p.Sources[0].Protobuf().Inferred; got != "Order" || len(p.Row.Fields) != 1 {
+				t.Errorf("a rebuild does not keep the message: inferred %q with %d fields", got, len(p.Row.Fields))
 			}
 		})
 	}
@@ -113,10 +115,7 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 				defer m.stop()
 				m.create(named("q", body))
 				upgraded.Store(true)
-				p, warnings, problems := m.CompileSpec(t.Context(), []byte(named("q", body)))
-				if problems != nil {
-					t.Fatal(problems)
-				}
+				p, warnings := m.planAndRebuild([]byte(named("q", body)))
 				warns := strings.Contains(strings.Join(warnings, " "), "as Beat instead of Order")
 				if got := p.Sources[0].Protobuf().Inferred; got != want || warns != (want != "") {
 					t.Errorf("%s after %q: inferred %q with the warnings %q", body, oldest, got, warnings)
@@ -124,4 +123,20 @@ func TestRebuildOfMessageFrom06(t *testing.T) {
 			})
 		}
 	}
+}
+
+// planAndRebuild returns the plan of the spec in body, and the warnings of a rebuild with it. The rebuild must start.
+// Unlike CompileSpec, Rebuild checks that the cluster's version has the features that the plan needs.
+func (m *managed) planAndRebuild(body []byte) (*plan.Plan, []string) {
+	m.t.Helper()
+	p, _, problems := m.CompileSpec(m.t.Context(), body)
+	if problems != nil {
+		m.t.Fatal(problems)
+	}
+	// Rebuild can answer an unchanged spec that it refuses with existing instead of an error.
+	_, warnings, existing, err := m.Rebuild(change.AllowingLoss(m.t.Context()), body)
+	if err != nil || existing {
+		m.t.Fatalf("no rebuild has started: %v, warnings %q", err, warnings)
+	}
+	return p, warnings
 }
