@@ -1,6 +1,13 @@
 package codecs
 
-import "fmt"
+import (
+	"fmt"
+	"strings"
+)
+
+// memberPrefix begins the text of a MemberError that has a path. It must not change, because sinks store that text as
+// the reason for a skipped row.
+const memberPrefix = "member "
 
 // MemberError is the error for a part of a row that does not match a schema.
 type MemberError struct {
@@ -36,8 +43,12 @@ func (e *MemberError) Error() string {
 	if e.Path == "" {
 		return "the row: " + e.Reason
 	}
-	return fmt.Sprintf("member %q: %s", e.Path, e.Reason)
+	return fmt.Sprintf(memberPrefix+"%q: %s", e.Path, e.Reason)
 }
+
+// IsMemberReason reports whether reason begins like the text of a MemberError that has a path. It is for stored
+// reasons, of which only the text remains.
+func IsMemberReason(reason string) bool { return strings.HasPrefix(reason, memberPrefix) }
 
 // Within adds a step at the beginning of the path, and returns e.
 func (e *MemberError) Within(s Step) *MemberError {

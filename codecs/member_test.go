@@ -13,3 +13,13 @@ func TestMemberErrorNamesThePath(t *testing.T) {
 		t.Errorf("%s, want %s", got, want)
 	}
 }
+
+func TestIsMemberReason(t *testing.T) {
+	t.Parallel()
+	for path, want := range map[string]bool{"": false, "a.b": true} {
+		reason := (&MemberError{Path: path, Reason: "it is wrong"}).Error()
+		if got := IsMemberReason(reason); got != want {
+			t.Errorf("IsMemberReason(%q) = %v, want %v", reason, got, want)
+		}
+	}
+}

@@ -2,7 +2,6 @@ package status
 
 import (
 	"fmt"
-	"strings"
 
 	"leat/codecs"
 	"leat/internal/howto"
@@ -22,7 +21,7 @@ func skipWarning(query string, s *SinkStatus) string {
 // otherTypeAdvice returns a suffix for the warning about a sink's skipped rows. The suffix suggests selecting one
 // message type, in case the input topic mixes several. It is "" unless such a mix could explain the last skipped row.
 func otherTypeAdvice(q *catalogue.Query, s *SinkStatus) string {
-	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !strings.HasPrefix(s.LastSkip.Reason, "member ") {
+	if q.Parsed == nil || s.LastSkip == nil || s.Kind != "topic" || !codecs.IsMemberReason(s.LastSkip.Reason) {
 		return ""
 	}
 	for i, from := range q.Parsed.Topics() {
