@@ -78,9 +78,7 @@ func (p *Plan) Topics() []string {
 }
 
 // Subject identifies the query and its language, so that messages can word their advice for it.
-func (p *Plan) Subject() advice.Subject {
-	return advice.For(p.query.Name, p.query.Query, p.query.SQLPins())
-}
+func (p *Plan) Subject() advice.Subject { return p.query.Subject() }
 
 // Zones returns the rules of the time zones that the query names, see Names.Zones.
 func (p *Plan) Zones() codecs.ZoneRules { return p.zones }

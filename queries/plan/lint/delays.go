@@ -51,14 +51,14 @@ func (l *Linter) WaitRemedy(ctx context.Context) string {
 			continue
 		}
 		if writer := l.writerOf(ctx, s); writer != "" {
-			return readDirectly(l.subject(), s.Topic, writer)
+			return readDirectly(l.Query.Subject(), s.Topic, writer)
 		}
 		sources = append(sources, s)
 		if delays := l.delays(ctx, s); delays != nil {
 			longest, sampled = max(longest, -delays[0], delays[len(delays)-1]), true
 		}
 	}
-	query := l.subject()
+	query := l.Query.Subject()
 	switch {
 	case slices.ContainsFunc(sources, func(s *Source) bool { return s.Info.Mirrored }):
 		// A topic that is copied from Kafka cannot have "max_delay", so suggest another option.
@@ -158,7 +158,7 @@ func setMaxDelay(query advice.Subject, sources []*Source, ms int64) string {
 
 // delayWarnings warns about each input in which most sampled records arrived later than "max_delay" allows.
 func (l *Linter) delayWarnings(ctx context.Context) (warnings spec.Warnings) {
-	query := l.subject()
+	query := l.Query.Subject()
 	for _, s := range l.awaitedTopics() {
 		if s.MaxDelay == 0 || !s.Awaited {
 			continue

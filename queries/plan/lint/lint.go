@@ -84,7 +84,7 @@ type Source struct {
 // PlanWarnings checks a new plan using only its spec and the offsets of its topics; it reads no records. It inserts
 // sinkWarnings before the warnings about the last stage.
 func (l *Linter) PlanWarnings(ctx context.Context, sinkWarnings spec.Warnings) (warnings spec.Warnings) {
-	query := l.subject()
+	query := l.Query.Subject()
 	remedy := sync.OnceValue(func() string { return l.WaitRemedy(ctx) })
 	for _, s := range l.Stages {
 		if s.Final {
@@ -108,10 +108,6 @@ func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
 		return l.CheckNewQuery(ctx)
 	}
 	return slices.Concat(l.CheckNewQuery(ctx), l.MissingRows(), l.delayWarnings(ctx))
-}
-
-func (l *Linter) subject() advice.Subject {
-	return advice.For(l.Query.Name, l.Query.Query, l.Query.SQLPins())
 }
 
 // sourceWarnings warns if a stage reads an upstream query that never emits rows.

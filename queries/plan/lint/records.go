@@ -22,7 +22,7 @@ func (l *Linter) sampled(q *lower.Query, i int) *sample.Source {
 		return nil
 	}
 	s := l.Sources[from.Index].Sampled()
-	s.Query, s.Table = l.subject(), l.Sources[from.Index].SQLTable
+	s.Query, s.Table = l.Query.Subject(), l.Sources[from.Index].SQLTable
 	s.Ambiguities, s.Copied = q.Inputs[i].Ambiguities, q.Inputs[i].Copied
 	// Sink options can refer to output fields by name. If the output fields are known, package sinkbind has checked
 	// those names. Otherwise the query passes on the records of its first source, so look for the fields in that

@@ -45,7 +45,7 @@ func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.
 		for i := 0; columns != nil && i < len(paths); i++ {
 			for row := range columns.Rows {
 				if sqltable.HasMoreDigitsThanFloat(columns.Cols[i].Value(row)) {
-					warnings = append(warnings, roundingWarning(l.subject(), table, table.InferredFloat(paths[i])))
+					warnings = append(warnings, roundingWarning(l.Query.Subject(), table, table.InferredFloat(paths[i])))
 					break
 				}
 			}

@@ -188,7 +188,7 @@ func (b *binder) keyAdvice(to *sink.Sink, keyIndexes []int, missingIndex int) st
 // sqlKeyAdvice returns advice on how to make the sink key of a SQL query unique. keyIndexes lists the columns that the
 // key must have, as indexes into b.query.Identity().
 func (b *binder) sqlKeyAdvice(to *sink.Sink, keyIndexes []int) string {
-	query, option := advice.For(b.query.Name, b.query.Query, b.query.SQLPins()), `"key"`
+	query, option := b.query.Subject(), `"key"`
 	if query.IsSQL {
 		option = "sink.key"
 	}

@@ -7,6 +7,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/howto"
+	"leat/queries/plan/advice"
 	"leat/queries/plan/relation"
 	"leat/queries/spec"
 	"leat/queries/sql"
@@ -132,6 +133,9 @@ func (q *Query) SQLPins() *sqltable.Pins {
 	}
 	return q.Statement.Tables.Pins()
 }
+
+// Subject identifies the query and its language, so that messages can word their advice for it.
+func (q *Query) Subject() advice.Subject { return advice.For(q.Name, q.Query, q.SQLPins()) }
 
 // IsOneStage reports whether the statement needs no stages besides those of the tables that it reads.
 func (q *Query) IsOneStage() bool { return len(q.planned) == 0 }
