@@ -7,6 +7,7 @@ import (
 
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/postgres/catalog"
+	"leat/connectors/sources/postgres/chunks"
 	"leat/connectors/sources/postgres/introspect"
 	"leat/connectors/sources/postgres/pgerror"
 	"leat/connectors/sources/postgres/pgtext"
@@ -126,8 +127,8 @@ func (s shape) difference(other shape) string {
 // Some reasons for a copy.
 const (
 	requested         = "a copy has been requested"
-	replaced          = "the table has been replaced by another one with the same name"
-	columnsChanged    = "the columns of the table have changed"
+	replaced          = chunks.TableReplaced
+	columnsChanged    = chunks.ColumnsChanged
 	partitionsChanged = "a partition has been attached, detached or dropped"
 	keyReplaced       = "the key of the table has been replaced"
 	typesChanged      = "a value of an enum has been renamed, or a composite type has been altered"

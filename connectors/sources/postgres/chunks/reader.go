@@ -31,6 +31,13 @@ const (
 	readBufferBytes = 64 << 10
 )
 
+// These texts describe changes of a table's definition to the user. Such a change stops a copy in progress, and is also
+// a reason for the source to copy the table again.
+const (
+	TableReplaced  = "the table has been replaced by another one with the same name"
+	ColumnsChanged = "the columns of the table have changed"
+)
+
 // Config holds the settings and connections that all table copies of a running source share.
 type Config struct {
 	Dialer     *pgsession.Dialer
@@ -246,10 +253,10 @@ func (c *reader) checkDefinition(row [][]byte) (filter string, err error) {
 	const during = " during its copy: let the migration finish"
 	switch {
 	case uint32(pgsql.ParseInt(string(row[0]))) != c.OID:
-		return "", rowError("the table has been replaced by another one with the same name" + during)
+		return "", rowError(TableReplaced + during)
 	case string(row[1]) != "t":
 		// A column was renamed or dropped. Its old name may now refer to a column that must not be copied.
-		return "", rowError("the columns of the table have changed" + during)
+		return "", rowError(ColumnsChanged + during)
 	case row[2] == nil:
 		return "", rowError("the row filter of the table has changed" + during)
 	}
