@@ -7,13 +7,13 @@ import (
 	"os"
 	"strings"
 	"testing"
-	"time"
 
 	"leat/api/transport"
 	"leat/connectors/sources/cdc"
 	"leat/connectors/sources/cdc/cdctest"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/supervisor"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source"
 )
@@ -24,16 +24,12 @@ func noSources() *source.Manager {
 	return source.NewManager(source.Config{Topics: b, Docs: b})
 }
 
-type sourceClock struct{}
-
-func (sourceClock) Now() time.Time                         { return time.Now() }
-func (sourceClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 // runSources returns a running manager whose sources have a kind. A query reads the topic shop.customers.
 func runSources(t *testing.T, kind cdc.Database) *source.Manager {
 	b, group := fakebus.New(), supervisor.NewGroup(t.Context())
 	m := source.NewManager(source.Config{
-		Node: supervisor.Node{Clock: sourceClock{}}, Topics: b, Docs: b, Kinds: []source.Kind{cdc.NewKind(kind)},
+		Node: supervisor.Node{Clock: querytest.BubbleClock{}}, Topics: b, Docs: b,
+		Kinds:  []source.Kind{cdc.NewKind(kind)},
 		Stores: localstore.NewFolder(localstore.Config{Dir: t.TempDir()}),
 		Readers: func(topics []string) (names []string, _ error) {
 			if strings.Contains(strings.Join(topics, " "), "shop.customers") {

@@ -34,11 +34,6 @@ type node struct {
 	stop    func()
 }
 
-type clock struct{}
-
-func (clock) Now() time.Time                         { return time.Now() }
-func (clock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(err)
@@ -60,7 +55,8 @@ func start(t testing.TB, tokens string, prepare ...func(*Server)) *node {
 	n := &node{bus: b, address: listener.Addr().String(), log: &testenv.Tail{}, budget: memory.NewBudget(256 << 20)}
 	logger := slog.New(slog.NewTextHandler(n.log, nil))
 	m := queries.NewManager(queries.ManagerConfig{
-		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: clock{}, Owner: "test", StateBytes: 64 << 20,
+		Topics: b, Docs: b, Sinks: b.Sinks(), Spaces: &fakebus.Spaces{}, Clock: querytest.BubbleClock{},
+		Owner: "test", StateBytes: 64 << 20,
 		SinkKinds: connectors.SinkKinds(), Moments: b,
 	})
 	n.Server = New(Config{

@@ -11,6 +11,7 @@ import (
 	"leat/codecs/codecstest"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -96,8 +97,8 @@ func benchJob(b *testing.B, bus *fakebus.Bus, values *fakebus.Values, id string,
 		b.Fatal(problems)
 	}
 	if err := engine.NewJob(engine.Config{
-		ID: id, Owner: "bench", Shard: fakebus.DataShard, Plan: plan, Topics: bus, Docs: bus, Clock: wallClock{},
-		Values: values,
+		ID: id, Owner: "bench", Shard: fakebus.DataShard, Plan: plan, Topics: bus, Docs: bus,
+		Clock: querytest.BubbleClock{}, Values: values,
 	}).Run(context.Background()); err != nil {
 		b.Fatal(err)
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"leat/internal/testenv"
 	"leat/queries/engine"
@@ -92,12 +91,6 @@ func spec(t testing.TB, name string) Spec {
 	return specs[i]
 }
 
-// wallClock paces jobs; it has no part in results.
-type wallClock struct{}
-
-func (wallClock) Now() time.Time                         { return time.Now() }
-func (wallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 // run runs a spec over all there is. No row may be late or dead.
 func (s *stream) run(t testing.TB, id string, body []byte) []string {
 	t.Helper()
@@ -106,7 +99,8 @@ func (s *stream) run(t testing.TB, id string, body []byte) []string {
 		t.Fatalf("%s: %v", body, problems)
 	}
 	err := engine.NewJob(engine.Config{
-		ID: id, Owner: "test", Shard: fakebus.DataShard, Plan: plan, Topics: s, Docs: s, Clock: wallClock{}, Values: sideInput(),
+		ID: id, Owner: "test", Shard: fakebus.DataShard, Plan: plan, Topics: s, Docs: s, Clock: querytest.BubbleClock{},
+		Values:  sideInput(),
 		Options: engine.Options{ReadSeed: 1, BatchRows: 512},
 	}).Run(t.Context())
 	if err != nil {

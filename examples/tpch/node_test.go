@@ -18,6 +18,7 @@ import (
 	"leat/codecs/formatstest"
 	"leat/log"
 	"leat/queries"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results/view"
 	"leat/queries/status"
@@ -34,11 +35,6 @@ type node struct {
 	starts   int
 	stop     func()
 }
-
-type clock struct{}
-
-func (clock) Now() time.Time                         { return time.Now() }
-func (clock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
 // startNode starts a node with an empty topic for each table.
 func startNode(t *testing.T) *node {
@@ -64,7 +60,8 @@ func (n *node) check(err error) {
 func (n *node) start() {
 	n.starts++
 	m := queries.NewManager(queries.ManagerConfig{
-		Topics: n.bus, Docs: n.bus, Formats: formats.New(n.registry), Clock: clock{}, Owner: fmt.Sprint("run ", n.starts),
+		Topics: n.bus, Docs: n.bus, Formats: formats.New(n.registry), Clock: querytest.BubbleClock{},
+		Owner: fmt.Sprint("run ", n.starts),
 	})
 	ctx, cancel := context.WithCancel(context.Background())
 	ended := make(chan error)

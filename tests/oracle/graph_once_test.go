@@ -10,6 +10,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/querytest"
 )
 
 // TestRunWithTTLAndChanges runs graphs once whose last stage has "ttl", "having" and "emit": "changes".
@@ -63,7 +64,8 @@ func (e *caseRun) checkFinalRows(ctx context.Context, once *plan.Plan, g *Graph,
 		}
 	}
 	c := engine.Config{
-		Plan: once, Clock: bubbleClock{}, Values: e.held, Options: e.s.options, NowMs: new(slices.Max(g.Rounds)),
+		Plan: once, Clock: querytest.BubbleClock{}, Values: e.held, Options: e.s.options,
+		NowMs: new(slices.Max(g.Rounds)),
 	}
 	output := engine.Output{Results: collect(&rows), DeadLetters: collect(&dead)}
 	if _, err := engine.RunScratch(ctx, c, beforeGrowth{e}, output); err != nil {

@@ -18,6 +18,7 @@ import (
 	"leat/queries"
 	"leat/queries/engine"
 	"leat/queries/plan"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
 )
@@ -268,12 +269,6 @@ func (f *flightTable) onBus(t *testing.T, n int) {
 	}
 }
 
-// wallClock is the clock of a real node.
-type wallClock struct{}
-
-func (wallClock) Now() time.Time                         { return time.Now() }
-func (wallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 // onNode asks a real node, all three queries at once.
 func (f *flightTable) onNode(t *testing.T, n int) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
@@ -286,7 +281,9 @@ func (f *flightTable) onNode(t *testing.T, n int) {
 		_, err := node.Topics.Append(ctx, bus.Append{Topic: "flights", Partition: p, Block: b})
 		return err
 	})
-	manager := queries.NewManager(queries.ManagerConfig{Topics: node.Topics, Docs: node.Documents, Clock: wallClock{}, Owner: "one"})
+	manager := queries.NewManager(queries.ManagerConfig{
+		Topics: node.Topics, Docs: node.Documents, Clock: querytest.BubbleClock{}, Owner: "one",
+	})
 	running, end := context.WithCancel(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- manager.Run(running) }()

@@ -20,6 +20,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/moments"
 	"leat/queries/plan"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
 
@@ -355,7 +356,7 @@ func (e *caseRun) job(n int) *engine.Job {
 		c.Moments = &moments.Finder{Log: e.Bus, Topics: e, Docs: e}
 	}
 	if e.inLogTime {
-		c.Clock = bubbleClock{}
+		c.Clock = querytest.BubbleClock{}
 	}
 	e.configureKeyed(&c, n)
 	return engine.NewJob(c)

@@ -19,6 +19,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/moments"
 	"leat/queries/plan"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/source/store"
 )
@@ -72,12 +73,6 @@ func overSource(g *Graph) *Graph {
 	return g
 }
 
-// bubbleClock is the clock of a test in package synctest.
-type bubbleClock struct{}
-
-func (bubbleClock) Now() time.Time                         { return time.Now() }
-func (bubbleClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
-
 func checkSourceGraph(ctx context.Context, g *Graph) error {
 	e := newGraphRun(g)
 	for _, topic := range g.Topics {
@@ -125,7 +120,7 @@ func (e *caseRun) followSource(ctx context.Context) error {
 	for n := 0; ; n++ {
 		c := engine.Config{
 			ID: queryID, Owner: fmt.Sprint("owner ", n), Shard: fakebus.DataShard, Plan: e.plan, Topics: e.Bus, Docs: e.Bus,
-			Values: e.held, Clock: bubbleClock{}, Options: e.s.options,
+			Values: e.held, Clock: querytest.BubbleClock{}, Options: e.s.options,
 			Moments: &moments.Finder{Log: e.Bus, Topics: e.Bus, Docs: e.Bus},
 		}
 		e.configureKeyed(&c, n)

@@ -7,20 +7,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"leat/connectors"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/adhoc/statements"
+	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 )
-
-type clock struct{}
-
-func (clock) Now() time.Time                         { return time.Now() }
-func (clock) After(d time.Duration) <-chan time.Time { return time.After(d) }
 
 // node is Leat in the process of the test, over a log in memory.
 type node struct {
@@ -44,7 +39,8 @@ func (n *node) start() {
 	n.starts++
 	logger := slog.New(slog.NewTextHandler(&n.log, &slog.HandlerOptions{Level: slog.LevelError}))
 	n.manager = queries.NewManager(queries.ManagerConfig{
-		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: clock{}, Owner: fmt.Sprint("start ", n.starts),
+		Topics: n.bus, Docs: n.bus, Sinks: n.bus.Sinks(), Clock: querytest.BubbleClock{},
+		Owner:     fmt.Sprint("start ", n.starts),
 		SinkKinds: connectors.SinkKinds(), Moments: n.bus,
 		Logger: logger,
 	})
