@@ -9,6 +9,9 @@ import (
 // partition gets priority regardless of its watermark.
 const MaxSkipped = 64
 
+// maxRefreshed is how many partitions with a backlog of more than a batch one Pick refreshes at most.
+const maxRefreshed = 8
+
 // Scheduler chooses the partitions to read next. It prefers those with the lowest watermarks, which keeps the state
 // small, unless another partition has waited too long.
 type Scheduler struct {
@@ -19,9 +22,10 @@ type Scheduler struct {
 	picked                     []int
 	// Waiting is true if the last Pick left out a partition that is ready to be read.
 	Waiting bool
-	// behind is true if the last Pick found more than a batch of unread rows. The next Pick then always refreshes the
-	// partitions' end offsets.
+	// behind is true if the last Pick found more than a batch of unread rows. The next Pick then always calls refresh.
 	behind bool
+	// refreshes counts the calls of refresh.
+	refreshes int
 }
 
 // NewScheduler returns a scheduler for the partitions of the given inputs. If rng is not nil, the scheduler uses it to
@@ -81,9 +85,16 @@ func (s *Scheduler) Pick(limit int, onlyLowest bool) ([]int, error) {
 	return picked, nil
 }
 
-// refresh fetches the current end offsets of all partitions.
+// refresh fetches the current end offsets of the partitions. A partition that already has more than a batch to read
+// is ready in any case, so such partitions are refreshed in rotation. All others are refreshed by every call, because
+// an outdated end offset could make them look idle.
 func (s *Scheduler) refresh() (err error) {
-	for _, r := range s.sources.Readers {
+	turns := 1 + (len(s.sources.Readers)-1)/maxRefreshed
+	s.refreshes++
+	for i, r := range s.sources.Readers {
+		if r.Ready && r.Backlog() > s.batchRows && (i+s.refreshes)%turns != 0 {
+			continue
+		}
 		if r.Ready, err = r.Refresh(s.topics); err != nil {
 			return err
 		}
