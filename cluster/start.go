@@ -374,12 +374,12 @@ func (n *Node) checkEndsWithPeers(ctx context.Context) error {
 
 // startShard starts raft in a shard. added are the shards that were added to the running cluster.
 func (n *Node) startShard(s *shards.Local, added []membership.Shard) error {
-	create := func(uint64, uint64) sm.IOnDiskStateMachine {
-		if n.config.intercept != nil {
-			return n.config.intercept(s.ID, s.Machine)
-		}
-		return s.Machine
+	var machine sm.IOnDiskStateMachine = s.Machine
+	if n.config.intercept != nil {
+		machine = n.config.intercept(s.ID, machine)
 	}
+	// create must not block: dragonboat calls it under a lock that the workers of all shards need.
+	create := func(uint64, uint64) sm.IOnDiskStateMachine { return machine }
 	first := n.firstReplicas(s.Shard, added)
 	joined := first == nil // a replica that joined later learns the group's members from a snapshot
 	votes, err := n.votesInSnapshot(s.Shard)
