@@ -36,9 +36,13 @@ func (v controlView) Shard(id uint64) control.Shard {
 		return control.Shard{}
 	}
 	lead := s.Leader()
+	pinned := lead.ID == s.Self && s.IsPinned()
+	if status := v.node.peers.Status(lead.ID); status != nil {
+		pinned = status.Led[id].Pinned
+	}
 	return control.Shard{
 		Leader: lead.ID, Term: lead.Term, Own: s.ReplicaID,
-		Down: s.IsDown(), Open: v.node.shards.IsOpen(s), Pinned: s.IsPinned(),
+		Down: s.IsDown(), Open: v.node.shards.IsOpen(s), Pinned: pinned,
 	}
 }
 

@@ -45,6 +45,14 @@ func (l *Leaders) LeaderName(shard uint64) string {
 	return ""
 }
 
+// UsualLeaderName returns the name of the node that leads a shard while all nodes are healthy. It is "" on a lone node.
+func (l *Leaders) UsualLeaderName(shard uint64) string {
+	if l.peers.IsLone() || l.shards.Find(shard) == nil {
+		return ""
+	}
+	return l.peers.Name(l.control.UsualLeader(shard))
+}
+
 // TermBegan returns when this node learned of the present leader and raft term of a shard.
 func (l *Leaders) TermBegan(shard uint64) time.Time { return l.shards.Get(shard).Leader().Began }
 

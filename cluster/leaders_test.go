@@ -66,6 +66,25 @@ func testLeaderChangesAreLogged(t *testing.T) {
 	testenv.Eventually(t, "the log tells of the leader", func() bool { return log.has(`"a shard has a leader" shard=1 node=`) })
 }
 
+// TestUsualLeaderIsKnownEverywhere: all nodes name the same usual leader, also after an operator has moved the shard.
+func TestUsualLeaderIsKnownEverywhere(t *testing.T) { virtual(t, testUsualLeaderIsKnownEverywhere) }
+func testUsualLeaderIsKnownEverywhere(t *testing.T) {
+	g := startGroup(t, 3)
+	for _, n := range g.nodes {
+		if got := n.Leaders.UsualLeaderName(firstDataShard); got != "b" {
+			t.Errorf("for node %s, the usual leader is %q, want b", n.config.NodeID, got)
+		}
+	}
+	g.do(firstDataShard, func(n *running) error {
+		return n.Transfer(within(t, testenv.Patience), firstDataShard, g.nodes[2].ID())
+	})
+	for _, n := range g.nodes {
+		testenv.Eventually(t, "node "+n.config.NodeID+" knows the operator's choice", func() bool {
+			return n.Leaders.UsualLeaderName(firstDataShard) == "c"
+		})
+	}
+}
+
 // TestFailoverAfterLeaderExits: a leader whose process has exited is replaced without waiting for an election timeout.
 func TestFailoverAfterLeaderExits(t *testing.T) { virtual(t, testFailoverAfterLeaderExits) }
 func testFailoverAfterLeaderExits(t *testing.T) {

@@ -79,7 +79,7 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 			status.Sizes[shard.ID] = shard.Store.Moves().SizeBytes()
 			own := shard.Store.Status()
 			status.Led[shard.ID] = members.LedShard{
-				Checkpointed: own.Checkpointed, DocBytes: own.DocBytes,
+				Checkpointed: own.Checkpointed, DocBytes: own.DocBytes, Pinned: shard.IsPinned(),
 				Lag: peers.Lags(peers.Members(), shard.ID, lead.ID, true),
 			}
 		} else {

@@ -3,6 +3,7 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -125,6 +126,15 @@ func (c *ManagerConfig) nodeOf(shard uint64) string {
 		return ""
 	}
 	return c.Nodes.LeaderName(shard)
+}
+
+// usualNodeOf returns the name of the node that runs the queries of shard while all nodes are healthy, or "" if there
+// is none.
+func (c *ManagerConfig) usualNodeOf(shard uint64) string {
+	if c.Nodes == nil {
+		return c.nodeOf(shard)
+	}
+	return cmp.Or(c.Nodes.UsualLeaderName(shard), c.nodeOf(shard))
 }
 
 // values returns the key-value namespaces for lookups, or nil if there are none. Reads from them are canceled when ctx

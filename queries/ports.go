@@ -40,6 +40,8 @@ type shards interface {
 type Nodes interface {
 	// LeaderName returns the name of the node that leads a shard, "" if none is known.
 	LeaderName(shard uint64) string
+	// UsualLeaderName returns the name of the node that leads a shard while all nodes are healthy, "" if none is known.
+	UsualLeaderName(shard uint64) string
 	runner.Nodes
 }
 

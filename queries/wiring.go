@@ -80,7 +80,7 @@ func (m *Manager) wireCalls() {
 		Topics: c.Topics, Docs: c.Docs, Sinks: c.Sinks, SinkKinds: c.SinkKinds, Formats: c.Formats, Version: c.Version,
 		StateBytes: c.StateBytes, SourceOrigin: c.SourceOrigin, Node: c.node(), Catalogue: m.catalogue, Tables: m.tables,
 		Dependencies: m.Graph, Writers: m.writers, Statuses: m.Reader, Runs: m.runner,
-		TablesChanged: m.runner.TablesChanged(), Driver: c.driver, NodeOf: c.nodeOf,
+		TablesChanged: m.runner.TablesChanged(), Driver: c.driver, NodeOf: c.nodeOf, UsualNodeOf: c.usualNodeOf,
 	})
 	m.Previewer = preview.New(preview.Config{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Catalogue: m.catalogue, Writers: m.writers, Options: c.Options,

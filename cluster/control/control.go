@@ -83,7 +83,7 @@ type Shard struct {
 	Own          uint64 // the number of this node's replica in raft, 0 if it has none
 	Down         bool   // it has had no leader for longer than an election takes
 	Open         bool   // clients can use it; an added shard needs a leader and all its reachable replicas for that
-	Pinned       bool   // an operator has made this node its leader
+	Pinned       bool   // an operator has chosen its present leader
 }
 
 // Member is the state of a node. If it is not reachable, only Lost can be set.

@@ -115,19 +115,44 @@ func (c *Controller) rebalance(ctx context.Context, shard uint64) bool {
 // Preferred returns the member that should lead a shard. It is one of the Candidates, chosen so that each of them leads
 // as many shards as the others. If there are no candidates, it is this node, so that nothing moves.
 func (c *Controller) Preferred(shard uint64) uint64 {
+	return cmp.Or(c.chooseLeader(shard, c.Candidates), c.Self) // although this node may be leaving the cluster
+}
+
+// UsualLeader returns the member that leads a shard while all members are healthy. Any other leader is a stand-in, and
+// hands the shard over as soon as it can. The result is 0 if the shard has no voter.
+func (c *Controller) UsualLeader(shard uint64) uint64 {
+	if s := c.View.Shard(shard); s.Pinned {
+		return s.Leader
+	}
+	return c.chooseLeader(shard, healthyCandidates)
+}
+
+// healthyCandidates returns what Controller.Candidates returns while all members are healthy.
+func healthyCandidates(m List, shard uint64) (able, equal []uint64) {
+	voters := m.VotersByPriority(shard)
+	for _, member := range voters {
+		if member.Priority == voters[0].Priority {
+			equal = append(equal, member.ReplicaID)
+		}
+	}
+	return slices.Clone(equal), equal
+}
+
+// chooseLeader returns the leader of a shard among its candidates, or 0 if there are none.
+func (c *Controller) chooseLeader(shard uint64, candidatesOf func(List, uint64) (able, equal []uint64)) uint64 {
 	m := c.View.List()
 	if m.Placements != nil && shard != bus.MetaShard {
 		var candidates [][]uint64
 		for i, id := range c.View.DataShards() {
-			able, _ := c.Candidates(m, id)
+			able, _ := candidatesOf(m, id)
 			slices.SortFunc(able, func(a, b uint64) int { return m.Rank(a, i) - m.Rank(b, i) })
 			candidates = append(candidates, able)
 		}
-		return cmp.Or(placement.Leaders(candidates)[shard-membership.FirstDataShard], c.Self)
+		return placement.Leaders(candidates)[shard-membership.FirstDataShard]
 	}
-	able, all := c.Candidates(m, shard)
+	able, all := candidatesOf(m, shard)
 	if len(able) == 0 {
-		return c.Self // although this node may be leaving the cluster
+		return 0
 	}
 	// Round-robin, so that the other shards do not move while one of the nodes cannot be the leader. The first node
 	// differs between the metadata shard and the first data shard.

@@ -48,6 +48,32 @@ func TestPreferredLeaders(t *testing.T) {
 	}
 }
 
+// TestUsualLeaders: the faults of nodes do not change the usual leaders, but an operator's choice does.
+func TestUsualLeaders(t *testing.T) {
+	healthy := []uint64{1, 2, 4, 1, 2, 4}
+	for name, c := range map[string]struct {
+		change func(*world)
+		want   []uint64 // by shard
+	}{
+		"all can lead":     {func(*world) {}, healthy},
+		"2 is unreachable": {func(w *world) { w.stop(2) }, healthy},
+		"2 is full":        {func(w *world) { w.nodes[2].state.Full = true }, healthy},
+		"a link is down":   {breakLinks(down("a", "b")), healthy},
+		"3 is pinned":      {func(w *world) { w.groups[2].leader, w.groups[2].pinned = 3, true }, []uint64{1, 3, 4, 1, 2, 4}},
+	} {
+		simulate(t, 5, []int{2, 2, 1, 2}, func(w *world) {
+			c.change(w)
+			var got []uint64
+			for _, shard := range w.nodes[1].r.shards() {
+				got = append(got, w.nodes[1].r.UsualLeader(shard))
+			}
+			if !slices.Equal(got, c.want) {
+				t.Errorf("%s: the usual leaders are %v, not %v", name, got, c.want)
+			}
+		})
+	}
+}
+
 func TestRebalance(t *testing.T) {
 	for name, c := range map[string]struct {
 		change func(own, preferred *node, g *group)

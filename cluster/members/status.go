@@ -62,11 +62,12 @@ func (s *Status) AddAdmitted(bytes int64) int64 { return s.admitted.Add(bytes) }
 // Leader is the leader of a shard in a raft term. Member is 0 if there is none.
 type Leader struct{ Member, Term uint64 }
 
-// LedShard has statistics of a shard. The shard's leader reports them for the benefit of nodes that have no replica.
+// LedShard is what the leader of a shard reports about it. The statistics are for nodes that have no replica.
 type LedShard struct {
 	Checkpointed uint64
 	DocBytes     int64
 	Lag          map[uint64]int64 // the replication lag of each reachable replica in raft entries, by member
+	Pinned       bool             // an operator has chosen this leader; false for release 0.6 and earlier
 }
 
 // MemoryReport is what a node tells the others about its memory. Sizes are in bytes.

@@ -27,6 +27,8 @@ type Documents interface {
 	// UsableShards returns the shards on which the logs and the checkpoint of a new query may be placed. There is at
 	// least one.
 	UsableShards() []uint64
+	// DataShards returns all data shards.
+	DataShards() []uint64
 }
 
 // Statuses reports the runtime status of a version of a query. status.Reader implements it.
@@ -60,6 +62,8 @@ type Config struct {
 	Driver func(to *sink.Target) sink.Driver
 	// NodeOf returns the name of the node that runs the queries of a shard, or "" if there is none.
 	NodeOf func(shard uint64) string
+	// UsualNodeOf returns what NodeOf returns while all nodes are healthy.
+	UsualNodeOf func(shard uint64) string
 }
 
 // Service provides the operations that change queries. It is safe for concurrent use, because the catalogue serializes
@@ -85,8 +89,8 @@ func New(c Config) *Service {
 	readers := &readerGuard{catalogue: c.Catalogue, compiler: s.compiler, readers: c.Dependencies.Readers}
 	losses := sweep.Losses{Catalogue: c.Catalogue, Topics: c.Topics, Docs: c.Docs}
 	placer := &placer{
-		docs: c.Docs, catalogue: c.Catalogue, version: c.Version, clock: c.Node.Clock, nodeOf: c.NodeOf,
-		stateBytes: c.StateBytes,
+		docs: c.Docs, catalogue: c.Catalogue, version: c.Version, clock: c.Node.Clock, stateBytes: c.StateBytes,
+		nodeOf: c.NodeOf, usualNodeOf: c.UsualNodeOf,
 	}
 	s.editor = &editor{
 		clock: c.Node.Clock, topics: c.Topics, docs: c.Docs, sinks: c.Sinks, kinds: c.SinkKinds, catalogue: c.Catalogue,

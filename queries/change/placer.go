@@ -40,13 +40,17 @@ const loadCacheTTL = 2 * time.Second
 
 // placer chooses the shard, and thus the node, on which a query runs. It collects the current loads, and package
 // placement makes the choice. It is safe for concurrent use.
+//
+// A query keeps its shard, so a shard counts for its usual node. Its present leader may be a stand-in, as after the
+// start of a cluster or the restart of a node.
 type placer struct {
-	docs       Documents
-	catalogue  *catalogue.Catalogue
-	version    feature.Source
-	clock      engine.Clock
-	nodeOf     func(shard uint64) string // the node that runs the queries of a shard, or ""
-	stateBytes int64                     // a node's memory for query state; assumed equal on all nodes
+	docs        Documents
+	catalogue   *catalogue.Catalogue
+	version     feature.Source
+	clock       engine.Clock
+	nodeOf      func(shard uint64) string // the node that runs the queries of a shard, or ""
+	usualNodeOf func(shard uint64) string // the node that runs them while all nodes are healthy, or ""
+	stateBytes  int64                     // a node's memory for query state; assumed equal on all nodes
 
 	mu       iolock.Mutex       // guards the load cache; held during remote checkpoint reads
 	loads    map[string]jobLoad // cached job loads, keyed by query version ID
@@ -63,28 +67,52 @@ type jobLoad struct {
 // shardFor chooses the shard for a query version that starts with empty state. ignoredQuery is empty, or names a query
 // whose jobs are about to end, and whose load therefore does not count.
 func (p *placer) shardFor(ctx context.Context, ignoredQuery string) (uint64, error) {
-	var shards []placement.Shard
-	var leaders []string
-	named := requestedNode(ctx)
-	for _, id := range p.docs.UsableShards() {
-		leader := p.nodeOf(id)
-		if named == "" || leader == named {
-			shards = append(shards, placement.Shard{ID: id, Leader: leader})
-		}
-		if leader != "" && !slices.Contains(leaders, leader) {
-			leaders = append(leaders, leader)
+	ids := p.docs.UsableShards()
+	if named := requestedNode(ctx); named != "" {
+		leaders := p.leadersOf(ids)
+		if ids = p.shardsOf(named, ids); len(ids) == 0 || !slices.Contains(leaders, named) {
+			return 0, fault.New(fault.Conflict, "node_leads_no_shard", "node %.70q cannot run a query now, because it is not "+
+				"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(leaders), "no node")).
+				With("parameter", "node")
 		}
 	}
-	switch len(shards) {
-	case 0:
-		slices.Sort(leaders)
-		return 0, fault.New(fault.Conflict, "node_leads_no_shard", "node %.70q cannot run a query now, because it is not "+
-			"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(leaders), "no node")).
-			With("parameter", "node")
-	case 1:
-		return shards[0].ID, nil
+	if len(ids) == 1 {
+		return ids[0], nil
 	}
-	return placement.Choose(shards, p.jobs(ignoredQuery), p.nodeOf), nil
+	shards := make([]placement.Shard, len(ids))
+	for i, id := range ids {
+		shards[i] = placement.Shard{ID: id, Leaderless: p.nodeOf(id) == ""}
+	}
+	return placement.Choose(shards, p.jobs(ignoredQuery), p.usualNodeOf), nil
+}
+
+// leadersOf returns the names of the nodes that lead one of the shards now, sorted.
+func (p *placer) leadersOf(shards []uint64) (names []string) {
+	for _, id := range shards {
+		if name := p.nodeOf(id); name != "" {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// shardsOf returns the shards whose usual node is the named one. If there are none, it returns those that the node
+// leads as a stand-in.
+func (p *placer) shardsOf(node string, shards []uint64) []uint64 {
+	var usual, led []uint64
+	for _, id := range shards {
+		switch node {
+		case p.usualNodeOf(id):
+			usual = append(usual, id)
+		case p.nodeOf(id):
+			led = append(led, id)
+		}
+	}
+	if len(usual) > 0 {
+		return usual
+	}
+	return led
 }
 
 // shardOfRebuild chooses the shard for a rebuild of q. That is the shard of q, unless the caller has requested another
@@ -103,7 +131,8 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 // onRequestedNode reports whether version v is on the node that OnNode has requested. It is true if there is no such
 // request.
 func (p *placer) onRequestedNode(ctx context.Context, v *catalogue.Query) bool {
-	return requestedNode(ctx) == "" || requestedNode(ctx) == p.nodeOf(v.Shard)
+	named := requestedNode(ctx)
+	return named == "" || slices.Contains(p.shardsOf(named, p.docs.DataShards()), v.Shard)
 }
 
 // notMovedWarning returns a warning if the existing query q is not on the requested node.
@@ -112,7 +141,7 @@ func (p *placer) notMovedWarning(ctx context.Context, q *catalogue.Query) spec.W
 		return nil
 	}
 	return spec.Warnings{fmt.Sprintf(`the query exists, and stays on node %q: %s moves it`,
-		p.nodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
+		p.usualNodeOf(q.Shard), howto.MoveQuery.For(q.Name, requestedNode(ctx)))}
 }
 
 // jobs returns the shard and the load of every job, except the jobs of the query named ignoredQuery.

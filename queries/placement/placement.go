@@ -10,8 +10,8 @@ import (
 
 // Shard is a shard that accepts new queries.
 type Shard struct {
-	ID     uint64
-	Leader string // the name of a node; "" if none is known
+	ID         uint64
+	Leaderless bool // no leader is known now, so a query would not start at once
 }
 
 // Job describes a version of a query that has a job, unless it is paused or has ended.
@@ -31,7 +31,7 @@ const MeasuringTime = 30 * time.Second
 const idleLoad = 0.0005
 
 // Choose returns the shard for a new query, which is the least loaded one of the least loaded node. shards must not be
-// empty. leaderOf returns the leader of any shard, including those that accept no new queries.
+// empty. leaderOf returns the usual leader of any shard, including those that accept no new queries.
 //
 // A job that is Unmeasured counts as much as the heaviest one. Otherwise all the queries of one deployment would go to
 // the node that was least loaded before it.
@@ -52,10 +52,11 @@ func Choose(shards []Shard, jobs []Job, leaderOf func(shard uint64) string) uint
 	for shard, load := range ofShards {
 		ofNodes[leaderOf(shard)] += load
 	}
-	if led := slices.DeleteFunc(slices.Clone(shards), func(s Shard) bool { return s.Leader == "" }); len(led) > 0 {
+	if led := slices.DeleteFunc(slices.Clone(shards), func(s Shard) bool { return s.Leaderless }); len(led) > 0 {
 		shards = led
 	}
 	return slices.MinFunc(shards, func(a, b Shard) int {
-		return cmp.Or(cmp.Compare(ofNodes[a.Leader], ofNodes[b.Leader]), cmp.Compare(ofShards[a.ID], ofShards[b.ID]))
+		byNode := cmp.Compare(ofNodes[leaderOf(a.ID)], ofNodes[leaderOf(b.ID)])
+		return cmp.Or(byNode, cmp.Compare(ofShards[a.ID], ofShards[b.ID]))
 	}).ID
 }

@@ -4,8 +4,8 @@ import "testing"
 
 func TestChoose(t *testing.T) {
 	t.Parallel()
-	leaders := map[uint64]string{2: "a", 3: "b", 4: "b", 5: "", 6: "a"}
-	shards := []Shard{{2, "a"}, {3, "b"}, {4, "b"}, {5, ""}} // shard 6 accepts no new queries
+	leaders := map[uint64]string{2: "a", 3: "b", 4: "b", 5: "c", 6: "a"}
+	shards := []Shard{{ID: 2}, {ID: 3}, {ID: 4}, {ID: 5, Leaderless: true}} // shard 6 accepts no new queries
 	for name, c := range map[string]struct {
 		jobs []Job
 		want uint64
@@ -27,7 +27,7 @@ func TestChoose(t *testing.T) {
 // TestEqualQueriesAreSpreadEvenly: that holds however many of them have been measured, although their figures vary.
 func TestEqualQueriesAreSpreadEvenly(t *testing.T) {
 	t.Parallel()
-	shards := []Shard{{0, "a"}, {1, "b"}, {2, "c"}}
+	shards := []Shard{{ID: 0}, {ID: 1}, {ID: 2}}
 	for young := range 7 {
 		var jobs []Job
 		var counts [3]int
@@ -35,7 +35,7 @@ func TestEqualQueriesAreSpreadEvenly(t *testing.T) {
 			for i := range jobs {
 				jobs[i].Unmeasured = i >= len(jobs)-young
 			}
-			shard := Choose(shards, jobs, func(shard uint64) string { return shards[shard].Leader })
+			shard := Choose(shards, jobs, func(shard uint64) string { return "abc"[shard : shard+1] })
 			jobs = append(jobs, Job{Shard: shard, Busy: busy})
 			counts[shard]++
 		}

@@ -20,6 +20,9 @@ func (*TwoNodes) LeaderName(shard uint64) string {
 	return "one"
 }
 
+// UsualLeaderName implements queries.Nodes.
+func (n *TwoNodes) UsualLeaderName(shard uint64) string { return n.LeaderName(shard) }
+
 // WakeJobAt implements queries.Nodes.
 func (n *TwoNodes) WakeJobAt(_ context.Context, shard uint64, id string, watch time.Duration) {
 	if wake := n.Wake[n.LeaderName(shard)]; wake != nil {
