@@ -115,16 +115,29 @@ func (c *Controller) rebalance(ctx context.Context, shard uint64) bool {
 // Preferred returns the member that should lead a shard. It is one of the Candidates, chosen so that each of them leads
 // as many shards as the others. If there are no candidates, it is this node, so that nothing moves.
 func (c *Controller) Preferred(shard uint64) uint64 {
-	return cmp.Or(c.chooseLeader(shard, c.Candidates), c.Self) // although this node may be leaving the cluster
+	return cmp.Or(c.chooseLeader(c.View.List(), shard, c.Candidates), c.Self) // although this node may be leaving
 }
 
-// UsualLeader returns the member that leads a shard while all members are healthy. Any other leader is a stand-in, and
-// hands the shard over as soon as it can. The result is 0 if the shard has no voter.
+// UsualLeader returns the member that leads a shard while all members are healthy and have finished joining. Any other
+// leader is a stand-in, and hands the shard over as soon as it can. The result is 0 if the shard has no voter.
 func (c *Controller) UsualLeader(shard uint64) uint64 {
 	if s := c.View.Shard(shard); s.Pinned {
 		return s.Leader
 	}
-	return c.chooseLeader(shard, healthyCandidates)
+	return c.chooseLeader(c.View.List().afterJoins(), shard, healthyCandidates)
+}
+
+// afterJoins returns the list as it will be when the joining members have become voters.
+func (m List) afterJoins() List {
+	next := *m.List
+	next.Members = slices.Clone(next.Members)
+	for i := range next.Members {
+		if next.Members[i].State == membership.Joining {
+			next.Members[i].State = membership.Voting
+		}
+	}
+	m.List = &next
+	return m
 }
 
 // healthyCandidates returns what Controller.Candidates returns while all members are healthy.
@@ -139,8 +152,7 @@ func healthyCandidates(m List, shard uint64) (able, equal []uint64) {
 }
 
 // chooseLeader returns the leader of a shard among its candidates, or 0 if there are none.
-func (c *Controller) chooseLeader(shard uint64, candidatesOf func(List, uint64) (able, equal []uint64)) uint64 {
-	m := c.View.List()
+func (c *Controller) chooseLeader(m List, shard uint64, candidatesOf func(List, uint64) (able, equal []uint64)) uint64 {
 	if m.Placements != nil && shard != bus.MetaShard {
 		var candidates [][]uint64
 		for i, id := range c.View.DataShards() {

@@ -59,6 +59,7 @@ func TestUsualLeaders(t *testing.T) {
 		"2 is unreachable": {func(w *world) { w.stop(2) }, healthy},
 		"2 is full":        {func(w *world) { w.nodes[2].state.Full = true }, healthy},
 		"a link is down":   {breakLinks(down("a", "b")), healthy},
+		"2 is replaced":    {func(w *world) { w.stop(2); w.join("b", 2) }, []uint64{1, 5, 4, 1, 5, 4}},
 		"3 is pinned":      {func(w *world) { w.groups[2].leader, w.groups[2].pinned = 3, true }, []uint64{1, 3, 4, 1, 2, 4}},
 	} {
 		simulate(t, 5, []int{2, 2, 1, 2}, func(w *world) {
