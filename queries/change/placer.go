@@ -83,7 +83,11 @@ func (p *placer) shardFor(ctx context.Context, ignoredQuery string) (uint64, err
 	for i, id := range ids {
 		shards[i] = placement.Shard{ID: id, Leaderless: p.nodeOf(id) == ""}
 	}
-	return placement.Choose(shards, p.jobs(ignoredQuery), p.usualNodeOf), nil
+	usualNodes := make(map[uint64]string)
+	for _, id := range p.docs.DataShards() {
+		usualNodes[id] = p.usualNodeOf(id)
+	}
+	return placement.Choose(shards, p.jobs(ignoredQuery), usualNodes), nil
 }
 
 // leadersOf returns the names of the nodes that lead one of the shards now, sorted.
@@ -97,22 +101,27 @@ func (p *placer) leadersOf(shards []uint64) (names []string) {
 	return slices.Compact(names)
 }
 
-// shardsOf returns the shards whose usual node is the named one. If there are none, it returns those that the node
-// leads as a stand-in.
+// shardsOf returns the best shards for a query that should run on a node. These are its usual shards that it leads now,
+// or else those that it is about to get back, or else those that it leads as a stand-in.
 func (p *placer) shardsOf(node string, shards []uint64) []uint64 {
-	var usual, led []uint64
+	var settled, returning, borrowed []uint64
 	for _, id := range shards {
-		switch node {
-		case p.usualNodeOf(id):
-			usual = append(usual, id)
-		case p.nodeOf(id):
-			led = append(led, id)
+		switch usual, leads := p.usualNodeOf(id) == node, p.nodeOf(id) == node; {
+		case usual && leads:
+			settled = append(settled, id)
+		case usual:
+			returning = append(returning, id)
+		case leads:
+			borrowed = append(borrowed, id)
 		}
 	}
-	if len(usual) > 0 {
-		return usual
+	switch {
+	case len(settled) > 0:
+		return settled
+	case len(returning) > 0:
+		return returning
 	}
-	return led
+	return borrowed
 }
 
 // shardOfRebuild chooses the shard for a rebuild of q. That is the shard of q, unless the caller has requested another
@@ -121,18 +130,20 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 	if p.onRequestedNode(ctx, q) {
 		return q.Shard, nil
 	}
-	shard, err := p.shardFor(ctx, "")
-	if err == nil {
-		err = p.version.Get().Require(feature.RebuildElsewhere)
+	cannotMove := p.version.Get().Require(feature.RebuildElsewhere)
+	if cannotMove != nil && p.nodeOf(q.Shard) == requestedNode(ctx) {
+		return q.Shard, nil // the query runs on that node at least for now
 	}
-	return shard, err
+	shard, err := p.shardFor(ctx, "")
+	return shard, cmp.Or(err, cannotMove)
 }
 
 // onRequestedNode reports whether version v is on the node that OnNode has requested. It is true if there is no such
 // request.
 func (p *placer) onRequestedNode(ctx context.Context, v *catalogue.Query) bool {
 	named := requestedNode(ctx)
-	return named == "" || slices.Contains(p.shardsOf(named, p.docs.DataShards()), v.Shard)
+	return named == "" || named == p.usualNodeOf(v.Shard) ||
+		slices.Contains(p.shardsOf(named, append([]uint64{v.Shard}, p.docs.UsableShards()...)), v.Shard)
 }
 
 // notMovedWarning returns a warning if the existing query q is not on the requested node.

@@ -31,11 +31,11 @@ const MeasuringTime = 30 * time.Second
 const idleLoad = 0.0005
 
 // Choose returns the shard for a new query, which is the least loaded one of the least loaded node. shards must not be
-// empty. leaderOf returns the usual leader of any shard, including those that accept no new queries.
+// empty. leaders has the usual leader of each shard, including those that accept no new queries.
 //
 // A job that is Unmeasured counts as much as the heaviest one. Otherwise all the queries of one deployment would go to
 // the node that was least loaded before it.
-func Choose(shards []Shard, jobs []Job, leaderOf func(shard uint64) string) uint64 {
+func Choose(shards []Shard, jobs []Job, leaders map[uint64]string) uint64 {
 	load := func(j Job) float64 { return idleLoad + j.Busy + j.Memory }
 	heaviest := idleLoad
 	for _, j := range jobs {
@@ -50,13 +50,13 @@ func Choose(shards []Shard, jobs []Job, leaderOf func(shard uint64) string) uint
 		}
 	}
 	for shard, load := range ofShards {
-		ofNodes[leaderOf(shard)] += load
+		ofNodes[leaders[shard]] += load
 	}
 	if led := slices.DeleteFunc(slices.Clone(shards), func(s Shard) bool { return s.Leaderless }); len(led) > 0 {
 		shards = led
 	}
 	return slices.MinFunc(shards, func(a, b Shard) int {
-		byNode := cmp.Compare(ofNodes[leaderOf(a.ID)], ofNodes[leaderOf(b.ID)])
+		byNode := cmp.Compare(ofNodes[leaders[a.ID]], ofNodes[leaders[b.ID]])
 		return cmp.Or(byNode, cmp.Compare(ofShards[a.ID], ofShards[b.ID]))
 	}).ID
 }

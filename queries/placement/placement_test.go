@@ -18,7 +18,7 @@ func TestChoose(t *testing.T) {
 		"also one that accepts none":     {[]Job{{Shard: 6, Busy: 0.3}, {Shard: 3, Busy: 0.2}}, 4},
 		"new ones count as the heaviest": {[]Job{{Shard: 2, Busy: 0.3}, {Shard: 3, Unmeasured: true}, {Shard: 4, Unmeasured: true}}, 2},
 	} {
-		if got := Choose(shards, c.jobs, func(shard uint64) string { return leaders[shard] }); got != c.want {
+		if got := Choose(shards, c.jobs, leaders); got != c.want {
 			t.Errorf("%s: shard %d, want %d", name, got, c.want)
 		}
 	}
@@ -35,7 +35,7 @@ func TestEqualQueriesAreSpreadEvenly(t *testing.T) {
 			for i := range jobs {
 				jobs[i].Unmeasured = i >= len(jobs)-young
 			}
-			shard := Choose(shards, jobs, func(shard uint64) string { return "abc"[shard : shard+1] })
+			shard := Choose(shards, jobs, map[uint64]string{0: "a", 1: "b", 2: "c"})
 			jobs = append(jobs, Job{Shard: shard, Busy: busy})
 			counts[shard]++
 		}

@@ -79,9 +79,9 @@ func TestQueriesArePlacedByUsualLeaders(t *testing.T) {
 	create("second", "--node a")
 	create("moved", "--node b")
 	testenv.Succeeds(t, "the query is moved", m.prints(t, "leat query restart moved --node a", "query moved"))
-	if out := m.sh(t, "leat query restart moved --node c"); !strings.Contains(out, "node_leads_no_shard") {
-		t.Errorf("on a node that is down: %s", out)
-	}
+	testenv.Eventually(t, "a node that is down is refused", func() bool {
+		return strings.Contains(m.sh(t, "leat query restart moved --node c"), "node_leads_no_shard")
+	})
 
 	m.begin(t, "c", "--nodes", m.list)()
 	awaitLeaders("a", "b", "c", "a")

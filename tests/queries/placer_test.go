@@ -33,9 +33,10 @@ func startPair(t *testing.T, b *fakebus.Bus, options ...func(*queries.ManagerCon
 		"two": func(id string, watch time.Duration) bool { return both[1].WakeJob(id, watch) },
 	}}
 	for i, name := range []string{"one", "two"} {
-		both[i] = startManager(t, b, name, append(slices.Clip(options), func(c *queries.ManagerConfig) {
+		asNode := func(c *queries.ManagerConfig) {
 			c.Docs, c.Leaders, c.Nodes, c.NodeName = fakebus.BothShards{Bus: b}, fakebus.NodeLeaders(name), nodes, name
-		})...)
+		}
+		both[i] = startManager(t, b, name, slices.Insert(slices.Clone(options), 0, asNode)...)
 		t.Cleanup(both[i].stop)
 	}
 	return both[0], both[1]
@@ -230,4 +231,28 @@ func TestRebuildStaysBesideRelease05(t *testing.T) {
 		one.on("one", one.Rebuild, liveSpec)
 		one.wantNode("q", "one")
 	})
+}
+
+// swappedNodes is a cluster in which each node stands in for the other one.
+type swappedNodes struct{ queries.Nodes }
+
+func (n swappedNodes) UsualLeaderName(shard uint64) string {
+	return map[string]string{"one": "two", "two": "one"}[n.LeaderName(shard)]
+}
+
+// TestRebuildOnAStandIn: a rebuild on the node that runs a query as a stand-in moves the query to that node's own
+// shard. Beside release 0.5, which cannot move it, the query is rebuilt in place.
+func TestRebuildOnAStandIn(t *testing.T) {
+	t.Parallel()
+	for version, presentLeader := range map[feature.Version]string{feature.Latest: "two", feature.V05: "one"} {
+		synctest.Test(t, func(t *testing.T) {
+			one, _ := startPair(t, querytest.Bus(t, nil), func(c *queries.ManagerConfig) {
+				c.Version, c.Nodes = querytest.AtVersion(version), swappedNodes{c.Nodes}
+			})
+			one.on("two", one.Create, liveSpec)
+			one.wantNode("q", "one")
+			one.on("one", one.Rebuild, liveSpec)
+			one.wantNode("q", presentLeader)
+		})
+	}
 }
