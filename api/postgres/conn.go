@@ -52,10 +52,11 @@ type conn struct {
 	grants access.Grants
 	client []any // for the audit log
 
-	mu         sync.Mutex
-	cancel     context.CancelFunc // ends ctx; guarded by mu
-	ctx        context.Context    // of statements. It is replaced only after it has ended.
-	interrupts atomic.Uint64      // number of requests to cancel
+	mu     sync.Mutex
+	cancel context.CancelFunc // ends ctx; guarded by mu
+	ctx    context.Context    // of statements. It is replaced only after it has ended.
+	// interrupted is set by a request to cancel that may concern a message that has not been read yet.
+	interrupted atomic.Bool
 
 	in         *bufio.Reader
 	out        []byte
@@ -133,7 +134,7 @@ func (c *conn) release() {
 func (c *conn) interrupt() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.interrupts.Add(1)
+	c.interrupted.Store(true)
 	c.cancel()
 }
 
@@ -206,10 +207,9 @@ func (c *conn) awaitHead() ([]byte, error) {
 	if !c.synced { // otherwise ready has done it
 		c.arrivals.Expect(c.in.Buffered() > 0)
 	}
-	interrupts := c.interrupts.Load()
 	head, err := c.in.Peek(headBytes)
 	c.arrived = c.arrivals.Next()
-	if c.interrupts.Load() != interrupts { // pgx sends Terminate as soon as its request to cancel has been answered
+	if c.interrupted.Swap(false) { // pgx sends Terminate as soon as its request to cancel has been answered
 		c.arrived = c.arrivals.Cancelled()
 	}
 	return head, err

@@ -96,6 +96,9 @@ func (c *conn) ready() error {
 	c.send(&pgproto3.ReadyForQuery{TxStatus: status})
 	// After the flush, the reply of a quick client would look like a message that has waited behind this one.
 	c.arrivals.Expect(c.in.Buffered() > 0)
+	if c.interrupted.Swap(false) && (c.in.Buffered() > 0 || c.arrivals.HasNext()) {
+		c.interrupted.Store(true) // the client may have cancelled a message that is still waiting
+	}
 	return c.Flush()
 }
 
