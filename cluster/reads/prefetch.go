@@ -38,6 +38,9 @@ type prefetcher struct {
 	recent map[any]recentRead // by prefetchKey
 	trips  [3]time.Duration   // of the last requests; the shortest is the estimate
 
+	// pending has the reads that wait for their own request, and the prefetched answer of each, or nil.
+	pending map[*pendingRead]any
+
 	second time.Time // when sent was last reset
 	sent   int
 
@@ -50,6 +53,13 @@ type prefetcher struct {
 type recentRead struct {
 	question Question
 	expires  time.Time
+}
+
+// pendingRead is a read that lookUp could not answer.
+type pendingRead struct {
+	key    any
+	index  uint64 // raft index that the answer has to include
+	cancel func() // cancels the read's own request; it must not block
 }
 
 // prefetchKey returns a comparable value that identifies a read, or nil if the read is not worth prefetching.
@@ -88,6 +98,25 @@ func (p *prefetcher) lookUp(key any, q Question, index uint64) any {
 		return nil
 	}
 	return p.answers[key]
+}
+
+// addPending makes keep cancel the request of a read as soon as a result has its answer.
+func (p *prefetcher) addPending(read *pendingRead) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.pending == nil {
+		p.pending = make(map[*pendingRead]any)
+	}
+	p.pending[read] = nil
+}
+
+// removePending returns the answer that has been prefetched since addPending, or nil.
+func (p *prefetcher) removePending(read *pendingRead) any {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	a := p.pending[read]
+	delete(p.pending, read)
+	return a
 }
 
 func (p *prefetcher) evictOldest() {
@@ -143,6 +172,17 @@ func (p *prefetcher) keep(r *Request, keys []any, sent time.Time, result *Result
 		p.answers = make(map[any]any, len(keys))
 		for i, key := range keys {
 			p.answers[key] = result.Prefetched[i]
+		}
+		p.answerPending()
+	}
+}
+
+// answerPending passes the newest answers to the pending reads that can use them. The caller holds p.mu.
+func (p *prefetcher) answerPending() {
+	for read := range p.pending {
+		if a := p.answers[read.key]; a != nil && p.index >= read.index {
+			p.pending[read] = a
+			read.cancel()
 		}
 	}
 }

@@ -9,6 +9,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"leat/cluster/internal/raftfault"
+	"leat/internal/tick"
 )
 
 // distantShard is a leader with the documents a and b, and a Reader that has been reading both.
@@ -26,8 +29,11 @@ func newDistantShard(t *testing.T, roundTrip time.Duration) *distantShard {
 	d.reader = absent(t, func(ctx context.Context, r *Request) (Result, error) {
 		d.calls++
 		d.last = r
-		defer time.Sleep(roundTrip)
-		return d.answer(ctx, r)
+		result, err := d.answer(ctx, r)
+		if err := tick.Sleep(ctx, roundTrip); err != nil {
+			return Result{}, raftfault.NoQuorum(err)
+		}
+		return result, err
 	})
 	d.put("a", "old")
 	d.put("b", "old")
@@ -67,6 +73,39 @@ func TestPrefetchedReadsNeverGoBack(t *testing.T) {
 				c.after(d)
 				d.want("a", c.value, c.calls)
 				d.want("b", c.value, 0)
+			})
+		})
+	}
+}
+
+// A statement starts the confirmations of all shards at once, and may read a shard just before its confirmation returns.
+func TestReadUsesARequestInFlight(t *testing.T) {
+	for name, c := range map[string]struct {
+		write bool // through this node, after the leader has answered the confirmation
+		value string
+		took  time.Duration
+	}{
+		"that is recent enough": {false, "old", trip / 10},
+		"that lacks a write":    {true, "new", trip},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				d := newDistantShard(t, trip)
+				time.Sleep(maxPrefetchAge)
+				var confirmation sync.WaitGroup
+				defer confirmation.Wait()
+				confirmation.Go(func() { _ = d.reader.Confirm(t.Context()) })
+				time.Sleep(trip * 9 / 10)
+				synctest.Wait()
+				if c.write {
+					d.put("a", "new")
+					d.reader.Promise(d.Store.Applied())
+				}
+				began := time.Now()
+				d.want("a", c.value, 1)
+				if took := time.Since(began); took != c.took {
+					t.Errorf("the read took %v, want %v", took, c.took)
+				}
 			})
 		})
 	}

@@ -162,15 +162,17 @@ func Do[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
 	if r.IsCurrent() || r.catchesUp(ctx) {
 		return local[A](r.replica, read)
 	}
+	attempt := remote[A, R]
 	if key := prefetchKey(read); key != nil && r.IsLacking() {
 		if a, ok := r.prefetcher.lookUp(key, question[A, R]{read}, r.needed()).(answer[A, R]); ok {
 			return a.Value, nil
 		}
+		attempt = remoteOrPrefetched[A, R]
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for {
-		value, err := remote[A](ctx, r, read)
+		value, err := attempt(ctx, r, read)
 		if !r.mayRetry(err) || tick.Sleep(ctx, retryEvery) != nil {
 			return value, err
 		}
@@ -195,6 +197,20 @@ func remote[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error)
 	})
 	a, _ := result.Answer.(answer[A, R]) // there is none after an error
 	return a.Value, err
+}
+
+// remoteOrPrefetched is like remote, but returns early if another request prefetches the answer. That is common: a
+// statement starts the confirmations of all shards together, and may read a shard before its confirmation has returned.
+func remoteOrPrefetched[A any, R Read[A]](ctx context.Context, r *Reader, read R) (A, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	pending := &pendingRead{key: prefetchKey(read), index: r.needed(), cancel: cancel}
+	r.prefetcher.addPending(pending)
+	value, err := remote[A](ctx, r, read)
+	if a, ok := r.prefetcher.removePending(pending).(answer[A, R]); ok && err != nil {
+		return a.Value, nil
+	}
+	return value, err
 }
 
 // ask sends a request to another node.
