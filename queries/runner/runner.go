@@ -122,12 +122,18 @@ func (u *Runner) TablesChanged() <-chan struct{} { return u.tablesChanged }
 func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 	var tasks []supervisor.Task[*Run]
 	var saves []supervisor.Task[struct{}]
+	hasReaders := map[string]bool{} // by the name of the query
+	for _, q := range list {
+		for _, writer := range q.WriterNames() {
+			hasReaders[writer] = true
+		}
+	}
 	for _, q := range list {
 		for _, v := range q.Jobs() {
 			if q.Paused {
 				saves = append(saves, u.saveTask(v))
 			} else {
-				tasks = append(tasks, u.task(v))
+				tasks = append(tasks, u.task(v, hasReaders[v.Name]))
 			}
 		}
 	}
@@ -141,32 +147,31 @@ func (u *Runner) Apply(ctx context.Context, list []*catalogue.Query) {
 
 // task returns the supervisor task that runs version q. Resuming or editing the query increments q.Resumes, the task's
 // revision, which makes the supervisor restart the run.
-func (u *Runner) task(q *catalogue.Query) supervisor.Task[*Run] {
+func (u *Runner) task(q *catalogue.Query, hasReaders bool) supervisor.Task[*Run] {
 	return supervisor.Task[*Run]{
 		ID: q.ID, Shard: q.Shard, Revision: q.Resumes,
 		Start: func(g *supervisor.Group) *Run {
 			r := newQueryRun(g, q, u.node.Clock)
 			r.ticket = u.turns.NewTicket()
-			u.update(r, q)
+			u.update(r, q, hasReaders)
 			r.Go(func(context.Context) { u.guard.watch(r) })
 			r.Go(func(context.Context) { u.supervise(r) })
 			r.Go(func(context.Context) { u.publish(r) })
 			return r
 		},
 		Outdated: func(r *Run) bool { return r.hasMoved(q.Earlier) || r.isRenamed(q) },
-		Update:   func(r *Run) { u.update(r, q) },
+		Update:   func(r *Run) { u.update(r, q, hasReaders) },
 		Stopped:  u.guard.unregister,
 	}
 }
 
 // update applies q, the query's latest catalogue entry, to run r. It starts the sinks once r's version has become the
-// current one.
-func (u *Runner) update(r *Run, q *catalogue.Query) {
+// current one. It must not block, so it must not read the catalogue, which may take a call to another node.
+func (u *Runner) update(r *Run, q *catalogue.Query, hasReaders bool) {
 	if q.Role == catalogue.Current && r.current.CompareAndSwap(false, true) {
 		u.startSinks(r, q)
 	}
-	// An error can be ignored, because update is called again at the next change of the catalogue.
-	if readers, _ := u.catalogue.Readers(q.Name); readers != nil {
+	if hasReaders {
 		r.markRead()
 	}
 	if q.Crashes != nil && q.Crashes.ID == q.ID {

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries"
 	"leat/queries/catalogue"
@@ -101,6 +103,51 @@ func TestQueriesFollowTheLeader(t *testing.T) {
 		}
 		one.stop()
 		two.stop()
+	})
+}
+
+// stallingDocs is a node whose reads of single documents block as soon as it learns that it leads a shard.
+type stallingDocs struct {
+	*fakebus.Bus
+	nodeLeadership
+	stalled *atomic.Bool
+	resume  chan struct{}
+}
+
+func (d stallingDocs) Leads(shard uint64) bool {
+	leads := d.nodeLeadership.Leads(shard)
+	if leads {
+		d.stalled.Store(true)
+	}
+	return leads
+}
+
+func (d stallingDocs) Doc(shard uint64, key string) (bus.Doc, error) {
+	if d.stalled.Load() {
+		<-d.resume
+	}
+	return d.Bus.Doc(shard, key)
+}
+
+// TestRunsStartWhileReadsStall: a read may have to go to another node, and take seconds. Statements and status calls
+// look up runs, so starting a run must not wait for a read.
+func TestRunsStartWhileReadsStall(t *testing.T) {
+	t.Parallel()
+	testenv.VirtualTime(t, func(t *testing.T) {
+		b, s, on := startTwoNodes(t)
+		one := on("one")
+		one.create(liveSpec)
+		one.stop()
+		docs := stallingDocs{b, nodeLeadership{s, "two"}, new(atomic.Bool), make(chan struct{})}
+		two := startManager(t, b, "two", func(c *queries.ManagerConfig) { c.Docs, c.Leaders = docs, docs })
+		defer two.stop()
+		defer close(docs.resume)
+		synctest.Wait()
+		s.move("two")
+		synctest.Wait()
+		if n := two.Runs().Len(); n != 1 {
+			t.Errorf("the new leader has %d runs, want 1", n)
+		}
 	})
 }
 
