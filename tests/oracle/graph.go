@@ -17,9 +17,10 @@ type Graph struct {
 	Rounds []int64
 	SQL    *Statement // nil = the query is written as a spec with steps
 
-	pardoned []string                // late rows that are evaluated as if they were in time; see lateText
-	outcomes map[int64]*GraphOutcome // by the end of a round, if the generator has needed them
-	parsed   map[string]value        // records by their text, because each round evaluates all of them again
+	pardoned  []string                // late rows that are evaluated as if they were in time; see lateText
+	unlimited bool                    // joins return their rows even if there are more than maxStageRows
+	outcomes  map[int64]*GraphOutcome // by the end of a round, if the generator has needed them
+	parsed    map[string]value        // records by their text, because each round evaluates all of them again
 }
 
 // Stage is the query itself or one of its stages. Of the Query, only the name, the joins and the steps count; Inputs

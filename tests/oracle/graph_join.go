@@ -34,7 +34,7 @@ func (at steps) join(j *Join, left, right flow) flow {
 		rows = at.keptRows(j, sides[0], rows, joined.watermark)
 	}
 	at.e.out.Largest = max(at.e.out.Largest, len(rows))
-	if len(rows) > maxStageRows {
+	if len(rows) > maxStageRows && !at.e.g.unlimited {
 		return joined // the generator makes the logs shorter
 	}
 	for _, row := range rows {

@@ -27,6 +27,15 @@ func TestSQL(t *testing.T) {
 	graphTest{generate: GenerateSQLGraph, usual: defaultSQLGraphs, withdrawsEvery: 200, parts: sqlParts, want: want}.run(t)
 }
 
+// TestSQLJoinGrowsWithLateRows has a join that exceeds maxStageRows only if its unreported late rows count too.
+func TestSQLJoinGrowsWithLateRows(t *testing.T) {
+	t.Parallel()
+	g := GenerateSQLGraph(179596810)
+	if err := checkGraph(t.Context(), g, &graphTally{}); err != nil {
+		t.Error(err)
+	}
+}
+
 // sqlParts names the form of a graph, and its other features.
 func sqlParts(g *Graph) (parts []string) {
 	form := sqlFormOf(g.Seed).name
@@ -125,6 +134,7 @@ func sameSQLLate(g *Graph, end int64, got *observed) error {
 	}
 	bounded := *g
 	bounded.UntilEnd, bounded.outcomes = true, nil
+	bounded.unlimited = true // the generator has checked the size only without the end and the late rows
 	without := bounded.Evaluate(end)
 	bounded.pardoned = slices.DeleteFunc(missing, func(text string) bool { return slices.Contains(late, text) })
 	with := bounded.Evaluate(end)
