@@ -68,32 +68,42 @@ type jobLoad struct {
 // whose jobs are about to end, and whose load therefore does not count.
 func (p *placer) shardFor(ctx context.Context, ignoredQuery string) (uint64, error) {
 	ids := p.docs.UsableShards()
+	leaders := p.readLeaders()
 	if named := requestedNode(ctx); named != "" {
-		leaders := p.leadersOf(ids)
-		if ids = p.shardsOf(named, ids); len(ids) == 0 || !slices.Contains(leaders, named) {
+		if names := leaders.namesOf(ids); !slices.Contains(names, named) {
 			return 0, fault.New(fault.Conflict, "node_leads_no_shard", "node %.70q cannot run a query now, because it is not "+
-				"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(leaders), "no node")).
+				"the leader of a shard; name %s instead", named, cmp.Or(spec.QuotedList(names), "no node")).
 				With("parameter", "node")
 		}
+		ids = leaders.bestShards(named, ids)
 	}
 	if len(ids) == 1 {
 		return ids[0], nil
 	}
 	shards := make([]placement.Shard, len(ids))
 	for i, id := range ids {
-		shards[i] = placement.Shard{ID: id, Leaderless: p.nodeOf(id) == ""}
+		shards[i] = placement.Shard{ID: id, Leaderless: leaders.present[id] == ""}
 	}
-	usualNodes := make(map[uint64]string)
-	for _, id := range p.docs.DataShards() {
-		usualNodes[id] = p.usualNodeOf(id)
-	}
-	return placement.Choose(shards, p.jobs(ignoredQuery), usualNodes), nil
+	return placement.Choose(shards, p.jobs(ignoredQuery), leaders.usual), nil
 }
 
-// leadersOf returns the names of the nodes that lead one of the shards now, sorted.
-func (p *placer) leadersOf(shards []uint64) (names []string) {
+// shardLeaders is a snapshot of the present and the usual leader of each data shard.
+type shardLeaders struct {
+	present, usual map[uint64]string
+}
+
+func (p *placer) readLeaders() shardLeaders {
+	l := shardLeaders{present: map[uint64]string{}, usual: map[uint64]string{}}
+	for _, id := range p.docs.DataShards() {
+		l.present[id], l.usual[id] = p.nodeOf(id), p.usualNodeOf(id)
+	}
+	return l
+}
+
+// namesOf returns the names of the nodes that lead one of the shards now, sorted.
+func (l shardLeaders) namesOf(shards []uint64) (names []string) {
 	for _, id := range shards {
-		if name := p.nodeOf(id); name != "" {
+		if name := l.present[id]; name != "" {
 			names = append(names, name)
 		}
 	}
@@ -101,12 +111,15 @@ func (p *placer) leadersOf(shards []uint64) (names []string) {
 	return slices.Compact(names)
 }
 
-// shardsOf returns the best shards for a query that should run on a node. These are its usual shards that it leads now,
-// or else those that it is about to get back, or else those that it leads as a stand-in.
-func (p *placer) shardsOf(node string, shards []uint64) []uint64 {
+// bestShards returns the shards for a query that should run on a node. It returns the first of these groups that is not
+// empty:
+//   - the node's usual shards that it leads now
+//   - its usual shards that another node leads now
+//   - the shards that it leads as a stand-in
+func (l shardLeaders) bestShards(node string, shards []uint64) []uint64 {
 	var settled, returning, borrowed []uint64
 	for _, id := range shards {
-		switch usual, leads := p.usualNodeOf(id) == node, p.nodeOf(id) == node; {
+		switch usual, leads := l.usual[id] == node, l.present[id] == node; {
 		case usual && leads:
 			settled = append(settled, id)
 		case usual:
@@ -132,7 +145,7 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 	}
 	cannotMove := p.version.Get().Require(feature.RebuildElsewhere)
 	if cannotMove != nil && p.nodeOf(q.Shard) == requestedNode(ctx) {
-		return q.Shard, nil // the query runs on that node at least for now
+		return q.Shard, nil // release 0.5 cannot move a query, so it is rebuilt on the stand-in
 	}
 	shard, err := p.shardFor(ctx, "")
 	return shard, cmp.Or(err, cannotMove)
@@ -143,7 +156,7 @@ func (p *placer) shardOfRebuild(ctx context.Context, q *catalogue.Query) (uint64
 func (p *placer) onRequestedNode(ctx context.Context, v *catalogue.Query) bool {
 	named := requestedNode(ctx)
 	return named == "" || named == p.usualNodeOf(v.Shard) ||
-		slices.Contains(p.shardsOf(named, append([]uint64{v.Shard}, p.docs.UsableShards()...)), v.Shard)
+		slices.Contains(p.readLeaders().bestShards(named, append([]uint64{v.Shard}, p.docs.UsableShards()...)), v.Shard)
 }
 
 // notMovedWarning returns a warning if the existing query q is not on the requested node.

@@ -31,7 +31,7 @@ const MeasuringTime = 30 * time.Second
 const idleLoad = 0.0005
 
 // Choose returns the shard for a new query, which is the least loaded one of the least loaded node. shards must not be
-// empty. leaders has the usual leader of each shard, including those that accept no new queries.
+// empty. leaders maps each shard to its usual leader, even if the shard accepts no new queries.
 //
 // A job that is Unmeasured counts as much as the heaviest one. Otherwise all the queries of one deployment would go to
 // the node that was least loaded before it.
