@@ -129,8 +129,7 @@ func (c *Controller) UsualLeader(shard uint64) uint64 {
 
 // afterJoins returns the list as it will be when the joining members have become voters.
 func (m List) afterJoins() List {
-	next := *m.List
-	next.Members = slices.Clone(next.Members)
+	next := m.Clone()
 	for i := range next.Members {
 		if next.Members[i].State == membership.Joining {
 			next.Members[i].State = membership.Voting
