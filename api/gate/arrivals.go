@@ -25,6 +25,7 @@ type Arrivals struct {
 	socket  net.Conn
 	opened  time.Time
 	last    time.Time // when the last request arrived
+	read    time.Time // when it was read
 	stale   bool      // that request had waited in a freeze
 	first   bool      // it was the first one after a recent freeze, on a connection from before it
 	queued  bool      // the next request is directly behind that stale one
@@ -66,7 +67,7 @@ func (a *Arrivals) Next() time.Time {
 	cutoff := a.freezes.Cutoff()
 	recent := now.Sub(cutoff) < lateFor
 	spans := recent && a.opened.Before(cutoff)
-	a.first = spans && !a.stale && a.last.Before(cutoff)
+	a.first, a.read = spans && a.read.Before(cutoff), now
 	switch {
 	case !a.last.Before(cutoff):
 		a.last = now

@@ -29,6 +29,7 @@ func TestArrivals(t *testing.T) {
 		"a cancelled one, before a new message":        "snsfsOo",
 		"a cancelled one, without a freeze":            "snsN",
 		"a cancelled one, after the old ones":          "sfosN",
+		"a cancelled one, in a second freeze":          "sfosfsOo",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
