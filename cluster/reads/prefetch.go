@@ -94,13 +94,19 @@ func (p *prefetcher) lookUp(key any, q Question, index uint64) any {
 		ttl = momentTTL
 	}
 	p.recent[key] = recentRead{q, now.Add(ttl)}
+	return p.usableAnswer(key, index, now)
+}
+
+// usableAnswer returns a prefetched answer if it is recent and includes a raft index, otherwise nil. The caller holds
+// p.mu.
+func (p *prefetcher) usableAnswer(key any, index uint64, now time.Time) any {
 	if p.index < index || now.Sub(p.received) > min(3*p.roundTrip(), maxPrefetchAge) {
 		return nil
 	}
 	return p.answers[key]
 }
 
-// addPending makes keep cancel the request of a read as soon as a result has its answer.
+// addPending registers a read. Its request is cancelled as soon as its answer has been prefetched.
 func (p *prefetcher) addPending(read *pendingRead) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -108,9 +114,10 @@ func (p *prefetcher) addPending(read *pendingRead) {
 		p.pending = make(map[*pendingRead]any)
 	}
 	p.pending[read] = nil
+	p.answerPending(read, time.Now()) // the answer may have arrived since lookUp
 }
 
-// removePending returns the answer that has been prefetched since addPending, or nil.
+// removePending returns the prefetched answer to a read, or nil.
 func (p *prefetcher) removePending(read *pendingRead) any {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -173,17 +180,17 @@ func (p *prefetcher) keep(r *Request, keys []any, sent time.Time, result *Result
 		for i, key := range keys {
 			p.answers[key] = result.Prefetched[i]
 		}
-		p.answerPending()
+		for read := range p.pending {
+			p.answerPending(read, now)
+		}
 	}
 }
 
-// answerPending passes the newest answers to the pending reads that can use them. The caller holds p.mu.
-func (p *prefetcher) answerPending() {
-	for read := range p.pending {
-		if a := p.answers[read.key]; a != nil && p.index >= read.index {
-			p.pending[read] = a
-			read.cancel()
-		}
+// answerPending gives a pending read its prefetched answer, if there is a usable one. The caller holds p.mu.
+func (p *prefetcher) answerPending(read *pendingRead, now time.Time) {
+	if a := p.usableAnswer(read.key, read.index, now); a != nil {
+		p.pending[read] = a
+		read.cancel()
 	}
 }
 

@@ -111,6 +111,17 @@ func TestReadUsesARequestInFlight(t *testing.T) {
 	}
 }
 
+func TestAnswerArrivesBeforeTheReadIsPending(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := newDistantShard(t, trip)
+		began := time.Now()
+		doc, err := remoteOrPrefetched(t.Context(), d.reader, Doc{Key: "a"})
+		if took := time.Since(began); err != nil || string(doc.Value) != "old" || took != 0 {
+			t.Errorf("a is %q after %v, want old at once: %v", doc.Value, took, err)
+		}
+	})
+}
+
 func TestPrefetchLimits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		newDistantShard(t, prefetchDistance/2).want("a", "old", 1)
