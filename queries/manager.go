@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"leat/internal/fault"
 	"leat/internal/feature"
 	"leat/internal/memory"
 	"leat/log/bus"
@@ -182,6 +183,8 @@ type Manager struct {
 	mirrors   *mirrors.Reader     // nil without MirrorSources
 	budget    *statebudget.Budget // nil if there is no common limit
 	isTrial   bool
+
+	applied []*catalogue.Query // the catalogue as reconcile has last read it; only reconcile uses it
 }
 
 // NewManager returns a Manager. Nothing runs before Run is called.
@@ -238,6 +241,12 @@ func (m *Manager) Mover() shardmove.Mover { return shardmove.New(m.config.Topics
 func (m *Manager) reconcile(ctx context.Context) error {
 	sequence := m.catalogue.Sequence()
 	list, failed := m.catalogue.All()
+	if fault.Retryable(failed) {
+		// Another node has not answered. The known queries keep running, and still follow the leaders of their shards.
+		m.runner.Apply(ctx, m.applied)
+		return failed
+	}
+	m.applied = list
 	m.PruneAges(list)
 	m.runner.Apply(ctx, list)
 	if err := m.cleaner.CleanUp(ctx, list, sequence); err != nil {

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/queries"
@@ -147,6 +148,57 @@ func TestRunsStartWhileReadsStall(t *testing.T) {
 		synctest.Wait()
 		if n := two.Runs().Len(); n != 1 {
 			t.Errorf("the new leader has %d runs, want 1", n)
+		}
+	})
+}
+
+// cutOffDocs is a node whose reads of the metadata fail while it is cut off.
+type cutOffDocs struct {
+	*fakebus.Bus
+	isCutOff *atomic.Bool
+}
+
+func (d cutOffDocs) check(shard uint64) error {
+	if shard == bus.MetaShard && d.isCutOff.Load() {
+		return fault.New(fault.Unavailable, "no_quorum", "the leader does not answer")
+	}
+	return nil
+}
+
+func (d cutOffDocs) Doc(shard uint64, key string) (bus.Doc, error) {
+	if err := d.check(shard); err != nil {
+		return bus.Doc{}, err
+	}
+	return d.Bus.Doc(shard, key)
+}
+
+func (d cutOffDocs) Docs(shard uint64, prefix string) ([]bus.Doc, error) {
+	if err := d.check(shard); err != nil {
+		return nil, err
+	}
+	return d.Bus.Docs(shard, prefix)
+}
+
+// TestRunsOutlastAFailedCatalogueRead: the queries keep running, and still stop when the node loses their shard.
+func TestRunsOutlastAFailedCatalogueRead(t *testing.T) {
+	t.Parallel()
+	testenv.VirtualTime(t, func(t *testing.T) {
+		b, s, _ := startTwoNodes(t)
+		docs := cutOffDocs{b, new(atomic.Bool)}
+		m := startManager(t, b, "one", func(c *queries.ManagerConfig) { c.Docs, c.Leaders = docs, nodeLeadership{s, "one"} })
+		defer m.stop()
+		m.create(liveSpec)
+		synctest.Wait()
+		docs.isCutOff.Store(true)
+		for _, step := range []struct {
+			leader string
+			runs   int
+		}{{"one", 1}, {"two", 0}} {
+			s.move(step.leader)
+			synctest.Wait()
+			if n := m.Runs().Len(); n != step.runs {
+				t.Errorf("with the leader %q, node one has %d runs, want %d", step.leader, n, step.runs)
+			}
 		}
 	})
 }
