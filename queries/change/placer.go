@@ -114,7 +114,7 @@ func (l shardLeaders) namesOf(shards []uint64) (names []string) {
 // bestShards returns the shards for a query that should run on a node. It returns the first of these groups that is not
 // empty:
 //   - the node's usual shards that it leads now
-//   - its usual shards that another node leads now
+//   - its other usual shards
 //   - the shards that it leads as a stand-in
 func (l shardLeaders) bestShards(node string, shards []uint64) []uint64 {
 	var settled, returning, borrowed []uint64
