@@ -3,10 +3,10 @@ package monitor
 import (
 	"context"
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"leat/internal/iolock"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
@@ -28,7 +28,7 @@ type recordWatch struct {
 
 	warnings atomic.Pointer[spec.Warnings] // never nil; not guarded by mu, so that a report does not wait for a check
 
-	mu      sync.Mutex
+	mu      iolock.Mutex  // held while records are read
 	records spec.Warnings // those of warnings that follow from the records
 	rounded spec.Warnings // those that stay, because the results have the rounded numbers
 	end     log.Offset    // sum of the ends of the partitions when records was set

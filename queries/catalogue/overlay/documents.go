@@ -38,8 +38,9 @@ func NewDocuments(stored StoredDocuments) *Documents {
 // Doc returns a document. A missing one has version 0.
 func (d *Documents) Doc(shard uint64, key string) (bus.Doc, error) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch doc, changed := d.changed[key]; {
+	doc, changed := d.changed[key]
+	d.mu.Unlock()
+	switch {
 	case !changed || shard != bus.MetaShard:
 		return d.stored.Doc(shard, key)
 	case doc.Value == nil:

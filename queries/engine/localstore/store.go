@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"leat/internal/fault"
+	"leat/internal/iolock"
 )
 
 // KeyLimit is greater than all keys of a store. It is the key of the position.
@@ -43,7 +44,7 @@ type pebbleStore struct {
 	closing  chan struct{}               // closed when Pebble is about to be closed
 	refused  atomic.Pointer[error]       // why the last flush or compaction found no space, if it did not
 	progress chan struct{}               // has an element after a flush or compaction
-	writing  sync.Mutex                  // held during a write
+	writing  iolock.Mutex                // held during a write
 	batched  bool                        // there has been a batch since the last Ingest; guarded by writing
 	written  bool                        // there has been a write, perhaps before the store was opened; guarded by writing
 

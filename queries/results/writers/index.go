@@ -5,11 +5,11 @@ package writers
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"leat/dataflow"
 	"leat/internal/fault"
+	"leat/internal/iolock"
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/log/bus"
@@ -54,7 +54,7 @@ type Index struct {
 	catalogue *catalogue.Catalogue
 	mirrors   *mirrors.Reader
 
-	mu      sync.Mutex
+	mu      iolock.Mutex    // held while the catalogue is read
 	changed <-chan struct{} // closed when byTopic may be out of date; nil before it is built
 	byTopic map[string][]catalogue.Sink
 }

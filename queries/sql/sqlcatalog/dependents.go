@@ -7,8 +7,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 
+	"leat/internal/iolock"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
 	"leat/queries/sql"
@@ -74,7 +74,7 @@ func (c *Catalog) IsDeclared(name string) bool {
 
 // outdatedQueries keeps the results of Outdated until the catalogue changes.
 type outdatedQueries struct {
-	mu       sync.Mutex
+	mu       iolock.Mutex // held while the catalogue is read
 	sequence uint64
 	byID     map[string]string
 }
