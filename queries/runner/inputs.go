@@ -3,8 +3,6 @@ package runner
 import (
 	"context"
 	"errors"
-	"fmt"
-	"hash/fnv"
 	"time"
 
 	"leat/internal/fault"
@@ -46,8 +44,8 @@ func (u *Runner) awaitCaughtUp(ctx context.Context, r *Run, v *catalogue.Query, 
 		var backlog [][]log.Offset
 		r.monitor.AwaitsWriter(w.Name)
 		err := u.awaitWriter(ctx, w, func(q *catalogue.Query, saved *checkpoint.Checkpoint) (ready bool, err error) {
-			if q.Parsed != nil && !saved.Completed && saved.WholeTables != "" && saved.WholeTables != tablesFingerprint(q) {
-				return false, nil // q's source tables have new columns that are not yet in its results
+			if q.HasOutdatedResults(saved) {
+				return false, nil
 			}
 			if saved.Completed || q.Parsed == nil || q.Paused || storedfailure.Exists(u.docs, q) {
 				return saved.CatchUp == nil, nil
@@ -164,26 +162,6 @@ func (u *Runner) ignoreIfOutdated(r *Run, err error) error {
 	r.monitor.JobEnded()
 	<-r.Context().Done() // the sinks keep running until a rebuild replaces this version
 	return context.Cause(r.Context())
-}
-
-// tablesFingerprint returns a hash of the schemas (keys and columns) of the database tables that version v reads. It
-// covers tables that are read at consistent cuts, directly or through upstream queries. It returns "" if there are no
-// such tables.
-func tablesFingerprint(v *catalogue.Query) string {
-	var shapes []any
-	for _, s := range v.Parsed.Topics() {
-		if s.Table != nil && s.Described != nil {
-			shapes = append(shapes, s.Described.Key, s.Described.Row.Stored())
-		} else if s.Table != nil && s.Writer != nil && s.Writer.Sources != nil {
-			shapes = append(shapes, s.Writer.Key, s.Writer.Row.Stored())
-		}
-	}
-	if shapes == nil {
-		return ""
-	}
-	hash := fnv.New64a()
-	hash.Write(bus.EncodeDoc(shapes))
-	return fmt.Sprintf("%016x", hash.Sum64())
 }
 
 // awaitMirrors waits until the mirrors that p reads have caught up with their Kafka topics. It skips a mirror unless

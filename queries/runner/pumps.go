@@ -65,7 +65,7 @@ func (u *Runner) pump(r *Run, s catalogue.Sink) {
 	}
 	u.addSweep(&config, r, v)
 	if to.Log == output.Results {
-		config.Rounds, config.Tables = rounds{u.docs, v}, tablesFingerprint(v)
+		config.Rounds, config.Tables = rounds{u.docs, v}, v.TablesFingerprint()
 		config.Superseded = config.Tables != "" && v.Role == catalogue.Replaced && !v.HasHistory() && u.awaitsSweep(v)
 	}
 	for _, s := range v.Parsed.Topics() {

@@ -299,7 +299,7 @@ func (u *Runner) runJob(r *Run, attempt int) error {
 func (u *Runner) jobConfig(q *catalogue.Query, p *plan.Plan, attempt int) engine.Config {
 	c := engine.Config{
 		ID: q.ID, Owner: u.ownerOf(q.ID) + strconv.Itoa(attempt), Shard: q.Shard, StateNumbers: q.StateNumbers,
-		Tables: tablesFingerprint(q), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
+		Tables: q.TablesFingerprint(), Origin: originOf(q), Plan: p, Topics: u.topics, Docs: u.docs, Clock: u.node.Clock,
 		Options: u.config.Options, Version: u.config.Version, Mirrors: u.config.Mirrors,
 		Budget: u.config.Budget, Admission: u.buffers.jobs, Feeds: u.buffers.feeds, Moments: u.config.Moments,
 	}
