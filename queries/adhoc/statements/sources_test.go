@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -380,4 +381,86 @@ func TestFirstSelectWaitsForABackfill(t *testing.T) {
 		s.wantOf(Request{SQL: `SELECT sum(v) FROM shop.t`, Transaction: first}, "30")
 		s.wantOf(Request{SQL: `SELECT sum(v) FROM shop.t`, Transaction: later}, "55000")
 	})
+}
+
+// TestViewFollowsAMigration: the column w becomes v. The queries passed and again name no column, so they follow. Their
+// plans have v at once, but their rows have w until the backfill has ended.
+func TestViewFollowsAMigration(t *testing.T) {
+	t.Parallel()
+	const patience = 5 * time.Second
+	for name, c := range map[string]struct {
+		backfill     time.Duration
+		script, want string
+		took         time.Duration // at least, and at most a second more
+	}{
+		"a short backfill": {time.Second, `SELECT sum(v) FROM passed`, "30", time.Second},
+		// The job reports meanwhile that it keeps its last result.
+		"a longer backfill":     {3 * time.Second, `SELECT sum(v) FROM passed`, "30…", 3 * time.Second},
+		"through another query": {3 * time.Second, `SELECT sum(v) FROM again`, "30…", 3 * time.Second},
+		"a backfill that takes too long": {
+			time.Minute, `SELECT count(*) FROM passed`, `2; view "passed" is stale…`, patience,
+		},
+		"a view of other columns": {time.Second, `TABLE keys`, "3", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := startShop(t)
+				s.fill("w")
+				for _, text := range []string{
+					`{"name":"passed","source":{"topic":"shop.t","table":true}}`,
+					`{"name":"again","source":{"query":"passed"}}`,
+				} {
+					_, _, _, err := s.manager.Create(t.Context(), []byte(text))
+					s.check(err)
+				}
+				s.want(`CREATE MATERIALIZED VIEW keys AS SELECT sum(k) FROM shop.t; SELECT sum(w) FROM again`, "30")
+				s.config.Sources = awaitFunc(func(context.Context) error { return nil })
+				s.describe(tableT, store.Following, "v", "v", "w")
+				s.put(tableT, 1, "v", 10)
+				s.commit()
+				var backfill sync.WaitGroup
+				defer backfill.Wait()
+				backfill.Go(func() {
+					time.Sleep(c.backfill)
+					s.put(tableT, 2, "v", 20)
+					s.describe(tableT, store.Following, "v")
+					s.commit()
+				})
+				began := time.Now()
+				s.wantOf(Request{SQL: c.script, AwaitSources: true}, c.want)
+				if took := time.Since(began); took < c.took || took > c.took+time.Second {
+					t.Errorf("the statement has taken %v, want %v", took, c.took)
+				}
+			})
+		})
+	}
+}
+
+// TestViewFollowsAMigrationWithoutResults: the change of the columns leads to no result. A statement must not wait for
+// one.
+func TestViewFollowsAMigrationWithoutResults(t *testing.T) {
+	t.Parallel()
+	for name, members := range map[string]string{
+		"a table":      `"source":{"topic":"shop.t","table":true},"filter":"k < 0"`,
+		"rare changes": `"source":{"topic":"shop.t","table":true},"filter":"k < 0","emit":{"changes":{"every":"1h"}}`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			synctest.Test(t, func(t *testing.T) {
+				s := startShop(t)
+				s.fill("w")
+				_, _, _, err := s.manager.Create(t.Context(), []byte(`{"name":"q",`+members+`}`))
+				s.check(err)
+				s.want(`SELECT count(*) FROM q`, "0…")
+				s.config.Sources = awaitFunc(func(context.Context) error { return nil })
+				s.fill("v")
+				began := time.Now()
+				s.wantOf(Request{SQL: `SELECT count(*) FROM q`, AwaitSources: true}, "0…")
+				if took := time.Since(began); took > time.Second {
+					t.Errorf("the statement has taken %v", took)
+				}
+			})
+		})
+	}
 }
