@@ -184,7 +184,7 @@ type Manager struct {
 	budget    *statebudget.Budget // nil if there is no common limit
 	isTrial   bool
 
-	applied []*catalogue.Query // the catalogue as reconcile has last read it; only reconcile uses it
+	applied []*catalogue.Query // the list that was last passed to the runner; owned by reconcile
 }
 
 // NewManager returns a Manager. Nothing runs before Run is called.

@@ -38,7 +38,7 @@ type prefetcher struct {
 	recent map[any]recentRead // by prefetchKey
 	trips  [3]time.Duration   // of the last requests; the shortest is the estimate
 
-	// pending has the reads that wait for their own request, and the prefetched answer of each, or nil.
+	// pending maps each read whose request is in flight to its prefetched answer, or to nil if there is none.
 	pending map[*pendingRead]any
 
 	second time.Time // when sent was last reset

@@ -57,8 +57,8 @@ func (s *Service) directSourceTopics(q *catalogue.Query) (topics []bus.Topic) {
 	return topics
 }
 
-// withUpstream returns the given query, and the queries that it reads directly or through others. After an error, it
-// also returns those that it has found so far.
+// withUpstream returns the given query and the queries that it reads, directly or transitively. If one of them cannot
+// be read, it returns a partial list and the error.
 func (s *Service) withUpstream(of *spec.Writer) (queries []*catalogue.Query, _ error) {
 	for names, i := []string{of.Name}, 0; i < len(names); i++ {
 		q, err := s.catalogue.Readable(names[i])

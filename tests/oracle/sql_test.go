@@ -134,7 +134,7 @@ func sameSQLLate(g *Graph, end int64, got *observed) error {
 	}
 	bounded := *g
 	bounded.UntilEnd, bounded.outcomes = true, nil
-	bounded.unlimited = true // the generator has checked the size only without the end and the late rows
+	bounded.unlimited = true // UntilEnd and the late rows can make a join exceed maxStageRows
 	without := bounded.Evaluate(end)
 	bounded.pardoned = slices.DeleteFunc(missing, func(text string) bool { return slices.Contains(late, text) })
 	with := bounded.Evaluate(end)

@@ -383,8 +383,8 @@ func TestFirstSelectWaitsForABackfill(t *testing.T) {
 	})
 }
 
-// TestViewFollowsAMigration: the column w becomes v. The queries passed and again name no column, so they follow. Their
-// plans have v at once, but their rows have w until the backfill has ended.
+// TestViewFollowsAMigration renames the column w to v. The queries "passed" and "again" select all columns, so they adopt
+// the new schema at once, but their rows keep w until the backfill has ended.
 func TestViewFollowsAMigration(t *testing.T) {
 	t.Parallel()
 	const patience = 5 * time.Second
@@ -394,7 +394,7 @@ func TestViewFollowsAMigration(t *testing.T) {
 		took         time.Duration // at least, and at most a second more
 	}{
 		"a short backfill": {time.Second, `SELECT sum(v) FROM passed`, "30", time.Second},
-		// The job reports meanwhile that it keeps its last result.
+		// After two seconds, the job publishes a report that marks the view as stale.
 		"a longer backfill":     {3 * time.Second, `SELECT sum(v) FROM passed`, "30…", 3 * time.Second},
 		"through another query": {3 * time.Second, `SELECT sum(v) FROM again`, "30…", 3 * time.Second},
 		"a backfill that takes too long": {
@@ -437,8 +437,8 @@ func TestViewFollowsAMigration(t *testing.T) {
 	}
 }
 
-// TestViewFollowsAMigrationWithoutResults: the change of the columns leads to no result. A statement must not wait for
-// one.
+// TestViewFollowsAMigrationWithoutResults checks that a statement does not wait if the migration changes no result
+// row.
 func TestViewFollowsAMigrationWithoutResults(t *testing.T) {
 	t.Parallel()
 	for name, members := range map[string]string{
