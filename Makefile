@@ -170,8 +170,8 @@ simulate:
 kills:
 	LEAT_FAULT_ROUNDS=$(ROUNDS) LEAT_FAULT_SECONDS=$(SECONDS) $(GO) test ./tests/commands -run Faults $(LONG_RUN)
 
-# Release 0.6, from which a test upgrades a cluster.
-LAST_RELEASE = b79a355e
+# Release 0.7, from which a test upgrades a cluster.
+LAST_RELEASE = cf1bf9b5b
 
 # Injects each fault ROUNDS times into real processes. Nodes that follow Postgres are killed KILLS times, and queries get
 # 20 times SPILL MiB of state. RUN='Freezes|Disk' selects tests. It needs root, strace, Java and Maven.

@@ -25,11 +25,12 @@ const (
 	V05 Version = 41
 	V06 Version = 47
 	V07 Version = 48
+	V08 Version = 49
 
 	// Oldest is the lowest version at which this program runs. A cluster that has stored a lower one, or none, has it.
 	Oldest = V05
 	// Latest is the highest version that this program supports.
-	Latest = V07
+	Latest = V08
 )
 
 // String returns the number of the release that introduced v.
@@ -38,7 +39,7 @@ func (v Version) String() string {
 		return "later than " + Latest.String()
 	}
 	minor := 1
-	for _, release := range [...]Version{V02, V03, V04, V05, V06, V07} {
+	for _, release := range [...]Version{V02, V03, V04, V05, V06, V07, V08} {
 		if v >= release {
 			minor++
 		}

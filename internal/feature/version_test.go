@@ -23,7 +23,8 @@ func TestEachFeatureIsGated(t *testing.T) {
 // TestNumbersOfReleases pins the numbers that the releases store and send.
 func TestNumbersOfReleases(t *testing.T) {
 	for v, want := range map[Version]string{
-		0: "0.1", 17: "0.2", 29: "0.3", 37: "0.4", 40: "0.4", 41: "0.5", 46: "0.5", 47: "0.6", 48: "0.7", 49: "later than 0.7",
+		0: "0.1", 17: "0.2", 29: "0.3", 37: "0.4", 40: "0.4", 41: "0.5", 46: "0.5", 47: "0.6", 48: "0.7", 49: "0.8",
+		50: "later than 0.8",
 	} {
 		if got := v.String(); got != want {
 			t.Errorf("version %d is %q, want %q", v, got, want)

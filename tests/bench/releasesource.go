@@ -13,8 +13,8 @@ import (
 
 // The last release, as in docs/upgrading.md.
 const (
-	releaseName   = "release 0.6"
-	releaseCommit = "b79a355e"
+	releaseName   = "release 0.7"
+	releaseCommit = "cf1bf9b5b"
 )
 
 // runIn runs a command in a directory, and returns its output.
