@@ -1,5 +1,6 @@
-# Alerting rules for Prometheus. docs/sources.md, "Watching a source", says what to do about those for sources.
-# Every node reports every source, so the rules take the maximum or the minimum over the nodes of a cluster.
+# Alerting rules for Prometheus. docs/operations/monitoring.md lists them, and says what to do about each.
+# They expect the job "leat" and the label "cluster" on its targets, as in prometheus.yml.
+# Every node reports all members, queries and sources, so the rules take the maximum or the minimum over a cluster.
 groups:
   - name: leat-sources
     rules:
@@ -120,8 +121,174 @@ groups:
           summary: Shard {{ $labels.shard }} has used half of its ranges for aborted records, and refuses transactions at the limit.
           description: '"leat doctor" names the topic. See docs/transactions.md, "Free aborted ranges".'
 
+      - alert: LeatTransactionStaysOpen
+        expr: max by (cluster, topic) (leat_partition_withheld_seconds) > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: An open transaction has held back the readers of topic {{ $labels.topic }} for {{ $value | humanizeDuration }}.
+          description: '"leat doctor" names the transaction. See docs/transactions.md, "Find and abort a transaction".'
+
+  - name: leat-queries
+    rules:
+      - alert: LeatQueryFailed
+        expr: max by (cluster, query) (leat_query_failed) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Query {{ $labels.query }} has failed, or was paused after crashes.
+          description: '"leat query show {{ $labels.query }}" has the error. The query does not continue by itself.'
+
+      - alert: LeatQueryIsStuck
+        # A query that is retried alternates between these reasons. The other reasons concern its inputs and sinks.
+        expr: max by (cluster, query) (leat_query_waiting{reason=~"error|leader|start|stalled"}) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Query {{ $labels.query }} has made no progress for 10 minutes.
+          description: '"leat query show {{ $labels.query }}" has the cause and the remedy.'
+
+      - alert: LeatQueryFallsBehind
+        # Set the limit to the delay that the readers of the results can accept.
+        expr: >-
+          max by (cluster, query) (leat_query_lag_seconds) > 300
+          and max by (cluster, query) (leat_query_running) == 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: Query {{ $labels.query }} is {{ $value | humanizeDuration }} behind its input.
+          description: Unless it is new and reads a backlog, see "leat query show {{ $labels.query }}" and the load of its node.
+
+      - alert: LeatQueryRowsAreOverdue
+        expr: time() - min by (cluster, query) (leat_query_now_due_seconds) > 60
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: Rows of query {{ $labels.query }} are {{ $value | humanizeDuration }} overdue, because its now() is held back.
+          description: '"leat query show {{ $labels.query }}" says what holds it back.'
+
+      - alert: LeatQueryStateNearLimit
+        expr: max by (cluster, query) (leat_query_state_near_limit) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: The state of query {{ $labels.query }} is near a limit at which the query fails.
+          description: '"leat query show {{ $labels.query }}" names the limit. See docs/queries/state.md, "Limits".'
+
+      - alert: LeatSinkSkipsRows
+        # The second half covers a query that is less than an hour old.
+        expr: >-
+          max by (cluster, query) (leat_query_sink_skipped_total)
+          > max by (cluster, query) (leat_query_sink_skipped_total offset 1h)
+          or max by (cluster, query) (leat_query_sink_skipped_total) > 0
+          unless max by (cluster, query) (leat_query_sink_skipped_total offset 1h)
+        labels: {severity: warning}
+        annotations:
+          summary: The sink of query {{ $labels.query }} has skipped rows in the last hour.
+          description: '"leat query show {{ $labels.query }}" has the number. See docs/queries/sinks.md for the rows that each sink skips.'
+
+      - alert: LeatGroupFallsBehind
+        # Set the limit well below what the topics retain.
+        expr: >-
+          max by (cluster, topic, group) (leat_group_lag) > 100000
+          and max by (cluster, topic, group) (leat_group_lag)
+          > max by (cluster, topic, group) (leat_group_lag offset 10m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Consumer group {{ $labels.group }} is {{ $value | humanize }} records behind topic {{ $labels.topic }}, and falls further behind.
+          description: Check that its consumers run, or add some. Delete the group if nobody uses it.
+
+  - name: leat-disks
+    rules:
+      - alert: LeatDiskIsFull
+        expr: max by (cluster, node) (leat_node_disk_full) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Writes are refused, because the disk of node {{ $labels.node }} is full.
+          description: Delete records, enlarge the disk or add a node. See docs/operations/capacity.md, "When a disk is full".
+
+      - alert: LeatDiskFillsUp
+        expr: min by (cluster, node) (predict_linear(leat_node_disk_free_bytes[1h], 4 * 3600)) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: At the present rate, the disk of node {{ $labels.node }} is full within four hours.
+          description: Limit the retention of topics and results, or enlarge the disk. See docs/operations/capacity.md, "Disk and retention".
+
+      - alert: LeatRecordsAreDamaged
+        expr: max by (cluster, instance, shard) (leat_shard_damaged) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.instance }} has corrupt records in shard {{ $labels.shard }}, and cannot repair them.
+          description: '"leat doctor" names the records. Start the other replicas or restore a backup, and check the disk.'
+
+      - alert: LeatRecordsWereRepaired
+        expr: >-
+          max by (cluster, instance) (leat_shard_repaired > 0
+          unless leat_shard_repaired == leat_shard_repaired offset 1d)
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has repaired corrupt records in the last day.
+          description: Nothing is lost, but its disk or its memory corrupts data. Check both.
+
   - name: leat-nodes
     rules:
+      - alert: LeatNodeIsDown
+        expr: max by (cluster, instance) (up{job="leat"}) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Prometheus cannot scrape node {{ $labels.instance }}.
+          description: If the node has stopped, the last line of its log says why. Otherwise check the network and the token for metrics.
+
+      - alert: LeatClusterIsGone
+        # Service discovery drops the target of a node that has died, and its series "up" with it.
+        expr: >-
+          max by (cluster) (last_over_time(leat_ready[1d]))
+          unless on (cluster) (leat_ready or up{job="leat"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No node of cluster {{ $labels.cluster }} reports to Prometheus any more.
+          description: Check that the nodes run, and that Prometheus discovers them. The alert ends after a day.
+
+      - alert: LeatMemberIsUnreachable
+        expr: min by (cluster, node) (leat_node_reachable) == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: Member {{ $labels.node }} does not answer another member.
+          description: Start it, or check the network between the raft ports. "leat doctor" says whether the cluster survives another loss.
+
+      - alert: LeatNodeIsNotReady
+        expr: min by (cluster, instance) (leat_ready) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} runs, but is not ready for clients.
+          description: '"leat doctor" and GET /ready have the reason.'
+
+      - alert: LeatReplicaDiverged
+        expr: max by (cluster, node, shard) (leat_shard_diverged) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: Node {{ $labels.node }} has stopped, because its state of shard {{ $labels.shard }} differs from the majority's.
+          description: Check its memory, and replace the node. See docs/operations/recovery.md, "When a node does not start".
+
+      - alert: LeatReplicaFallsBehind
+        expr: >-
+          max by (cluster, node, shard) (leat_shard_lag_entries) > 10000
+          and max by (cluster, node, shard) (leat_shard_lag_entries)
+          > max by (cluster, node, shard) (leat_shard_lag_entries offset 10m)
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.node }} is {{ $value | humanize }} raft entries behind in shard {{ $labels.shard }}, and falls further behind.
+          description: Check its disk, memory and network. Do not restart another node.
+
       - alert: LeatDiskHangs
         expr: max by (cluster, instance) (leat_shard_unserved{reason="disk_hangs"}) == 1
         for: 30s
