@@ -79,7 +79,7 @@ func (t *Topics) append(ctx context.Context, a bus.Append) (bus.Appended, error)
 	if err != nil {
 		return bus.Appended{}, fmt.Errorf("append to %s/%d: %w", a.Topic, partition, err)
 	}
-	if err := refusedAppend(r.Code, &a); err != nil {
+	if err := refusedAppend(r.Code, r.Body, &a); err != nil {
 		return bus.Appended{}, err
 	}
 	if a.Everywhere {
@@ -112,7 +112,7 @@ func withCallback(queued func(), encode func([]byte) []byte) func([]byte) []byte
 }
 
 // refusedAppend returns the error for a result code with which a shard has refused an append, or nil for other codes.
-func refusedAppend(code proposal.Code, a *bus.Append) error {
+func refusedAppend(code proposal.Code, body []byte, a *bus.Append) error {
 	switch code {
 	case proposal.Keyless:
 		return raftfault.Keyless()
@@ -123,6 +123,9 @@ func refusedAppend(code proposal.Code, a *bus.Append) error {
 		return fault.New(fault.Conflict, "out_of_order_sequence",
 			"Record %d of producer %d does not continue its last ones", a.Producer.Sequence, a.Producer.ID)
 	case proposal.UnknownProducer:
+		if string(body) == proposal.SequenceReused {
+			return a.Producer.ReusedError()
+		}
 		return fault.New(fault.Conflict, "unknown_producer", "Nothing is known of producer %d", a.Producer.ID)
 	case proposal.FencedProducer:
 		return raftfault.ProducerFenced(a.Producer.ID)

@@ -44,7 +44,9 @@ func codeOf(err error) int16 {
 		return kerr.TopicAlreadyExists.Code
 	case "out_of_order_sequence":
 		return kerr.OutOfOrderSequenceNumber.Code
-	case "unknown_producer":
+	// After this code, clients can abort and continue in a new epoch. OUT_OF_ORDER_SEQUENCE_NUMBER is fatal to
+	// librdkafka and franz-go. After most other codes, librdkafka keeps its epoch and its wrong sequence numbers.
+	case "unknown_producer", bus.CodeSequenceReused:
 		return kerr.UnknownProducerID.Code
 	case bus.CodeProducerFenced:
 		return kerr.InvalidProducerEpoch.Code

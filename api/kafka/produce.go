@@ -172,6 +172,12 @@ func (r *call) store(ctx context.Context, b *pending, producer *bus.Producer) er
 	a := bus.Append{Topic: b.topic, Partition: b.partition, Block: block, Packed: batch.Packed, Producer: producer}
 	a.Everywhere = rules.everywhere && b.acks == allReplicas
 	done, err := r.appendInOrder(ctx, b, a)
+	if err == nil && done.Duplicate && producer.Transactional {
+		err = r.checkDuplicate(ctx, b, a, done.Base)
+	}
+	if isReused(err) {
+		b.answer.LogStartOffset = int64(p.First) // without it, Java's client retries until its delivery timeout
+	}
 	if err != nil {
 		return err
 	}

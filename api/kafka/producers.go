@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"hash/maphash"
-	"math"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -39,6 +38,10 @@ const (
 var errDeferred = fault.New(fault.Unavailable, "not_ready",
 	"The batch was not stored, because an earlier batch of its producer may be missing: send them again in order")
 
+// errUnconfirmed is like errDeferred, for a batch that has been stored.
+var errUnconfirmed = fault.New(fault.Timeout, "unknown_outcome",
+	"An earlier batch of the transaction may be missing: send the batches again in order")
+
 // failedBatches remembers the failed batches of idempotent producers, on all connections of a node.
 //
 // A producer sends batch N+1 before it has the answer for batch N. If N fails, for whatever reason, the partition sees
@@ -48,6 +51,9 @@ var errDeferred = fault.New(fault.Unavailable, "not_ready",
 //
 // The exception is a transactional batch that is refused for good. Its producer has to abort, and librdkafka begins a
 // new sequence only if it has heard of the gap. Otherwise its next transaction fails too.
+//
+// librdkafka takes the acknowledgement of N+1 for one of N too. In a transaction that is wrong if N reuses the sequence
+// numbers of an aborted batch, which N+1 then continues. So N+1 is acknowledged only when the client repeats it.
 //
 // The zero value is ready to use, and safe for concurrent use.
 type failedBatches struct {
@@ -89,9 +95,6 @@ func (r *call) tenureOf(topic string, partition int32) tenure {
 	_, term := node.ShardLeader(at.Shard)
 	return tenure{at.Shard, max(term, 1)}
 }
-
-// follows reports whether sequence a comes after b. Sequences wrap around after the highest int32.
-func follows(a, b int32) bool { return a != b && (a-b)&math.MaxInt32 < 1<<30 }
 
 // find returns the failed batch of a sender in an epoch. The caller holds mu.
 func (f *failedBatches) find(sender batchSender, epoch int16) (failedBatch, bool) {
@@ -138,20 +141,28 @@ func (f *failedBatches) isOldest(sender batchSender, p *bus.Producer, now tenure
 // isGap reports whether a partition has refused a batch because it lacks the one before it.
 func isGap(err error) bool {
 	code := codeOf(err)
-	return code == kerr.OutOfOrderSequenceNumber.Code || code == kerr.UnknownProducerID.Code
+	return code == kerr.OutOfOrderSequenceNumber.Code || code == kerr.UnknownProducerID.Code && !isReused(err)
 }
+
+// isReused reports whether a batch was refused because other records have its sequence numbers.
+func isReused(err error) bool { return fault.CodeOf(err) == bus.CodeSequenceReused }
 
 // settle notes the outcome of a batch and returns the error for its client. p.Resumes is the result of isOldest.
 func (f *failedBatches) settle(sender batchSender, p *bus.Producer, now tenure, outcome error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	failed, ok := f.find(sender, p.Epoch)
-	if !ok || !failed.isFailure() || !follows(p.Sequence, failed.sequence) {
+	overtakes := ok && failed.isFailure() && bus.SequenceFollows(p.Sequence, failed.sequence)
+	if !overtakes {
 		failed = failedBatch{epoch: p.Epoch, sequence: p.Sequence}
 	}
 	code, gap := codeOf(outcome), isGap(outcome)
 	switch {
 	case failed.final && code == kerr.OutOfOrderSequenceNumber.Code:
+	case isReused(outcome): // it may be a delayed copy, which says nothing about the batches in flight
+	case outcome == nil && p.Transactional && overtakes && !failed.final:
+		f.remember(sender, failedBatch{epoch: p.Epoch, sequence: p.Sequence})
+		return errUnconfirmed
 	case gap && !p.Resumes:
 		failed.deferrals++
 		f.remember(sender, failed)

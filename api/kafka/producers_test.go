@@ -154,6 +154,28 @@ func TestGapInATransaction(t *testing.T) {
 	}
 }
 
+// TestNoImplicitAcknowledgementInATransaction has batches that continue an aborted one, while the batch before them has
+// failed. They are acknowledged only after the client has had the chance to repeat that batch.
+func TestNoImplicitAcknowledgementInATransaction(t *testing.T) {
+	t.Parallel()
+	reused := (&bus.Producer{}).ReusedError()
+	for _, lone := range []bool{true, false} {
+		for _, repeatsFirst := range []bool{true, false} {
+			s := &sequencer{stored: []int32{0, 1}, inTxn: true, lone: lone}
+			if codes := []int16{s.send(1, errNotLeader), s.send(2, nil), s.send(3, nil)}; slices.Contains(codes, 0) ||
+				!retried(codes[1]) || !retried(codes[2]) {
+				t.Errorf("lone=%t: the codes after a failure are %v", lone, codes)
+			}
+			if repeatsFirst && s.send(1, reused) != kerr.UnknownProducerID.Code {
+				t.Errorf("lone=%t: the client does not hear of the reused sequence", lone)
+			}
+			if codes := []int16{s.send(2, nil), s.send(3, nil)}; codes[0] != 0 || codes[1] != 0 || s.remembersFailure() {
+				t.Errorf("lone=%t: the repeated batches get the codes %v", lone, codes)
+			}
+		}
+	}
+}
+
 // TestUnknownProducer lets a producer go on in a partition that does not know it. In a cluster its second batch may
 // arrive while the first is in flight to the former leader, and must not be stored before that.
 func TestUnknownProducer(t *testing.T) {

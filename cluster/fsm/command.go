@@ -34,8 +34,8 @@ func (a *applier) append(index uint64, c *proposal.Append) (proposal.Code, []byt
 		}
 	}
 	if c.Producer != nil {
-		if code, first := a.checkProducer(c); code != proposal.OK || first >= 0 {
-			return code, a.appended(max(first, 0), true, c.Block.Count)
+		if code, body, appends := a.checkProducer(c); !appends {
+			return code, body
 		}
 	}
 	base := f.add(c.Block)

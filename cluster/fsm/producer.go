@@ -4,39 +4,51 @@ import (
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/log"
+	"leat/log/bus"
 )
 
-// checkProducer checks that a batch continues the records of its producer. If the batch was appended before, first is
-// the offset of its first record, otherwise -1.
-func (a *applier) checkProducer(c *proposal.Append) (code proposal.Code, first log.Offset) {
-	known, ok := a.store.state.Producers.Find(c.Partition, c.Producer.ID)
-	if ok && c.Producer.Epoch < known.Epoch {
-		return proposal.FencedProducer, -1
+// checkProducer returns the answer to a batch that must not be appended. appends is true if the batch continues the
+// records of its producer.
+//
+// All releases have to agree on appends. The answer changes no state, so it may differ between them.
+func (a *applier) checkProducer(c *proposal.Append) (code proposal.Code, body []byte, appends bool) {
+	p := c.Producer
+	known, ok := a.store.state.Producers.Find(c.Partition, p.ID)
+	if ok && p.Epoch < known.Epoch {
+		return proposal.FencedProducer, nil, false
 	}
 	if code := a.checkTxn(c); code != proposal.OK {
-		return code, -1
+		return code, nil, false
 	}
 	ok = ok && known.Batches[0].Count > 0 // opening a transaction tells the epoch, but not the sequence
 	switch {
-	case !ok && c.Producer.Sequence != 0 && !c.Producer.Resumes:
-		return proposal.UnknownProducer, -1
+	case !ok && p.Sequence != 0 && !p.Resumes:
+		return proposal.UnknownProducer, nil, false
 	case !ok:
-		return proposal.OK, -1
-	case c.Producer.Epoch > known.Epoch: // its numbers begin again
-		if c.Producer.Sequence != 0 {
-			return proposal.OutOfOrder, -1
+		return proposal.OK, nil, true
+	case p.Epoch > known.Epoch: // its numbers begin again
+		if p.Sequence != 0 {
+			return proposal.OutOfOrder, nil, false
 		}
-		return proposal.OK, -1
+		return proposal.OK, nil, true
 	}
 	for _, b := range known.Batches {
-		if b.Count == int32(c.Block.Count) && b.Sequence == c.Producer.Sequence {
-			return proposal.OK, b.Base
+		if b.Count != int32(c.Block.Count) || b.Sequence != p.Sequence {
+			continue
 		}
+		// A duplicate is acknowledged only if the outcome of its transaction also applies to the stored records.
+		if !a.store.state.Partition(c.Partition).SharesOutcome(p.ID, b.Base) {
+			return proposal.UnknownProducer, []byte(proposal.SequenceReused), false
+		}
+		return proposal.OK, a.appended(b.Base, true, c.Block.Count), false
 	}
-	if c.Producer.Sequence != known.Batches[0].NextSequence() {
-		return proposal.OutOfOrder, -1
+	switch next := known.Batches[0].NextSequence(); {
+	case p.Sequence == next:
+		return proposal.OK, nil, true
+	case p.Transactional && bus.SequenceFollows(next, p.Sequence):
+		return proposal.UnknownProducer, []byte(proposal.SequenceReused), false
 	}
-	return proposal.OK, -1
+	return proposal.OutOfOrder, nil, false
 }
 
 // rememberBatch records that a batch of a producer was appended at base.

@@ -3,6 +3,7 @@ package fsm
 import (
 	"testing"
 
+	"leat/cluster/internal/wire"
 	"leat/cluster/proposal"
 	"leat/cluster/state"
 	"leat/log"
@@ -39,11 +40,15 @@ func TestProducer(t *testing.T) {
 		{proposal.Producer{ID: 9, Sequence: 10}, 1, proposal.OK, -1},
 	} {
 		command := &proposal.Append{Partition: id, Producer: &c.producer, Block: log.Block{Count: c.count}}
-		code, first := a.checkProducer(command)
+		code, body, appends := a.checkProducer(command)
+		first := log.Offset(-1)
+		if code == proposal.OK && !appends {
+			first = log.Offset((&wire.Reader{Rest: body}).Uint())
+		}
 		if code != c.want || first != c.first {
 			t.Errorf("batch %d: code %d, first copy %d; want %d, %d", i, code, first, c.want, c.first)
 		}
-		if code == proposal.OK && first < 0 {
+		if appends {
 			a.rememberBatch(command, next)
 			next += log.Offset(c.count)
 		}

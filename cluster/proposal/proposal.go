@@ -97,6 +97,10 @@ const (
 	Locked          Code = 16 // a partition has the open transaction of a bus.Lock
 )
 
+// SequenceReused is the body of an UnknownProducer answer to a batch whose sequence numbers belong to other records.
+// It has no Code of its own, because a node of release 0.7 takes an unknown code for a successful append.
+const SequenceReused = "\x01"
+
 // AppendAnswer appends the answer to one command.
 func AppendAnswer(dst []byte, code Code, body []byte) []byte {
 	return wire.AppendBytes(append(dst, byte(code)), body)

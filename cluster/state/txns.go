@@ -83,6 +83,18 @@ func (p *Partition) OpenTxn(producer int64) (txn TxnRef, first log.Offset, ok bo
 	return TxnRef{}, -1, false
 }
 
+// SharesOutcome reports whether a record of a producer is as visible as one that the producer appends now. If the
+// producer has an open transaction, the record has to be part of it. Otherwise it must not have been aborted.
+func (p *Partition) SharesOutcome(producer int64, record log.Offset) bool {
+	if t, _ := p.txns.find(producer); t != nil {
+		return t.first >= 0 && record >= t.first
+	}
+	for aborted := range p.txns.hidden.after(record) {
+		return record < aborted.from
+	}
+	return true
+}
+
 // OpenTxns returns the number of open transactions.
 func (p *Partition) OpenTxns() int { return len(p.txns.open) }
 

@@ -124,22 +124,8 @@ type Append struct {
 	// members committed = true and missing, the nodes without the records.
 	Everywhere bool
 	// Producer is set by producers that number their records. A batch that was appended before is a duplicate. Errors:
-	// Conflict "out_of_order_sequence", "unknown_producer" or "producer_fenced".
+	// Conflict "out_of_order_sequence", "unknown_producer", CodeProducerFenced or CodeSequenceReused.
 	Producer *Producer
-}
-
-// Producer identifies a batch of a producer that numbers its records, in each partition from 0. After the highest int32
-// comes 0. A new epoch begins with 0 again, and fences the older ones.
-type Producer struct {
-	ID       int64
-	Epoch    int16
-	Sequence int32 // of the first record
-	// Resumes lets the batch have any sequence if the partition does not know the producer, for example because it has
-	// forgotten it. The caller has to know that the producer will not send an earlier batch.
-	Resumes bool
-	// Transactional adds the batch to the producer's transaction. If that is not open in the partition, the error is
-	// CodeTransactionState.
-	Transactional bool
 }
 
 // Appended is the position of appended records. They are as durable as the node's write concern demands.

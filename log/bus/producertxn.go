@@ -10,6 +10,7 @@ import "leat/log"
 const (
 	CodeProducerFenced     = "producer_fenced"             // the transactional ID has a newer epoch
 	CodeProducerMismatch   = "producer_mismatch"           // the transactional ID is unknown or has another producer
+	CodeSequenceReused     = "sequence_reused"             // other records have the sequence numbers of the batch
 	CodeTransactionEnding  = "transaction_ending"          // the previous transaction is still being ended; try again
 	CodeTransactionState   = "invalid_transaction_state"   // the transaction is not open, or has had the other outcome
 	CodeTransactionTimeout = "invalid_transaction_timeout" // the timeout is not between 1 and MaxTransactionMs
