@@ -153,15 +153,29 @@ func (x *index) durable(shardID, replicaID uint64) uint64 {
 	return 0
 }
 
-// markDurable raises the durable indexes after the sync of the updates. One worker saves the entries of a replica, one
-// call at a time: so the last entry of the updates is the last one that the replica has.
+// durableTerm returns the last term of a replica that is synced, 0 if there is none.
+func (x *index) durableTerm(shardID, replicaID uint64) uint64 {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if r := x.replicas[raftio.NodeInfo{ShardID: shardID, ReplicaID: replicaID}]; r != nil {
+		return r.durableTerm
+	}
+	return 0
+}
+
+// markDurable raises the durable indexes and terms after the sync of the updates. One worker saves a replica, one call
+// at a time: so the last entry of the updates is the last one that the replica has.
 func (x *index) markDurable(updates []pb.Update) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for i := range updates {
 		u := &updates[i]
 		r := x.replicas[raftio.NodeInfo{ShardID: u.ShardID, ReplicaID: u.ReplicaID}]
-		if r != nil && (len(u.EntriesToSave) > 0 || !pb.IsEmptySnapshot(u.Snapshot)) {
+		if r == nil {
+			continue
+		}
+		r.durableTerm = r.state.Term
+		if len(u.EntriesToSave) > 0 || !pb.IsEmptySnapshot(u.Snapshot) {
 			r.durable = max(r.durable, r.lastIndex())
 		}
 	}

@@ -200,7 +200,7 @@ func (r *recovery) makeDurable() error {
 		return fmt.Errorf("sync %s: %w", j.dir, err)
 	}
 	for _, rep := range r.index.replicas {
-		rep.durable = rep.lastIndex()
+		rep.durable, rep.durableTerm = rep.lastIndex(), rep.state.Term
 	}
 	j.commit.advance(end)
 	return j.watermark.save(j.segments[0].sequence, end)

@@ -39,8 +39,9 @@ type metadata struct {
 type replica struct {
 	id raftio.NodeInfo
 	metadata
-	durable uint64 // entries up to here are synced
-	spans   []span // by index, disjoint, gaps possible
+	durable     uint64 // entries up to here are synced
+	durableTerm uint64 // the last term that is synced
+	spans       []span // by index, disjoint, gaps possible
 }
 
 // lastIndex is the last index among entries, snapshot and compacted entries.
