@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"leat/cluster/admission"
+	"leat/cluster/amnesia"
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/divergence"
@@ -69,6 +70,7 @@ type Node struct {
 	intake       *followeradmission.Gate
 	participants *participants.Partitions
 	control      *control.Controller
+	guard        *amnesia.Guard
 	comparison   *divergence.Detector
 	maintenance  *maintenance.Tasks
 }
@@ -179,7 +181,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { n.version.Run(ctx, versionMetadata{n.Admin}, c.Logger) },
 		n.control.Rebalance, n.followMembers, n.Leaders.logChanges, n.Leaders.replaceExitedLeaders,
 		func(ctx context.Context) { n.comparison.Run(ctx, c.CompareEvery) },
-		n.maintenance.RemoveLateSnapshots, n.Freezes.Run,
+		n.maintenance.RemoveLateSnapshots, n.Freezes.Run, n.guard.Run, n.peers.SaveLedger,
 	)
 }
 

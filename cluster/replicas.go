@@ -79,6 +79,10 @@ func (n *Node) reconcileReplicas(ctx context.Context, m *members.View, running *
 					n.config.Logger.Error("a new replica cannot catch up", "shard", s.ID, "error", err)
 				}
 			})
+			// An old copy of the data directory may be from before this node first opened the replica.
+			if err := n.guard.BeginProbation(s.Local()); err != nil {
+				return err
+			}
 			if err := n.startShard(s.Local(), m.Shards); err != nil {
 				return err
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"leat/cluster/amnesia"
 	"leat/cluster/backup"
 	"leat/cluster/divergence"
 	"leat/cluster/internal/raftfault"
@@ -39,6 +40,12 @@ func (s *rpcService) Do(c *routing.Forwarded, a *routing.Reply) error {
 func (s *rpcService) Wanted(number uint64, wanted *bool) error {
 	*wanted = s.node.Topics.router.IsWanted(number)
 	return nil
+}
+
+// Recall tells a starting node what this one knows of their logs. It is answered before life.serving is true: calls
+// only arrive once the shards and the raft log are open, which is all that it needs.
+func (s *rpcService) Recall(q *amnesia.Inquiry, r *amnesia.Report) error {
+	return s.node.guard.Answer(q, r)
 }
 
 // Move asks the leader of a shard to make another replica the leader.

@@ -133,7 +133,7 @@ func (n *Node) open(ctx context.Context) error {
 		return err
 	}
 	n.maintenance.UseHost(n.host)
-	if err = n.startRaft(ctx); err != nil {
+	if err = n.startRaft(ctx, isNew); err != nil {
 		n.host.Close()
 	}
 	return err
@@ -150,6 +150,7 @@ func (n *Node) connect(ctx context.Context, isNew bool) error {
 		return err
 	}
 	n.peers.Network.LimitIntake(n.intake)
+	n.peers.Network.UseScreen(n.guard)
 	n.peers.Network.UseVersions(n.version)
 	n.peers.Network.OnDroppedProposal(n.shards.NoteDropped)
 	if !isNew {
@@ -297,8 +298,9 @@ func engineConfig() dbconfig.EngineConfig {
 //
 // Raft relies on a replica not to lose its votes or the entries that it has acknowledged. The checks detect such a loss
 // before raft starts. Package raftlog detects damaged files and some cases of a truncated log. The checks here compare
-// the end of the log with the state of the shards, the identity of the directory, and what the other nodes know.
-func (n *Node) startRaft(ctx context.Context) error {
+// the end of the log with the state of the shards, the identity of the directory, and what the running nodes
+// know. Package amnesia covers a loss that they miss. A directory that isNew has nothing to lose.
+func (n *Node) startRaft(ctx context.Context, isNew bool) error {
 	askOthers := func() error { return n.checkEndsWithPeers(ctx) }
 	for _, check := range []func() error{n.checkEnds, askOthers, n.markRaftLog} {
 		if err := check(); err != nil {
@@ -310,6 +312,12 @@ func (n *Node) startRaft(ctx context.Context) error {
 			return err
 		}
 		if err := n.raftLog.DB().RestoreCommit(s.ID, s.ReplicaID, s.Store.Applied()); err != nil {
+			return err
+		}
+		if isNew || n.peers.IsLone() {
+			continue
+		}
+		if err := n.guard.BeginProbation(s); err != nil {
 			return err
 		}
 	}

@@ -73,7 +73,12 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 	status.Unserved = shards.Health.Unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
+	status.Progress = make(map[uint64]membership.Progress)
 	for _, shard := range shards.Locals() {
+		if shard.CaughtUp.Load() {
+			term := s.node.raftLog.DB().DurableTerm(shard.ID, shard.ReplicaID)
+			status.Progress[shard.ID] = membership.Progress{Replica: shard.ReplicaID, Term: term, Index: shard.Store.Applied()}
+		}
 		if lead := shard.Leader(); lead.ID == shard.Self {
 			status.Leads[shard.ID], status.Settled[shard.ID] = lead.Term, s.node.control.Settled(shard.ID)
 			status.Sizes[shard.ID] = shard.Store.Moves().SizeBytes()

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"leat/cluster/admission"
+	"leat/cluster/amnesia"
 	"leat/cluster/control"
 	"leat/cluster/disk"
 	"leat/cluster/divergence"
@@ -65,6 +66,9 @@ func newNode(c *Config, lock io.Closer) *Node {
 		n.Forwarding.Topics, n.shards, forwarding, n.version, n.participants, n.Transactions,
 	)
 
+	n.guard = amnesia.NewGuard(amnesia.Config{
+		Peers: n.peers, Shards: n.shards, RaftLog: n.raftLog, Obstacles: n.obstacles, Logger: c.Logger, Fail: n.life.Fail,
+	})
 	n.comparison = divergence.NewDetector(c.settings(), n.shards, n.peers, n.life, c.Logger)
 	n.maintenance = maintenance.New(maintenance.Config{
 		Dir: c.Dir, FS: c.FS, CheckpointEvery: c.CheckpointEvery, Logger: c.Logger,

@@ -78,6 +78,7 @@ type Versions interface {
 type Peers struct {
 	Identity  *membership.Identity  // this node's identity
 	Admission *membership.Admission // decides which nodes may connect; nil without a cluster
+	Ledger    *membership.Ledger    // the progress that the members have reported; nil without a cluster
 	Network   *peer.Network         // the connections to the other nodes; nil without a cluster
 	Links     links.Monitor
 
@@ -116,6 +117,9 @@ func (p *Peers) Connect(
 	p.Links.Self, p.Links.Logger = p.NodeName(), c.Logger
 	if p.Admission, err = membership.NewAdmission(c.Settings, p.Identity.Founders, c.Logger, fail); err != nil {
 		return err
+	}
+	if p.Ledger, err = membership.OpenLedger(c.Settings); err != nil {
+		c.Logger.Warn("a damaged file is written anew: check the disk", "error", err)
 	}
 	p.Use(p.Identity.Members(c.Settings.Nodes), 0)
 	hello := peer.Hello{
@@ -260,6 +264,9 @@ func (p *Peers) Poll(ctx context.Context, other *Remote) error {
 	other.memory.Store(status.Memory)
 	other.services.Store(&status.Services)
 	p.Admission.NoteApplied(other.ReplicaID, status.Applied)
+	for shard, progress := range status.Progress {
+		p.Ledger.Note(other.ReplicaID, shard, progress)
+	}
 	other.replicas.Store(int32(status.Replicas))
 	status.localApplied, status.arrived = p.shards.Applied(), p.config.Clock()
 	p.shards.HearOfLeaders(other.ReplicaID, status)

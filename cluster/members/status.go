@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/cluster/fsm"
+	"leat/cluster/membership"
 	"leat/cluster/state"
 	"leat/internal/feature"
 	"leat/internal/links"
@@ -46,6 +47,9 @@ type Status struct {
 	// Unserved maps each shard that the node cannot serve to the reason. Nodes of release 0.6 and earlier leave it
 	// empty.
 	Unserved map[uint64]bus.Reason
+	// Progress has an entry for each replica that has caught up since its start, by shard. Any other replica may have
+	// forgotten more than it has, see package amnesia. Nodes of release 0.7 and earlier leave it empty.
+	Progress map[uint64]membership.Progress
 
 	localApplied map[uint64]uint64 // the polling node's applied raft index when the status arrived, by shard
 	arrived      time.Time         // when the status arrived, by the clock of the polling node

@@ -11,11 +11,11 @@ import (
 	"leat/log"
 )
 
-// identity.json and peers.json end with the checksum of all bytes before it, as a member of the JSON object. These are
-// the texts before the checksum.
+// The JSON files of a data directory end with the checksum of all bytes before it, as a member of the JSON object.
+// These are the texts before the checksum.
 const (
-	identitySumKey = ",\n  \"sum\": "
-	peersSumKey    = ",\n  \"/sum\": " // no node's name begins with a slash
+	sumKey      = ",\n  \"sum\": "
+	peersSumKey = ",\n  \"/sum\": " // no node's name begins with a slash
 )
 
 func checksumOf(body []byte) string {

@@ -161,7 +161,7 @@ func Load(s *Settings) (id Identity, isNew bool, err error) {
 
 // read reads the identity of a data directory, nil if there is none.
 func read(s *Settings, from reader[Identity]) (*Identity, error) {
-	id, err := readChecked(s.FS, s.file(identityName), identitySumKey, from)
+	id, err := readChecked(s.FS, s.file(identityName), sumKey, from)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -180,7 +180,7 @@ func (id *Identity) fromFile() *Identity {
 // Save replaces identity.json. Only one goroutine at a time may do so.
 func (id Identity) Save(s *Settings) error {
 	id.Format += id.addition()
-	data, err := withChecksum(id, identitySumKey)
+	data, err := withChecksum(id, sumKey)
 	if err != nil {
 		return err
 	}

@@ -107,7 +107,7 @@ func moveAside(files log.FS, dir string) (aside string, err error) {
 	}
 	moved := false
 	// Move the identity first: without it, the other files belong to no node.
-	for _, name := range []string{identityName, peersName, "raft", "nodehost", "shards", divergedName} {
+	for _, name := range []string{identityName, peersName, ledgerName, "raft", "nodehost", "shards", divergedName} {
 		if _, err := files.Lstat(filepath.Join(dir, name)); errors.Is(err, fs.ErrNotExist) {
 			continue
 		}

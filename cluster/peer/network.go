@@ -58,6 +58,7 @@ type Network struct {
 	logger     *slog.Logger
 	complaints complaints
 	intake     Intake                     // nil = everything is accepted
+	screen     Screen                     // nil = all messages pass
 	dropped    func(shard, client uint64) // see OnDroppedProposal
 	versions   atomic.Pointer[Versions]   // see UseVersions
 	abstains   atomic.Bool                // see Abstain
@@ -448,6 +449,7 @@ func (n *Network) message(from *Hello, body []byte) error {
 		return err
 	}
 	n.heard.note(from.Node)
+	batch.Requests = n.screenReceived(batch.Requests)
 	n.dropExcess(&batch)
 	n.noteAnswers(&batch)
 	n.messages(batch)

@@ -85,6 +85,7 @@ func (c *raftConn) Close() {
 func (c *raftConn) SendMessageBatch(batch pb.MessageBatch) error {
 	batch.Requests = c.urgent.network.dropProposals(batch.Requests)
 	batch.Requests = c.urgent.network.dropLeading(batch.Requests)
+	batch.Requests = c.urgent.network.screenSent(batch.Requests)
 	if err := c.urgent.connect(); err != nil {
 		c.urgent.dropped(err)
 		return nil
