@@ -16,7 +16,7 @@ func TestDamagedFiles(t *testing.T) {
 		"records":  {"shards/*/p/*/*.seg", "shards/*/p/*/*.idx", "shards/*/p/*/*/*.payload", "shards/*/p/*/*/table"},
 		"state":    {"shards/*/state/*.seg", "shards/*/state/*.idx", "shards/*/checkpoint"},
 		"raft":     {"raft/*.payload", "raft/watermark", "raft/index", "raft/*.wal"},
-		"identity": {"identity.json", "peers.json", "nodehost/dragonboat.ds", "nodehost/NODEHOST.ID"},
+		"identity": {"identity.json", "peers.json", "progress.json", "nodehost/dragonboat.ds", "nodehost/NODEHOST.ID"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := sim.Scenario{Workloads: storageWorkloads()}
@@ -32,4 +32,10 @@ func TestDamagedFiles(t *testing.T) {
 func TestFlippedBytes(t *testing.T) {
 	testenv.Slow(t)
 	sim.Test(t, sim.Scenario{Workloads: storageWorkloads(), Faults: slices.Repeat(faults.Named("flipped-byte"), 4)}.Run)
+}
+
+// TestOldCopies puts disks back from snapshots. See faults.OldCopies for what has to follow.
+func TestOldCopies(t *testing.T) {
+	testenv.Slow(t)
+	sim.Test(t, sim.Scenario{Workloads: storageWorkloads(), Faults: slices.Repeat(faults.OldCopies(), 3)}.Run)
 }

@@ -127,9 +127,9 @@ func chooseFile(c *sim.Cluster, n *sim.Node, pattern string) string {
 	return names[c.Rand.IntN(len(names))]
 }
 
-// recoverFromDamage waits until a node has verified its files, and lets it rejoin if it has exited.
-func recoverFromDamage(p *probe, n *sim.Node, name string) {
-	c := p.cluster
+// awaitReadyOrExit waits until a node that may exit is ready and has verified its files. It returns the reason if the
+// node has exited instead. Afterwards the node must not exit.
+func awaitReadyOrExit(c *sim.Cluster, n *sim.Node) error {
 	c.Within(sim.SettleLimit, n.ID+" is ready or exits", func() error {
 		if exited, _ := n.Exited(); exited {
 			return nil
@@ -139,8 +139,17 @@ func recoverFromDamage(p *probe, n *sim.Node, name string) {
 	time.Sleep(verifyTime)
 	exited, reason := n.Exited()
 	n.AllowExit(false)
-	if exited {
-		text := fmt.Sprint(reason)
+	if exited && reason == nil {
+		c.Fatalf("%s has exited without a reason", n)
+	}
+	return reason
+}
+
+// recoverFromDamage waits until a node has verified its files, and lets it rejoin if it has exited.
+func recoverFromDamage(p *probe, n *sim.Node, name string) {
+	c := p.cluster
+	if reason := awaitReadyOrExit(c, n); reason != nil {
+		text := reason.Error()
 		if !strings.Contains(text, filepath.Base(name)) && !strings.Contains(text, filepath.Dir(name)+" ends") {
 			c.Fatalf("%s has exited without naming %s: %s", n, name, text)
 		}

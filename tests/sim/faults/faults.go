@@ -17,6 +17,7 @@ func All() []sim.Fault {
 		Snapshots(),
 		Members(),
 		Damage(),
+		OldCopies(),
 	)
 }
 
