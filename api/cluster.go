@@ -155,6 +155,8 @@ type ShardState struct {
 	CopyingTo *string `json:"copying_to,omitempty"`
 	// Unserved says why this node cannot serve the shard. It is absent if it can.
 	Unserved bus.Reason `json:"unserved,omitempty"`
+	// LogTimeOffsetMs is how far the log time that a write would get is ahead of this node's wall clock.
+	LogTimeOffsetMs int64 `json:"log_time_offset_ms,omitempty"`
 }
 
 // ShardRecords describes the partitions of users' topics in a shard.
@@ -292,7 +294,7 @@ func (h *clusterHandler) shard(s *bus.Shard, all []bus.Member) ShardState {
 		Shard: s.ID, Kind: "data", Role: h.role(s),
 		LeaderID: h.node.NameOf(all, s.LeaderID), LeaderURL: h.node.URLOf(all, s.LeaderID), Term: s.Term,
 		Applied: s.Applied, Checkpointed: s.Checkpointed, LogTimeMs: s.LogTimeMs, QueuedBytes: s.QueuedBytes,
-		DocumentBytes: s.DocBytes, Filling: s.Filling, Unserved: s.Serving.Reason,
+		DocumentBytes: s.DocBytes, Filling: s.Filling, Unserved: s.Serving.Reason, LogTimeOffsetMs: s.OffsetMs,
 	}
 	if r := s.AtLeader; r != nil {
 		a.Applied, a.Checkpointed, a.DocumentBytes = r.Applied, r.Checkpointed, r.DocBytes

@@ -12,8 +12,8 @@ import (
 func (n *testNode) Shards() []bus.Shard {
 	h := n.current()
 	return []bus.Shard{
-		{ID: bus.MetaShard, LeaderID: h.leader, Term: 3, Applied: 9, Checkpointed: 8, LogTimeMs: n.nowMs.Load(), Members: []uint64{1, 2, 3}, Voters: []uint64{1, 2, 3}},
-		{ID: 2, LeaderID: h.leader, Term: 4, Applied: 21, Checkpointed: 20, QueuedBytes: 5, LogTimeMs: n.nowMs.Load(), Members: []uint64{1, 2, 3}, Voters: []uint64{1, 2, 3}},
+		{ID: bus.MetaShard, LeaderID: h.leader, Term: 3, Applied: 9, Checkpointed: 8, LogTimeMs: n.nowMs.Load(), NowMs: n.nowMs.Load(), Members: []uint64{1, 2, 3}, Voters: []uint64{1, 2, 3}},
+		{ID: 2, LeaderID: h.leader, Term: 4, Applied: 21, Checkpointed: 20, QueuedBytes: 5, LogTimeMs: n.nowMs.Load(), NowMs: n.nowMs.Load(), Members: []uint64{1, 2, 3}, Voters: []uint64{1, 2, 3}},
 	}
 }
 

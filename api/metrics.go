@@ -69,6 +69,8 @@ func metricTable() []metric {
 		{"leat_shard_document_bytes", "gauge", shard, "Memory of keys and values, with expired keys that are remembered."},
 		{"leat_shard_lag_entries", "gauge", []string{"shard", "node"}, "Raft entries that a reachable node is behind."},
 		{"leat_shard_leader", "gauge", shard, "1 if this node leads the shard."},
+		{"leat_shard_log_time_offset_seconds", "gauge", shard,
+			"How far log time is ahead of this node's clock; negative if it is behind."},
 		{"leat_shard_log_time_seconds", "gauge", shard, "Time of the log, since 1970."},
 		{"leat_shard_queued_bytes", "gauge", shard, "Writes not proposed yet; a crash loses those of mode=rocket."},
 		{"leat_shard_repaired", "gauge", shard, "Damaged places in this node's files repaired since its start: check the disk."},
@@ -227,6 +229,7 @@ func (c *collector) collectNode(out samples) {
 		for topic, ranges := range txnRanges {
 			gauge("leat_shard_transaction_ranges", int64(ranges), id, topic)
 		}
+		out.add("leat_shard_log_time_offset_seconds", float64(shard.OffsetMs)/1000, id)
 		out.add("leat_shard_log_time_seconds", float64(shard.LogTimeMs)/1000, id)
 	}
 	all := n.AllMembers()

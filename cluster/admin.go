@@ -56,6 +56,7 @@ func (a *Admin) Shards() []bus.Shard {
 		status.ID, status.LeaderID, status.Term, status.Serving = s.ID, lead.ID, lead.Term, serving
 		status.Members, status.Arriving = a.peers.Members().Keepers(s.ID), a.arriving(s)
 		status.Voters, status.Filling = a.peers.Members().Voters(s.ID), a.shards.IsFilling(s)
+		status.NowMs, status.OffsetMs = s.Clock.NowMs(), s.Clock.Offset().Milliseconds()
 		status.CopyingTo = a.peers.List().CopyingTo(s.ID)
 		local := s.Local()
 		if local == nil {

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-	"unsafe"
 
 	"leat/cluster/proposal"
 	"leat/cluster/reads"
@@ -80,33 +79,6 @@ func TestClockSkewOfOneNode(t *testing.T) {
 			check("in the end")
 		})
 	}
-}
-
-// TestClockAfterSuspend: while a machine is suspended, its wall clock advances but its monotonic clock does not.
-// Afterwards, a single node stamps records with the time of the wall clock.
-func TestClockAfterSuspend(t *testing.T) {
-	t.Parallel()
-	var slept atomic.Bool
-	r := start(t, Config{Dir: t.TempDir(), Clock: func() time.Time {
-		now := time.Now()
-		if slept.Load() {
-			// The first word of a time.Time is its wall clock. The seconds are stored above 30 bits of nanoseconds.
-			*(*uint64)(unsafe.Pointer(&now)) += uint64(time.Hour/time.Second) << 30
-		}
-		return now
-	}})
-	if _, err := r.CreateTopic(within(t, 10*time.Second), "orders", 1); err != nil {
-		t.Fatal(err)
-	}
-	slept.Store(true)
-	testenv.Eventually(t, "records have the new time", func() bool {
-		_, err := r.Append(within(t, 10*time.Second), bus.Append{Topic: "orders", Block: block("x")})
-		must(t, err)
-		p, err := r.Partition("orders", 0)
-		must(t, err)
-		behind := time.Now().Add(time.Hour).UnixMilli() - r.shards.Store(p.Shard).LogTimeMs()
-		return behind < time.Minute.Milliseconds()
-	})
 }
 
 // TestLogTimesAfterFailover: no record gets an append time before a time that LogTimes has returned. Log time keeps

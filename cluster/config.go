@@ -102,9 +102,10 @@ type Config struct {
 	Replicas int
 	// ReplaceAfter is how long a member can be unreachable before others take over its shards; 0 = never.
 	ReplaceAfter time.Duration
-	// Clock is the wall clock. Log time follows it on a single node; in a cluster, log time follows the time that the
-	// clocks of the nodes agree on.
-	Clock func() time.Time
+	// Clock is the wall clock, and Uptime a clock that cannot be set and includes sleep. Package logtime derives log time
+	// from them. They default to time.Now and to the monotonic reading of Clock.
+	Clock  func() time.Time
+	Uptime func() time.Duration
 	// After replaces time.After, the default, for the timer that detects when the process was suspended. The node
 	// concludes that it was suspended if this timer fires late.
 	After func(time.Duration) <-chan time.Time

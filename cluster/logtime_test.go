@@ -19,7 +19,7 @@ func testQuietPartition(t *testing.T) {
 	ctx := within(t, 60*time.Second)
 	const hour = 3_600_000
 	// Each shard has its own clock, so a topic's creation time may be ahead of the log time of its partitions.
-	r.shards.Meta().Clock.Anchor(clock.now().Add(10 * time.Second).UnixMilli())
+	r.shards.Meta().Clock.Follow(clock.now().Add(10 * time.Second).UnixMilli())
 	if _, err := r.CreateTopic(ctx, "t", 2); err != nil {
 		t.Fatal(err)
 	}

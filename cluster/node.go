@@ -20,6 +20,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/followeradmission"
 	"leat/cluster/host"
+	"leat/cluster/logtime"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
@@ -49,6 +50,8 @@ type Node struct {
 	// Freezes detects when the process was suspended, so that requests from before the pause can be refused. It only
 	// runs in a cluster, because the clients of a single node cannot have repeated a request at another node.
 	Freezes *arrival.Freezes
+	// Clock has the node's time. Whatever deletes or expires by time has to use it, or log time, and not the wall clock.
+	Clock *logtime.NodeClock
 
 	config   *Config
 	identity *membership.Identity
@@ -167,7 +170,7 @@ func (n *Node) tasks() []func(context.Context) {
 		func(ctx context.Context) { n.shards.Health.Monitor(ctx, c.Logger) },
 		n.maintenance.ExpireDocuments, n.maintenance.WatchDisk, n.maintenance.MaintainPayloads, n.Storage.RunTrimming,
 		func(ctx context.Context) { n.Storage.RunCompaction(ctx, c.CheckpointEvery) },
-		n.reconcileTopics, n.Topics.sweepDeleted, n.checkRecords, n.runCoordinator, n.watchOrphans,
+		n.reconcileTopics, n.Topics.sweepDeleted, n.checkRecords, n.runCoordinator, n.watchOrphans, n.keepTime,
 	}
 	for _, s := range n.shards.Locals() {
 		tasks = append(tasks, func(ctx context.Context) { n.runShard(ctx, s.Shard) })
@@ -220,6 +223,7 @@ func (n *Node) start(ctx context.Context) error {
 			break
 		}
 	}
+	n.Clock.AwaitSet(failed)
 	awaited := func(s *shards.Local) bool {
 		return !s.CaughtUp.Load() && !s.Store.Closed() && !n.control.LacksMajority(n.peers.List(), s.ID)
 	}

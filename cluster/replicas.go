@@ -32,9 +32,7 @@ func (n *Node) followMembers(ctx context.Context) {
 		}
 	}
 	polled := func() {
-		for _, s := range n.shards.All() {
-			s.Clock.CatchUp()
-		}
+		n.compareClocks()
 		n.shards.UpdateRoundTrips()
 		n.comparison.Check(ctx)
 	}

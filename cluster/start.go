@@ -16,11 +16,11 @@ import (
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
 	"leat/cluster/backup"
-	"leat/cluster/batch"
 	"leat/cluster/disk"
 	"leat/cluster/fsm"
 	"leat/cluster/host"
 	"leat/cluster/internal/durable"
+	"leat/cluster/logtime"
 	"leat/cluster/membership"
 	"leat/cluster/payloadrepair"
 	"leat/cluster/peer"
@@ -123,6 +123,7 @@ func (n *Node) open(ctx context.Context) error {
 			return err
 		}
 	}
+	n.compareClocks() // sets the clock of a lone node
 	// Dragonboat syncs a directory only when it creates it. If the process was killed in between, the directory exists
 	// but may never have been synced.
 	err = errors.Join(n.dropDamagedFlags(), durable.SyncTree(n.config.FS, filepath.Join(n.config.Dir, "nodehost")))
@@ -215,7 +216,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
-	clock := batch.NewClock(n.config.Clock, n.peers.MedianClockMs, m.Store().LogTimeMs())
+	clock := logtime.NewShardClock(n.Clock, m.Store().LogTimeMs())
 	s := n.shards.NewLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
 	s.Coalescer.LimitQueue(n.buffers.Limit)
 	return s, nil
@@ -223,8 +224,7 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 
 // absentShard returns a shard of which this node keeps no replica.
 func (n *Node) absentShard(id uint64) *shards.Shard {
-	clock := batch.NewClock(n.config.Clock, n.peers.MedianClockMs, 0)
-	return n.shards.NewAbsent(id, n.identity.ReplicaID, clock)
+	return n.shards.NewAbsent(id, n.identity.ReplicaID, logtime.NewShardClock(n.Clock, 0))
 }
 
 // dropDamagedFlags removes dragonboat's flag files if they are damaged. Dragonboat recreates them with the same

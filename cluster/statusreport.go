@@ -60,7 +60,7 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 	}
 	*status = members.Status{
 		Applied: shards.Applied(), Digests: make(map[uint64][]fsm.Digest),
-		WallMs: s.node.config.Clock().UnixMilli(), Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
+		Short: space.Short(), Lack: space.Lack(), ContinuesSinks: true,
 		Disk:     space.State(),
 		Commands: s.node.version.Supported, ClusterVersion: s.node.version.Active(),
 		Services: s.node.config.Services, Replicas: s.node.config.Replicas,
@@ -69,6 +69,7 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 		Refusing: s.node.intake.LacksDisk(), ProposesID: peers.Identity.PublicID != "",
 		Memory: s.node.admitter.ReportMemory(), Links: peers.Links.Report(),
 	}
+	status.SetClocks(s.node.Clock.Report())
 	status.Memory.Refusing = s.node.intake.LacksMemory()
 	status.Unserved = shards.Health.Unserved()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)

@@ -13,7 +13,6 @@ import (
 
 // realTimeTests are the tests that may run a node in real time, with the reason.
 var realTimeTests = map[string]string{
-	"TestClockAfterSuspend":               "virtual time has no monotonic clock that could differ from the wall clock",
 	"TestTransactionsAreAtomicForReaders": "its reader never waits, which would stop virtual time",
 }
 

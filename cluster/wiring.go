@@ -12,6 +12,7 @@ import (
 	"leat/cluster/divergence"
 	"leat/cluster/followeradmission"
 	"leat/cluster/host"
+	"leat/cluster/logtime"
 	"leat/cluster/maintenance"
 	"leat/cluster/members"
 	"leat/cluster/membership"
@@ -33,10 +34,11 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n := &Node{
 		config: c, identity: new(membership.Identity), lock: lock, life: &lifecycle{failure: make(chan error, 1)},
 		disk: new(disk.Space), obstacles: &control.Obstacles{Logger: c.Logger}, Freezes: &arrival.Freezes{After: c.After},
+		Clock: logtime.NewNodeClock(c.Clock, c.Uptime, c.Logger),
 	}
 	n.peers = members.New(members.Config{
 		Settings: c.settings(), URL: c.URL, Listener: c.RaftListener, Dialer: c.Dialer, Credentials: c.Credentials,
-		Replicas: c.Replicas, Clock: c.Clock, Logger: c.Logger,
+		Replicas: c.Replicas, Clock: n.Clock, Logger: c.Logger,
 	}, n.identity)
 	n.shards = shards.NewSet(n.peers)
 	n.files = log.NewFileCache(n.Watchdog().Watch(c.FS), c.OpenFiles)
@@ -48,7 +50,7 @@ func newNode(c *Config, lock io.Closer) *Node {
 	n.buffers = shards.NewBuffers(c.Memory, n.shards, n.raftLog)
 	n.intake = followeradmission.New(n.peers, unwritten, n.buffers, c.Memory, n.obstacles)
 	n.admitter = admission.New(n.peers, n.shards, n.disk, c.Memory)
-	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, c.Clock)
+	direct, forwarding := routing.NewRouters(n.shards, n.peers, n.admitter, n.Freezes, n.Clock.Now)
 
 	n.control = &control.Controller{View: controlView{n}, Raft: raftGroups{n}, Obstacles: n.obstacles, Logger: c.Logger}
 	n.Leaders = &Leaders{config: c, shards: n.shards, peers: n.peers, life: n.life, control: n.control}

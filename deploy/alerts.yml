@@ -320,3 +320,12 @@ groups:
         annotations:
           summary: Node {{ $labels.instance }} has been catching up for 30 minutes.
           description: Unless it is copying a large shard, check its disk, memory and network. Do not restart another node.
+
+      - alert: LeatClockIsWrong
+        # It fires well before a node without a cluster believes a jump, which it does after ten minutes.
+        expr: max by (cluster, instance) (abs(leat_shard_log_time_offset_seconds)) > 5
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: The clock of node {{ $labels.instance }} differs from log time by {{ $value | humanizeDuration }}.
+          description: Correct the clock if it is wrong. Log time then returns to it by itself. See docs/operations/clocks.md.

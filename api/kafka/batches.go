@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"time"
 
 	"leat/codecs/recordbatch"
 	"leat/log"
@@ -36,7 +35,7 @@ func (r *call) decodeBatch(
 	limits := recordbatch.Limits{
 		RecordBytes: r.server.limits.RecordBytes, BatchBytes: unpackedShare * r.server.limits.RequestBytes,
 		Memory: &r.requestMemory, Workspace: r.server.workspace,
-		AppendTime: rules.appendTime, Keep: rules.keeping(time.Now().UnixMilli()),
+		AppendTime: rules.appendTime, Keep: rules.keeping(r.server.config.Clock().UnixMilli()),
 	}
 	decode := func() (recordbatch.Batch, error) {
 		batch, err := recordbatch.Decode(ctx, block, records, limits)

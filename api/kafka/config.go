@@ -151,12 +151,16 @@ type Config struct {
 	Address    string      // HOST:PORT that clients are told
 	Limits     Limits
 	Seed       access.SeedSource
-	AutoCreate bool // asking for a topic that does not exist creates it, if the client allows it
+	AutoCreate bool             // asking for a topic that does not exist creates it, if the client allows it
+	Clock      func() time.Time // the node's time; nil = time.Now
 	Logger     *slog.Logger
 }
 
 func (c Config) withDefaults() Config {
 	c.Limits = c.Limits.withDefaults()
+	if c.Clock == nil {
+		c.Clock = time.Now
+	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -24,8 +24,8 @@ type groupUpkeep struct {
 	groups *coordinator.Groups
 }
 
-// run does the upkeep until ctx ends. Whatever fails is tried again in the next round.
-func (u groupUpkeep) run(ctx context.Context) {
+// run does the upkeep until ctx ends. Whatever fails is tried again in the next round. now returns the node's time.
+func (u groupUpkeep) run(ctx context.Context, now func() time.Time) {
 	takeOver, expiry := time.NewTicker(takeOverEvery), time.NewTicker(keepEmptyFor)
 	defer takeOver.Stop()
 	defer expiry.Stop()
@@ -45,8 +45,8 @@ func (u groupUpkeep) run(ctx context.Context) {
 					u.store.warn("the groups of a shard could not be loaded", "shard", shard, "error", err)
 				}
 			}
-		case now := <-expiry.C:
-			if err := u.deleteEmpty(ctx, now.Add(-keepEmptyFor)); err != nil && ctx.Err() == nil {
+		case <-expiry.C:
+			if err := u.deleteEmpty(ctx, now().Add(-keepEmptyFor)); err != nil && ctx.Err() == nil {
 				u.store.warn("empty groups could not be deleted", "error", err)
 			}
 		}

@@ -3,7 +3,6 @@ package kafka
 import (
 	"context"
 	"math"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -61,7 +60,7 @@ func (r *call) acceptBatch(
 	if err != nil {
 		return batch, err
 	}
-	return batch, rules.checkTimestamps(block, time.Now().UnixMilli())
+	return batch, rules.checkTimestamps(block, r.server.config.Clock().UnixMilli())
 }
 
 // checkTimestamps returns an error if the topic does not accept the timestamp of one of the records.

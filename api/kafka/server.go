@@ -70,7 +70,7 @@ func (s *Server) Run(ctx context.Context, inner net.Listener) error {
 	listener := gate.Listen[*conn](inner, s.config.Gate.Connections, s.config.Logger)
 	context.AfterFunc(polls, func() { _ = listener.Close() })
 	running.Go(func() { s.groups.Run(polls) })
-	running.Go(func() { groupUpkeep{s.groupStore, s.groups}.run(polls) })
+	running.Go(func() { groupUpkeep{s.groupStore, s.groups}.run(polls, s.config.Clock) })
 	running.Go(func() { s.interruptOnWithdrawal(polls, listener) })
 
 	wrap := func(accepted net.Conn, slot *gate.Slot) *conn {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,7 +24,7 @@ func (r *call) listTransactions(q *kmsg.ListTransactionsRequest) (*kmsg.ListTran
 	if err := r.reserve(patternExpansion * min(len(orEmpty(q.TransactionalIDPattern)), maxPatternBytes)); err != nil {
 		return nil, err
 	}
-	filter, valid := newTransactionFilter(q, time.Now().UnixMilli())
+	filter, valid := newTransactionFilter(q, r.server.config.Clock().UnixMilli())
 	if !valid {
 		answer.ErrorCode = kerr.InvalidRegularExpression.Code
 		return answer, nil

@@ -196,13 +196,12 @@ func metaOf(doc *bus.Doc, logTimeMs int64) Meta {
 	return m
 }
 
-// logTime is the log time of a shard, or this node's clock if that is later: log time does not advance while there are
-// no writes.
+// logTime returns the log time that a write to a shard would get now.
 func (h *Handler) logTime(req *transport.Request, shard uint64) int64 {
 	now := req.Started.UnixMilli()
 	for _, s := range h.node.Shards() {
 		if s.ID == shard {
-			return max(now, s.LogTimeMs)
+			return max(now, s.NowMs)
 		}
 	}
 	return now

@@ -48,6 +48,8 @@ type Schedule struct {
 	// Backup is cluster.Admin.Backup.
 	Backup func(ctx context.Context, since string) (size int64, write func(io.Writer) error, err error)
 	Docs   Documents
+	// Clock returns the node's time. By a wall clock that jumps ahead, new backups would displace the older ones.
+	Clock  func() time.Time
 	Logger *slog.Logger
 
 	newest  atomic.Pointer[time.Time]
@@ -150,12 +152,12 @@ func (s *Schedule) look(ctx context.Context, series string) (names []string, lef
 	for _, f := range files {
 		began, err := time.Parse(timeLayout+".backup", strings.TrimPrefix(f.Name, prefix))
 		// A backup from the future, after a clock was wrong, would stop the schedule until then.
-		if err == nil && time.Until(began) < s.Every {
+		if err == nil && began.Sub(s.Clock()) < s.Every {
 			names, newest = append(names, f.Name), began
 		}
 	}
 	s.newest.Store(&newest)
-	return names, time.Until(newest.Add(s.Every)), nil
+	return names, newest.Add(s.Every).Sub(s.Clock()), nil
 }
 
 // withLease calls work unless another node holds the lease. If the lease is lost, two nodes may make a backup at the
@@ -190,7 +192,7 @@ func (s *Schedule) withLease(ctx context.Context, work func(context.Context) err
 
 // save makes one backup.
 func (s *Schedule) save(ctx context.Context, series string) error {
-	began, prefix := time.Now(), namePrefix+series+"-"
+	began, prefix := s.Clock(), namePrefix+series+"-"
 	if err := s.Store.DeleteUnfinished(ctx, prefix, began); err != nil {
 		s.Logger.Warn("the parts of interrupted backups could not be deleted", "error", err)
 	}
@@ -204,7 +206,7 @@ func (s *Schedule) save(ctx context.Context, series string) error {
 	})
 	if err == nil {
 		s.newest.Store(&began)
-		s.Logger.Info("a scheduled backup is complete", "file", s.Store.Address(name), "took", time.Since(began))
+		s.Logger.Info("a scheduled backup is complete", "file", s.Store.Address(name), "took", s.Clock().Sub(began))
 	}
 	return err
 }

@@ -1,5 +1,5 @@
 // Package batch combines the small requests of a shard into fewer raft requests: writes share proposals, and
-// linearizable reads share confirmations. It also provides log time, the timestamps of proposals.
+// linearizable reads share confirmations.
 package batch
 
 import (

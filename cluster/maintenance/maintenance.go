@@ -250,11 +250,9 @@ func (m *Tasks) neededByPeers(s *shards.Local, firstIndex uint64) uint64 {
 
 // ExpireDocuments makes documents expire on time. It runs until ctx ends. Expiry is based on log time, which advances
 // only with writes. So when a document is due to expire, the shard's leader proposes an empty raft entry.
-// ExpireDocuments also corrects the shards' clocks after the machine was suspended.
 func (m *Tasks) ExpireDocuments(ctx context.Context) {
 	for range tick.Every(ctx, shards.ExpireEvery) {
 		for _, s := range m.shards.Locals() {
-			s.Clock.CatchUp()
 			// Keep the shard's local clock from lagging behind its log time. On a follower, queries use this clock to estimate
 			// when log time will reach a deadline.
 			s.Clock.Follow(s.Store.LogTimeMs())

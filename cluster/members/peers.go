@@ -17,6 +17,7 @@ import (
 
 	"leat/cluster/fsm"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/logtime"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/fault"
@@ -47,7 +48,7 @@ type Config struct {
 	Dialer      peer.Dialer
 	Credentials *peer.Credentials
 	Replicas    int
-	Clock       func() time.Time
+	Clock       *logtime.NodeClock
 	Logger      *slog.Logger
 }
 
@@ -242,6 +243,7 @@ func (p *Peers) pollLoop(ctx context.Context, other *Remote, onPoll func()) {
 
 // Poll asks a node for its status, and records the result. After an error the node counts as unreachable.
 func (p *Peers) Poll(ctx context.Context, other *Remote) error {
+	asked := p.config.Clock.Uptime()
 	status, err := p.FetchStatus(ctx, other)
 	other.diskHangs.Store(reportsHangingDisk(err))
 	if err == nil || errors.Is(err, context.DeadlineExceeded) {
@@ -268,7 +270,7 @@ func (p *Peers) Poll(ctx context.Context, other *Remote) error {
 		p.Ledger.Note(other.ReplicaID, shard, progress)
 	}
 	other.replicas.Store(int32(status.Replicas))
-	status.localApplied, status.arrived = p.shards.Applied(), p.config.Clock()
+	status.localApplied, status.asked, status.arrived = p.shards.Applied(), asked, p.config.Clock.Uptime()
 	p.shards.HearOfLeaders(other.ReplicaID, status)
 	if other.status.Swap(status) == nil {
 		p.config.Logger.Info("a node is reachable", "node", other.ID)
@@ -320,7 +322,7 @@ func (p *Peers) Status(member uint64) *Status {
 // IsHung reports whether another node seems to hang: it has neither answered a poll nor sent a raft message recently. A
 // missing answer alone is not enough, because polls are often late on a busy machine.
 func (p *Peers) IsHung(replica uint64) bool {
-	if status := p.Status(replica); status != nil && p.config.Clock().Sub(status.arrived) <= hungAfter {
+	if status := p.Status(replica); status != nil && p.config.Clock.Uptime()-status.arrived <= hungAfter {
 		return false
 	}
 	return !p.Network.HeardWithin(p.Name(replica), hungAfter)
@@ -342,29 +344,27 @@ func (p *Peers) UnreachableSuffix() string {
 	return fmt.Sprintf("; not reached: %s", strings.Join(names, ", "))
 }
 
-// MedianClockMs returns the median of the wall clocks of this node and of all reachable nodes. For an even number of
-// clocks, it is the earlier of the two middle ones. As long as fewer than half of the clocks are wrong, the result is
-// not ahead of the correct ones. ok is false if there are other nodes but none has answered.
-func (p *Peers) MedianClockMs(now time.Time) (ms int64, ok bool) {
-	all := []int64{now.UnixMilli()}
-	m := p.Members()
-	for _, other := range m.Others {
-		if status := other.Status(); status != nil && status.WallMs != 0 {
-			all = append(all, status.WallMs+now.Sub(status.arrived).Milliseconds())
+// SurveyClocks returns the clocks of the other members, without a log time.
+func (p *Peers) SurveyClocks() logtime.Survey {
+	others := p.Members().Others
+	survey := logtime.Survey{Others: len(others)}
+	for _, other := range others {
+		if s := other.Status(); s != nil && s.WallMs != 0 {
+			report := logtime.Report{WallMs: s.WallMs + s.ClockAheadMs, NodeMs: s.WallMs, IsSet: s.ClockIsSet}
+			survey.Samples = append(survey.Samples, logtime.Sample{Report: report, Asked: s.asked, Arrived: s.arrived})
 		}
 	}
-	slices.Sort(all)
-	return all[(len(all)-1)/2], len(all) > 1 || len(m.Others) == 0
+	return survey
 }
 
-// WallMsAt estimates the current time on a member's wall clock, in Unix ms, from its last status. The estimate is a
-// lower bound. It is 0 if the member is not reachable.
-func (p *Peers) WallMsAt(member uint64) int64 {
+// TimeMsAt estimates the current time of a member, in Unix ms, from its last status. The estimate is a lower bound. It
+// is 0 if the member is not reachable.
+func (p *Peers) TimeMsAt(member uint64) int64 {
 	status := p.Status(member)
 	if status == nil {
 		return 0
 	}
-	return status.WallMs + p.config.Clock().Sub(status.arrived).Milliseconds()
+	return status.WallMs + (p.config.Clock.Uptime() - status.arrived).Milliseconds()
 }
 
 // PollNow polls a node without waiting for the next interval. Concurrent callers share one request.

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"leat/cluster/fsm"
+	"leat/cluster/logtime"
 	"leat/cluster/membership"
 	"leat/cluster/state"
 	"leat/internal/feature"
@@ -16,7 +17,7 @@ import (
 type Status struct {
 	Applied map[uint64]uint64 // the applied raft index of each of the node's replicas, by shard
 	Digests map[uint64][]fsm.Digest
-	WallMs  int64 // wall clock, in ms since the Unix epoch
+	WallMs  int64 // the node's time in Unix ms; for release 0.7 and earlier, its wall clock
 	Short   bool  // the disk is almost full, so the node refuses writes to the shards that it leads
 	Lack    int64 // bytes of disk space that must be freed for the node to accept writes; 0 if it has enough
 	// ContinuesSinks is always true, and exists for compatibility: without it, a node of release 0.5 would assume that
@@ -50,10 +51,20 @@ type Status struct {
 	// Progress has an entry for each replica that has caught up since its start, by shard. Any other replica may have
 	// forgotten more than it has, see package amnesia. Nodes of release 0.7 and earlier leave it empty.
 	Progress map[uint64]membership.Progress
+	// ClockAheadMs is how far the wall clock is ahead of WallMs. ClockIsSet is logtime.Report.IsSet. Release 0.7 and
+	// earlier send neither.
+	ClockAheadMs int64
+	ClockIsSet   bool
 
 	localApplied map[uint64]uint64 // the polling node's applied raft index when the status arrived, by shard
-	arrived      time.Time         // when the status arrived, by the clock of the polling node
+	asked        time.Duration     // the uptime of the polling node when it asked
+	arrived      time.Duration     // the same when the status arrived
 	admitted     atomic.Int64      // disk bytes that the polling node has reserved for writes since the status arrived
+}
+
+// SetClocks fills in the fields that describe the node's clocks.
+func (s *Status) SetClocks(r logtime.Report) {
+	s.WallMs, s.ClockAheadMs, s.ClockIsSet = r.NodeMs, r.WallMs-r.NodeMs, r.IsSet
 }
 
 // RefusesEntries reports whether the node refuses entries for lack of disk space or memory.

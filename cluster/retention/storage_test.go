@@ -1,6 +1,7 @@
 package retention
 
 import (
+	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -8,9 +9,9 @@ import (
 	"github.com/lni/dragonboat/v4/raftio"
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
-	"leat/cluster/batch"
 	"leat/cluster/fsm"
 	"leat/cluster/fsm/fsmtest"
+	"leat/cluster/logtime"
 	"leat/cluster/membership"
 	"leat/cluster/proposal"
 	"leat/cluster/shards"
@@ -33,7 +34,7 @@ func TestRetentionBesideADamagedPartition(t *testing.T) {
 	}}
 	data := fsmtest.Machine(t, membership.FirstDataShard, 4, proposal.EncodeOpen(nil, broken.Topic, []int32{0}),
 		proposal.EncodeOpen(nil, whole.Topic, []int32{0}), appends.Encode(nil), appends.Encode(nil))
-	both := leading(batch.NewClock(time.Now, func(time.Time) (int64, bool) { return 0, true }, 0), meta, data)
+	both := leading(time.Now, meta, data)
 	p, err := data.Store().Partition(broken)
 	if err != nil {
 		t.Fatal(err)
@@ -68,8 +69,7 @@ func TestRetentionSkipsIdleShards(t *testing.T) {
 		}
 	}
 	var nowMs int64
-	clock := batch.NewClock(func() time.Time { return time.UnixMilli(nowMs) },
-		func(time.Time) (int64, bool) { return 0, true }, 0)
+	clock := func() time.Time { return time.UnixMilli(nowMs) }
 	s, idle := &Storage{shards: leading(clock, meta, data)}, map[uint64]idlePeriod{}
 	check := func(when string, first log.Offset, searched bool) {
 		t.Helper()
@@ -111,11 +111,13 @@ func TestRetentionSkipsIdleShards(t *testing.T) {
 }
 
 // leading returns the metadata shard and a data shard, both led by this node.
-func leading(clock *batch.Clock, meta, data *fsm.Machine) *shards.Set {
+func leading(now func() time.Time, meta, data *fsm.Machine) *shards.Set {
+	node := logtime.NewNodeClock(now, nil, slog.New(slog.DiscardHandler))
+	node.Compare(logtime.Survey{})
 	both := shards.NewSet(nil)
 	for i, m := range []*fsm.Machine{meta, data} {
 		id := bus.MetaShard + uint64(i)
-		both.Add(both.NewLocal(id, 1, 1, m, clock, nil, nil))
+		both.Add(both.NewLocal(id, 1, 1, m, logtime.NewShardClock(node, 0), nil, nil))
 		both.LeaderUpdated(raftio.LeaderInfo{ShardID: id, ReplicaID: 1, LeaderID: 1, Term: 1})
 	}
 	return both

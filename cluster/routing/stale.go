@@ -96,7 +96,7 @@ type Ticket struct {
 // callback that IsWanted runs for this ticket. Calling release unregisters the callback.
 func (r *Router) NewTicket(leader uint64, wanted func() bool) (t Ticket, release func()) {
 	t = Ticket{Sender: r.peers.Identity.ReplicaID, Number: rand.Uint64()}
-	t.SentMs = r.peers.WallMsAt(leader)
+	t.SentMs = r.peers.TimeMsAt(leader)
 	r.tickets.Store(t.Number, wanted)
 	return t, func() { r.tickets.Delete(t.Number) }
 }

@@ -5,6 +5,7 @@ package shards
 
 import (
 	"context"
+	"log/slog"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -12,8 +13,8 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"leat/cluster/batch"
 	"leat/cluster/fsm"
+	"leat/cluster/logtime"
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/reads"
@@ -123,8 +124,8 @@ func (set *Set) Get(id uint64) *Shard {
 		return found
 	}
 	const nobody = math.MaxUint64 // no member has this ID, so this node never counts as the leader
-	unknown := func(time.Time) (int64, bool) { return 0, false }
-	return set.newShard(id, nobody, 0, fsm.EmptyStore(), batch.NewClock(time.Now, unknown, 0), nil)
+	unset := logtime.NewNodeClock(time.Now, nil, slog.New(slog.DiscardHandler))
+	return set.newShard(id, nobody, 0, fsm.EmptyStore(), logtime.NewShardClock(unset, 0), nil)
 }
 
 // MetaDocs returns the documents of the metadata shard whose key begins with prefix, as this node knows them.

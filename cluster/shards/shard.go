@@ -13,6 +13,7 @@ import (
 	"leat/cluster/fsm"
 	"leat/cluster/host"
 	"leat/cluster/internal/raftfault"
+	"leat/cluster/logtime"
 	"leat/cluster/members"
 	"leat/cluster/payloadrepair"
 	"leat/cluster/proposal"
@@ -46,7 +47,7 @@ type Shard struct {
 	Store         *fsm.Store // the local replica's state; closed and empty if this node has no replica
 	Coalescer     *batch.Coalescer
 	ReadGate      *batch.ReadGate
-	Clock         *batch.Clock
+	Clock         *logtime.ShardClock
 	Keys          fsm.KeyQuota
 	Growth        *admission.GrowthInFlight
 
@@ -74,7 +75,7 @@ const DownAfter = 3 * time.Second
 
 // newShard returns a shard without a leader. oldReader is the Reader of the Shard value being replaced, or nil.
 func (set *Set) newShard(
-	id, self, replica uint64, store *fsm.Store, clock *batch.Clock, oldReader *reads.Reader,
+	id, self, replica uint64, store *fsm.Store, clock *logtime.ShardClock, oldReader *reads.Reader,
 ) *Shard {
 	s := &Shard{ID: id, Self: self, ReplicaID: replica, Store: store, Clock: clock, Replaced: make(chan struct{})}
 	leader := func(ctx context.Context, r *reads.Request) (reads.Result, error) {
@@ -94,13 +95,14 @@ func (set *Set) newShard(
 }
 
 // NewAbsent returns a shard of which this node has no replica. Pass it to Add or Put.
-func (set *Set) NewAbsent(id, self uint64, clock *batch.Clock) *Shard {
+func (set *Set) NewAbsent(id, self uint64, clock *logtime.ShardClock) *Shard {
 	return set.newShard(id, self, 0, fsm.EmptyStore(), clock, set.readerOf(id))
 }
 
 // NewLocal returns a shard with a local replica, whose state machine m is open. Pass it to Add or Put.
 func (set *Set) NewLocal(
-	id, self, replica uint64, m *fsm.Machine, clock *batch.Clock, repairs *repair.Shard, stored *payloadrepair.Files,
+	id, self, replica uint64, m *fsm.Machine, clock *logtime.ShardClock, repairs *repair.Shard,
+	stored *payloadrepair.Files,
 ) *Shard {
 	s := set.newShard(id, self, replica, m.Store(), clock, set.readerOf(id))
 	s.local = &Local{Shard: s, Machine: m, Repairs: repairs, Payloads: stored}
@@ -185,7 +187,7 @@ func (s *Shard) changeLeader(id, term uint64) bool {
 		return false
 	}
 	if id == s.Self {
-		s.Clock.Anchor(s.Store.LogTimeMs())
+		s.Clock.Follow(s.Store.LogTimeMs())
 	}
 	if id != 0 && id != s.Self && term > s.pinned.Load() {
 		s.pinned.Store(0)

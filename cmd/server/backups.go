@@ -56,6 +56,7 @@ func (e *runningNode) wireBackups(b Backups, logger *slog.Logger) func() api.Bac
 	own := e.node.Forwarding
 	e.backups = &backup.Schedule{
 		Store: b.store, Every: b.every, Keep: b.Keep, Backup: own.Admin.Backup, Docs: own.Documents, Logger: logger,
+		Clock: e.clock.Now,
 	}
 	return func() api.BackupStatus {
 		newest, failure := e.backups.Status()

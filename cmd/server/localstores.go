@@ -30,7 +30,7 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 		e.stores.DeleteAll()
 	}
 	e.copies = statecopy.New(statecopy.Config{
-		Node:   supervisor.Node{Leaders: e.node.Leaders, Clock: c.Machine.Clock, Logger: logger},
+		Node:   supervisor.Node{Leaders: e.node.Leaders, Clock: e.clock, Logger: logger},
 		Topics: own.Topics, Docs: own.Documents, Stores: e.stores, Spare: own.Storage.Spare, BufferBytes: sorting,
 		Memory: e.memory.Pool(memory.QueryBuffers),
 		Jobs:   func() (map[string]uint64, error) { return e.manager.Jobs() },

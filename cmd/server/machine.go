@@ -5,6 +5,9 @@ import (
 	"net"
 	"time"
 
+	"golang.org/x/sys/unix"
+
+	"leat/cluster/logtime"
 	"leat/log"
 	"leat/queries/engine"
 	"leat/queries/source"
@@ -18,12 +21,19 @@ type Machine struct {
 	FS log.FS
 	// BootID changes whenever unsynced writes may have been lost, see cluster.Config.
 	BootID string
-	// Clock is the wall clock.
-	Clock engine.Clock
+	// Clock has the wall clock and the uptime. The parts of a node use runningNode.clock instead.
+	Clock Clock
 	// Process has the limits and the memory use of the node.
 	Process Process
 	// Databases, if not nil, replaces the kinds of sources that the settings configure.
 	Databases []source.Kind
+}
+
+// Clock is the wall clock of a machine, with a second clock that reveals its jumps.
+type Clock interface {
+	engine.Clock
+	// Uptime returns the time since a fixed point. It cannot be set, and includes the time in which the machine sleeps.
+	Uptime() time.Duration
 }
 
 // Network opens TCP connections.
@@ -60,3 +70,21 @@ func (WallClock) Now() time.Time { return time.Now() }
 
 // After sends the time once d has passed.
 func (WallClock) After(d time.Duration) <-chan time.Time { return time.After(d) }
+
+// Uptime implements Clock.
+func (WallClock) Uptime() time.Duration {
+	var now unix.Timespec
+	if unix.ClockGettime(uptimeClock, &now) != nil { // a sandbox may lack that clock
+		_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now) // Go's runtime needs this one too
+	}
+	return time.Duration(now.Nano())
+}
+
+// nodeClock is the machine's clock with the node's time, which ignores jumps, in place of the wall clock.
+type nodeClock struct {
+	engine.Clock
+	node *logtime.NodeClock
+}
+
+// Now implements engine.Clock.
+func (c nodeClock) Now() time.Time { return c.node.Now() }

@@ -21,6 +21,7 @@ import (
 	"leat/internal/memory"
 	"leat/log"
 	"leat/queries"
+	"leat/queries/engine"
 	"leat/queries/engine/localstore"
 	"leat/queries/engine/statecopy"
 	"leat/queries/source"
@@ -41,6 +42,7 @@ const (
 type runningNode struct {
 	URL      string
 	node     *cluster.Node
+	clock    engine.Clock // the node's time
 	unpacker *log.Unpacker
 	manager  *queries.Manager
 	sources  *source.Manager
@@ -140,6 +142,7 @@ func Open(
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
 	config.FS, config.BootID = c.Machine.FS, c.Machine.BootID
 	config.Dialer, config.Clock, config.After = c.Machine.Network, c.Machine.Clock.Now, c.Machine.Clock.After
+	config.Uptime = c.Machine.Clock.Uptime
 	config.Services, config.Memory = c.Kafka.services(), e.memory
 	// A node without a port for Kafka's clients needs it too, because other nodes may have one.
 	e.unpacker = recordbatch.NewUnpacker(c.Machine.FS, c.DataDir)
@@ -155,6 +158,7 @@ func Open(
 	if e.node, err = cluster.Open(ctx, config); err != nil {
 		return nil, errors.Join(err, e.closeListeners())
 	}
+	e.clock = nodeClock{c.Machine.Clock, e.node.Clock}
 	if c.Own() != nil {
 		c.URL = config.URL
 	}

@@ -17,7 +17,7 @@ func (e *runningNode) wireSources(c Settings, subjects *registry.Registry, logge
 		kinds = c.outside.SourceKinds(kafka.Cluster{Topics: own.Topics, Registry: subjects, Version: own.Admin.Version})
 	}
 	e.sources = source.NewManager(source.Config{
-		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: c.Machine.Clock, Logger: logger},
+		Node:     supervisor.Node{Leaders: e.node.Leaders, Clock: e.clock, Logger: logger},
 		NodeName: c.NodeID, Topics: own.Topics, Docs: own.Documents, Stores: e.stores,
 		Kinds: kinds, Memory: e.memory.Pool(memory.QueryBuffers), Version: own.Admin.Version,
 		Readers:        e.manager.TopicReaders,

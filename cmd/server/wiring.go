@@ -74,7 +74,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 	e.wireLocalStores(c, logger.With("component", "queries"))
 	e.manager = queries.NewManager(queries.ManagerConfig{
 		Topics: own.Topics, Docs: own.Documents, Sinks: own.Topics, Spaces: spaces, Values: spaces,
-		Formats: e.newSchemaFormats(subjects), Clock: c.Machine.Clock, Leaders: e.node.Leaders, Owner: rand.Text(),
+		Formats: e.newSchemaFormats(subjects), Clock: e.clock, Leaders: e.node.Leaders, Owner: rand.Text(),
 		NodeName: name, Nodes: e.node.Leaders, CommitRate: c.CommitRate, Logger: logger.With("component", "queries"),
 		Options: engine.Options{
 			GrowthCheck: 2 * time.Second, QuietInterval: 5 * time.Second, SaveInterval: 4 * time.Second, SharedBacklog: 64,
@@ -112,6 +112,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
 		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory,
 		Freezes:     e.node.Freezes,
+		Clock:       e.clock.Now,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Pprof: c.Pprof, Logger: logger.With("component", "api"),
 	})
@@ -172,7 +173,7 @@ func (e *runningNode) newExecutor(c *Settings, logger *slog.Logger) (*statements
 	})
 	return statements.New(statements.Config{
 		Queries: e.manager, Log: statementLog{own.Topics, own.Documents, e.node.Locks}, Sources: e.sources,
-		Records: own.Storage, Scheduler: scheduler, Logger: logger,
+		Records: own.Storage, Scheduler: scheduler, Clock: e.clock.Now, Logger: logger,
 		Limits: statements.Limits{RecordBytes: c.Limits.RecordBytes, MemoryBytes: min(c.StateBytes/2, 4<<30)},
 	}), scheduler
 }

@@ -322,6 +322,8 @@ type Shard struct {
 	Checkpointed uint64 // raft index up to which the state survives a power cut
 	QueuedBytes  int64  // of writes not yet proposed; asynchronous ones may be lost
 	LogTimeMs    int64
+	NowMs        int64 // the log time that a write would get now
+	OffsetMs     int64 // how far NowMs is ahead of this node's wall clock
 	DocBytes     int64 // memory of the documents, about
 	// Compared is the last raft index at which this node's state was found equal to that of a majority, 0 = none yet.
 	Compared  uint64

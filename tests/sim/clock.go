@@ -9,16 +9,26 @@ import (
 // Clock is the clock of a node. The zero value shows the virtual time.
 type Clock struct {
 	offset atomic.Int64 // nanoseconds
+	slept  atomic.Int64 // nanoseconds
 	frozen gate
 }
 
 // SetOffset sets how far the wall clock is ahead. As on a real machine, the monotonic clock does not jump.
 func (c *Clock) SetOffset(offset time.Duration) { c.offset.Store(int64(offset)) }
 
+// Offset returns how far the wall clock is ahead of the virtual time.
+func (c *Clock) Offset() time.Duration { return time.Duration(c.offset.Load() + c.slept.Load()) }
+
+// Sleep advances the wall clock and the uptime, but not the monotonic clock, as on a machine that was suspended.
+func (c *Clock) Sleep(d time.Duration) { c.slept.Add(int64(d)) }
+
+// Uptime implements server.Clock.
+func (c *Clock) Uptime() time.Duration { return time.Duration(time.Now().UnixNano() + c.slept.Load()) }
+
 // Now implements engine.Clock.
 func (c *Clock) Now() time.Time {
 	now := time.Now()
-	return withMonotonic(now.Add(time.Duration(c.offset.Load())), now.UnixNano())
+	return withMonotonic(now.Add(c.Offset()), now.UnixNano())
 }
 
 // After implements engine.Clock. Nothing is sent while the node is frozen.

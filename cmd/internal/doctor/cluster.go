@@ -58,6 +58,7 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 		names, visits := []string{"this node"}, []visit{{damage: damageOf(&seen), backups: seen.Backups, memory: seen.Memory}}
 		found := slices.Concat(checkTransactionRanges(seen.Shards), checkRecords(names, visits), checkBackups(names, visits))
 		found = append(found, checkMemory(names, visits)...)
+		found = append(found, checkLogTime(names, []visit{{seen: &seen}})...)
 		for _, n := range seen.Nodes {
 			if n.DiskState != nil && n.Full {
 				found = append(found, fullDisk("space", d.url(), n.DiskState))
@@ -83,6 +84,7 @@ func (d *Doctor) checkCluster(ctx context.Context) []Finding {
 	found = append(found, checkBackups(names, visits)...)
 	found = append(found, checkMemory(names, visits)...)
 	found = append(found, checkVersions(seen, visits), checkClusterVersion(seen), checkClocks(seen, visits))
+	found = append(found, checkLogTime(names, visits)...)
 	found = append(found, checkCertificates(seen, visits, d.machine.now())...)
 	return slices.DeleteFunc(found, func(f Finding) bool { return f.Check == "" })
 }
@@ -366,7 +368,7 @@ func checkClocks(seen api.ClusterState, visits []visit) Finding {
 		return Finding{}
 	case len(wrong) > 0:
 		return Finding{"clocks", statusWarn, "ahead of this machine: " + strings.Join(wrong, ", "),
-			"run an NTP client on all of them: records are stamped and expire by the clock in the middle"}
+			"run an NTP client on all of them: log time follows the clocks of the majority"}
 	}
 	return healthy("clocks", "%d nodes are within %s of this machine", asked, wrongClock)
 }

@@ -3768,6 +3768,7 @@ export interface operations {
                             leader_id: string | null;
                             leader_url: string | null;
                             log_time_ms: number;
+                            log_time_offset_ms?: number;
                             partitions: number;
                             queued_bytes: number;
                             record_bytes: number;

@@ -32,6 +32,7 @@ type Config struct {
 	Sources   Sources // nil if there are none
 	Limits    Limits
 	Scheduler *workload.Scheduler // nil = one without a limit on memory
+	Clock     func() time.Time    // the node's time, for now(); nil = time.Now
 	Logger    *slog.Logger        // for panics, and failed statements about the catalogue; nil = slog.Default
 	// ReadsAll disables the skipping of records in scans. Tests use it as a reference for the scans that skip.
 	ReadsAll bool
@@ -63,6 +64,9 @@ func New(c Config) *Executor {
 	l := &c.Limits
 	l.Wait = cmp.Or(l.Wait, 5*time.Second)
 	l.MemoryBytes, l.RecordBytes = cmp.Or(l.MemoryBytes, 1<<30), cmp.Or(l.RecordBytes, 1<<20)
+	if c.Clock == nil {
+		c.Clock = time.Now
+	}
 	if c.Scheduler == nil {
 		c.Scheduler = workload.New(workload.Config{})
 	}
@@ -180,7 +184,7 @@ func (x *Executor) do(
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
 	err := cmp.Or(ctx.Err(), e.queries.Snapshots().AwaitCatalogue(ctx))
-	e.now, e.statement, e.system, e.writes, e.target = time.Now(), text, nil, false, nil
+	e.now, e.statement, e.system, e.writes, e.target = e.config.Clock(), text, nil, false, nil
 	e.current, e.sought = nil, nil
 	e.systemRows.Release()
 	return err
