@@ -12,6 +12,7 @@ func All() []sim.Fault {
 	return slices.Concat(
 		Crashes(),
 		Machines(),
+		Clocks(),
 		Network(),
 		Transfers(),
 		Snapshots(),

@@ -6,7 +6,7 @@ import (
 	"leat/tests/sim"
 )
 
-// Machines returns the faults of the processor, the disk and the clock of a running node.
+// Machines returns the faults of the processor and the disk of a running node.
 func Machines() []sim.Fault {
 	return []sim.Fault{
 		{Name: "freeze", Inject: func(c *sim.Cluster) func() { return c.Shuffled()[0].Freeze() }},
@@ -15,7 +15,6 @@ func Machines() []sim.Fault {
 		{Name: "power-during-syncs", Inject: powerDuringSyncs, Outage: true},
 		// Writes are refused while any replica lacks space.
 		{Name: "full-disk", Inject: fullDisk, Outage: true},
-		{Name: "clock", Inject: wrongClock},
 	}
 }
 
@@ -56,17 +55,4 @@ func powerDuringSyncs(c *sim.Cluster) func() {
 	}
 	c.Sleep(slowSync, time.Second)
 	return endAll(sim.CutPower)(c)
-}
-
-// wrongClock sets the wall clock of a node forward or back. Half of the time, the node also starts with that clock.
-func wrongClock(c *sim.Cluster) func() {
-	offsets := []time.Duration{-time.Hour, -2 * time.Second, 2 * time.Second, time.Hour}
-	n, offset := c.Shuffled()[0], offsets[c.Rand.IntN(len(offsets))]
-	c.Logf("the clock of %s is off by %s", n, offset)
-	n.Clock.SetOffset(offset)
-	if c.Rand.IntN(2) == 0 {
-		sim.Kill(n)
-		n.Start()
-	}
-	return func() { n.Clock.SetOffset(0) }
 }
