@@ -25,6 +25,7 @@ import (
 	"leat/internal/arrival"
 	"leat/internal/fault"
 	"leat/internal/feature"
+	"leat/internal/readscope"
 	"leat/log/bus"
 )
 
@@ -470,12 +471,27 @@ func (t *Topics) Partition(topic string, partition int32) (bus.Partition, error)
 // AwaitPartition is like Partition. But if this node does not know the partition, it first catches up with all writes
 // that were acknowledged before the call. So the errors "unknown_topic" and "invalid_partition" are definitive.
 func (t *Topics) AwaitPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	return t.shards.AwaitPartition(ctx, topic, partition)
+	return t.readOpened(ctx, topic, partition, t.shards.AwaitPartition)
 }
 
 // LatestPartition is like AwaitPartition, but the status includes everything that was acknowledged before the call.
 func (t *Topics) LatestPartition(ctx context.Context, topic string, partition int32) (bus.Partition, error) {
-	return t.shards.LatestPartition(ctx, topic, partition)
+	return t.readOpened(ctx, topic, partition, t.shards.LatestPartition)
+}
+
+// readOpened returns the status that read finds. If the topic exists but its shard has not opened the partition yet,
+// it opens the partition and reads again. That happens if the shard was down when the partition was added.
+func (t *Topics) readOpened(
+	ctx context.Context, topic string, partition int32, read func(context.Context, string, int32) (bus.Partition, error),
+) (bus.Partition, error) {
+	status, err := read(ctx, topic, partition)
+	if fault.CodeOf(err) != raftfault.CodeUnknownTopic || t.shards.Topic(topic) == nil {
+		return status, err
+	}
+	if err := t.finishCreation(ctx, topic); err != nil {
+		return status, err
+	}
+	return read(readscope.Without(ctx), topic, partition) // the barriers of the scope precede the opening
 }
 
 // CreateTopicWith creates a topic together with its settings, so that no client or crash finds it without them. If the

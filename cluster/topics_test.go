@@ -12,6 +12,8 @@ import (
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
+	"leat/cluster/proposal"
+	"leat/cluster/state"
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/log/bus"
@@ -191,5 +193,25 @@ func testDeleteTopicAtLaggingNode(t *testing.T) {
 			must(t, n.Barrier(within(t, testenv.Patience), bus.MetaShard))
 			return !slices.Contains(n.shards.Get(firstDataShard).Store.TopicIDs(), made.ID)
 		})
+	}
+}
+
+// TestReadsOpenAListedPartition: a topic that is in the table exists, even if its shard has not opened the partition
+// yet, as after the shard was down.
+func TestReadsOpenAListedPartition(t *testing.T) { virtual(t, testReadsOpenAListedPartition) }
+func testReadsOpenAListedPartition(t *testing.T) {
+	r := start(t, Config{Dir: t.TempDir()})
+	ctx := within(t, testenv.Patience)
+	synctest.Wait() // for the first reconciliation
+	for name, read := range map[string]func(context.Context, string, int32) (bus.Partition, error){
+		"awaited": r.AwaitPartition, "latest": r.LatestPartition,
+	} {
+		_, err := r.shards.Meta().Call(ctx, 64, func(b []byte) []byte {
+			return proposal.EncodeCreateTopic(b, state.Topic{Name: name, Shards: []uint64{firstDataShard}})
+		})
+		must(t, err)
+		if p, err := read(ctx, name, 0); err != nil || p.Shard != firstDataShard {
+			t.Errorf("%s: %+v, %v", name, p, err)
+		}
 	}
 }
