@@ -302,7 +302,7 @@ type Warned struct {
 func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
 		a.Warnings = h.queries.ResumeWarnings(name)
-		return h.queries.Resume(ctx, name)
+		return h.queries.Resume(withLimits(ctx, req), name)
 	})
 	return a, err
 }
@@ -311,7 +311,7 @@ func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
 func (h *Handler) Restart(req *transport.Request) (a Warned, err error) {
 	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
 		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
-		return h.queries.Restart(onNode(ctx, req), name)
+		return h.queries.Restart(onNode(withLimits(ctx, req), req), name)
 	})
 	if err == nil {
 		a.Warnings = append(a.Warnings, h.queries.AwaitBegin(req.Deadline(), a.Name)...)

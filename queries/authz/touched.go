@@ -5,7 +5,6 @@ package authz
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"leat/codecs"
 	"leat/codecs/formats"
@@ -30,15 +29,24 @@ type Touched struct {
 // TouchedBySpec returns what the spec in body reads and writes, as far as it can be parsed. It omits subjects that are
 // known only after schemas have been resolved.
 func TouchedBySpec(body []byte, kinds sink.Kinds) Touched {
-	names := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}, SinkKinds: kinds}
-	q, _ := names.Parse(body)
+	q, sinks := parse(body, kinds)
 	if q == nil {
 		return Touched{}
 	}
-	sinks, _ := names.SinksOf(q)
 	t := touchedBy(q, sinks)
 	t.Queries = q.Reads != nil || q.SQL != nil && q.Statement == nil
 	return t
+}
+
+// parse reads a spec without resolving its names, and ignores its problems. The query is nil if nothing can be read.
+func parse(body []byte, kinds sink.Kinds) (*plan.Query, []sink.Sink) {
+	names := plan.Names{Others: anyQuery{}, SQLTables: &sqltable.Pins{}, SinkKinds: kinds}
+	q, _ := names.Parse(body)
+	if q == nil {
+		return nil, nil
+	}
+	sinks, _ := names.SinksOf(q)
+	return q, sinks
 }
 
 // anyQuery implements spec.Others. It pretends that a query of every name exists, with an unknown row type.
@@ -108,8 +116,7 @@ func TouchedByVersion(v *catalogue.Query) (t Touched) {
 func CheckCreatorMayRead(q *catalogue.Query, newSpec *plan.Query) error {
 	present := TouchedByVersion(q).Topics
 	for _, topic := range touchedBy(newSpec, nil).Topics {
-		covers := func(prefix string) bool { return strings.HasPrefix(topic, prefix) }
-		if !slices.Contains(present, topic) && !slices.ContainsFunc(q.SchemasOf, covers) {
+		if !slices.Contains(present, topic) && !creatorCovers(q, topic) {
 			return fmt.Errorf("it would read topic %q, which the token that has created it does not cover", topic)
 		}
 	}

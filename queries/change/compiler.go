@@ -135,6 +135,9 @@ func (c *compiler) compileLatest(ctx context.Context, body []byte) (*plan.Plan, 
 // compile plans the spec in body, which may have comments. text is that spec without comments and white space.
 func (c *compiler) compile(ctx context.Context, body []byte) (p *plan.Plan, text []byte, w spec.Warnings, err error) {
 	body = usertext.PlainJSON(body)
+	if err := authz.CheckNewSpec(ctx, body, c.kinds); err != nil {
+		return nil, nil, nil, err
+	}
 	// Read the cluster version before compiling. If the cluster is upgraded meanwhile, the plan's features are then
 	// still checked against the older version.
 	version := c.version.Get()

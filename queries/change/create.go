@@ -161,8 +161,12 @@ func (ed *editor) Delete(ctx context.Context, name string) error {
 }
 
 // Validate checks a spec as Create does, and stores nothing. An error has the kind that Create would return, but always
-// the code "invalid_query".
+// the code "invalid_query", unless the caller lacks a permission.
 func (ed *editor) Validate(ctx context.Context, body []byte) (spec.Warnings, error) {
+	if err := authz.CheckNewSpec(ctx, body, ed.kinds); err != nil {
+		_, warnings, _, err := ed.handleResend(ctx, resendCreate, body, err)
+		return warnings, err
+	}
 	p, warnings, problems := ed.CompileSpec(ctx, body)
 	if len(problems) > 0 {
 		f := *problems.Fault()

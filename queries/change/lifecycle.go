@@ -8,6 +8,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/howto"
 	"leat/log/bus"
+	"leat/queries/authz"
 	"leat/queries/catalogue"
 	"leat/queries/engine"
 	"leat/queries/engine/checkpoint"
@@ -124,6 +125,9 @@ func (lc *lifecycle) setPaused(
 		t.Frees = paused // a query can be paused even if the disk is full
 		e.Paused = paused
 		if !paused {
+			if err := authz.CheckStart(ctx, q); err != nil {
+				return true, err
+			}
 			e.Resumes, e.Crashes = e.Resumes+1, e.Crashes.Resumed()
 		}
 		return false, catalogue.Put(t, e)
@@ -138,10 +142,13 @@ func (lc *lifecycle) setPaused(
 // deleted the stale keys from the sink's target.
 func (lc *lifecycle) Restart(ctx context.Context, name string) error {
 	restart := func(t *bus.Txn, ids *catalogue.IDs, q *catalogue.Query) (bool, error) {
+		if err := authz.CheckStart(ctx, q); err != nil {
+			return true, err
+		}
 		e := q.Entry
 		e.Discarded = lc.catalogue.KeepForSweep(t, q, slices.Concat(q.Discarded, q.WithEarlier()))
 		e.Earlier, e.Before, e.Run, e.Crashes, e.Restarted, e.Truncated = nil, nil, "", nil, true, nil
-		if err := lc.compiler.refreshDependencies(ctx, q, &e.Version); err != nil {
+		if err := lc.compiler.refreshDependencies(authz.Unrestricted(ctx), q, &e.Version); err != nil {
 			return true, err
 		}
 		e.RestartSemantics()

@@ -28,7 +28,7 @@ func (ed *editor) Rename(ctx context.Context, from, to string) error {
 			return true, cmp.Or[error](err, fault.New(fault.Conflict, "query_exists", "there is a query %q", to))
 		}
 		readers, err := ed.catalogue.Readers(from)
-		if err = cmp.Or(err, authz.CheckQuery(ctx, q)); err != nil {
+		if err = cmp.Or(err, authz.CheckQuery(ctx, q), authz.CheckName(ctx, to)); err != nil {
 			return true, err
 		}
 		n := nameChange{from: from, to: to, first: cmp.Or(q.FirstName, from)}

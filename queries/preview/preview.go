@@ -98,6 +98,9 @@ func New(c Config) *Previewer {
 //
 // Its errors have a fault.Kind. They come from compiling the spec or from reading the log.
 func (pv *Previewer) Preview(ctx context.Context, body []byte, records, limit int) (Result, error) {
+	if err := authz.CheckPreview(ctx, body, pv.config.Names(ctx).SinkKinds); err != nil {
+		return Result{}, err
+	}
 	return pv.preview(ctx, spec.Text(body), records, limit)
 }
 
@@ -190,6 +193,9 @@ func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compile
 func (pv *Previewer) CompileRun(ctx context.Context, body []byte) (*plan.Plan, spec.Warnings, error) {
 	names := pv.config.Names(ctx)
 	names.Limited = true
+	if err := authz.CheckPreview(ctx, body, names.SinkKinds); err != nil {
+		return nil, nil, err
+	}
 	compiled, _, problems := names.Compile(ctx, body)
 	if len(problems) > 0 {
 		return nil, nil, problems.Fault()

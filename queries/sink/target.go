@@ -21,6 +21,8 @@ type Target struct {
 	Topic, Namespace string
 	// Connection names the broker outside of the cluster that has the topic Format.Topic, see BrokerDriver.
 	Connection string
+	// Database names the connection to the database that has the target's table. See authz.CheckDatabases.
+	Database string
 	// InFiles means that each change is added to the files in Folder, which is "" for the name of the query. Parquet
 	// means that they have that format, whose readers expect one type for each column.
 	InFiles, Parquet bool
@@ -48,8 +50,8 @@ type Target struct {
 	Options any
 }
 
-// Guarded returns the name that the prefix of a token has to match for a query to write to the target, or "" if any
-// token may.
+// Guarded returns the name that the prefix of a token has to match for any access to a query with this target. It is
+// "" for a webhook and for a table in a Database.
 func (t *Target) Guarded(query string) string {
 	if t.InFiles {
 		return cmp.Or(t.Folder, query)

@@ -303,6 +303,7 @@ func (sr *Reader) StatusOf(q *catalogue.Query, withAges bool) (Status, error) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}
 	s.Warnings = append(slices.Clip(s.Warnings), q.KeyWarnings()...)
+	s.Warnings = append(s.Warnings, authz.CreatorWarnings(q)...)
 	if text := sr.catalogue.PlannerWarning(q); text != "" && !slices.Contains(s.Warnings, text) {
 		s.Warnings = append(slices.Clip(s.Warnings), text)
 	}

@@ -48,7 +48,7 @@ func readTable(r *spec.Reader, n *spec.Node) sink.Target {
 	}
 	return sink.Target{
 		Kind: "postgres", Name: connection + "/" + strings.Join(d.table, "."), Keys: sink.ReadKeys(r, n, spec.MaxGroupBy),
-		Columns: true, MaxName: maxColumnName, Refuses: true, Options: d, Format: format,
+		Columns: true, MaxName: maxColumnName, Refuses: true, Options: d, Format: format, Database: connection,
 	}
 }
 
