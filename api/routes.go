@@ -51,6 +51,17 @@ type route struct {
 // name returns the name of the route in documentation and metrics: GET /kv/{namespace}/{key}.
 func (r *route) name() string { return r.method + " " + transport.Pattern(r.path) }
 
+// hasEffects reports whether a GET route changes something: it leases records, joins a group, profiles the node, takes
+// a backup, or logs in to another system.
+func (r *route) hasEffects() bool {
+	switch r.path {
+	case "/broker/queue/:topic/:group", "/broker/consume/:topic/:group", "/debug/pprof/:profile", "/cluster/backup",
+		"/connections/:connection/tables":
+		return r.method == "GET"
+	}
+	return false
+}
+
 // named returns the query parameters of a route without transport.AnyOther and transport.Joined.
 func (r *route) named() (names []string) {
 	for _, name := range r.params {

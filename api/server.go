@@ -97,7 +97,7 @@ func servedRoutes(table []route, c *Config, n *node.Node) []transport.Route {
 			r.call.handle = markingStale(n, r.call.handle)
 		}
 		routes[i] = transport.Route{Method: r.method, Path: r.path, Scope: r.scope, Params: r.params, Handle: r.handler()}
-		routes[i].Diskless = isDiskless(r.path)
+		routes[i].Diskless, routes[i].HasEffects = isDiskless(r.path), r.hasEffects()
 		if r.path == "/" {
 			routes[i].Browser = web.page
 		}

@@ -8,7 +8,6 @@ import (
 	"iter"
 	"net/http"
 	"net/url"
-	"slices"
 	"strings"
 	"time"
 
@@ -77,10 +76,10 @@ func (r *Request) finish() {
 	s.requests.Put(r)
 }
 
-// authorize determines the grants of the request and checks that they include one of the scopes, whatever its prefix.
-func (r *Request) authorize(scopes access.Scope) error {
+// authorize determines the grants of the request and checks that they include a scope of the route, with any prefix.
+func (r *Request) authorize(route *Route) error {
 	r.credentials = r.server.gate.Credentials()
-	if r.credentials.Open() && !r.server.sameOrigin(r.Header("Host"), r.Header("Origin")) {
+	if r.credentials.Open() && r.isFromOtherPage(route) {
 		return fault.New(fault.Forbidden, "cross_origin",
 			"A server without tokens accepts requests to a loopback address only, and none from web pages of other origins")
 	}
@@ -92,8 +91,8 @@ func (r *Request) authorize(scopes access.Scope) error {
 	if !ok {
 		return access.Unauthorized()
 	}
-	if !grants.Have(scopes) {
-		return access.Forbidden(scopes, "")
+	if !grants.Have(route.Scope) {
+		return access.Forbidden(route.Scope, "")
 	}
 	r.Grants = grants
 	return nil
@@ -109,23 +108,6 @@ func (r *Request) token() access.Digest {
 
 // Open reports whether the server has no tokens.
 func (r *Request) Open() bool { return r.credentials.Open() }
-
-// sameOrigin is like access.SameOrigin, with a cache of the last accepted host. The configured origins count as the
-// server's own.
-func (s *Server) sameOrigin(host, origin []byte) bool {
-	if slices.Contains(s.config.Origins, string(origin)) {
-		origin = nil
-	}
-	if known := s.ownHost.Load(); known != nil && len(origin) == 0 && string(host) == *known {
-		return true
-	}
-	name := string(host)
-	if !access.SameOrigin(name, string(origin)) {
-		return false
-	}
-	s.ownHost.Store(&name)
-	return true
-}
 
 // Method returns the HTTP method of the request.
 func (r *Request) Method() string { return r.http.Method() }

@@ -28,6 +28,8 @@ type Route struct {
 	Browser Handler
 	// Diskless is true if the handler never waits for the disk. Other routes are refused while it hangs.
 	Diskless bool
+	// HasEffects is true for a GET route that changes something. A link on another site must not call it.
+	HasEffects bool
 }
 
 // Handle adds all routes, once, before the server runs. A GET route also answers HEAD. If several routes match a path,
@@ -95,7 +97,7 @@ func (r *Request) run(route *Route) error {
 		return route.Browser(r)
 	}
 	if route.Scope != access.Public {
-		if err := r.authorize(route.Scope); err != nil {
+		if err := r.authorize(route); err != nil {
 			return err
 		}
 	}
