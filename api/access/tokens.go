@@ -204,6 +204,14 @@ func (t Tokens) Position(digest Digest) int {
 	return found
 }
 
+// UserOf returns the user name of a token, or "" if it has none or is not accepted.
+func (t Tokens) UserOf(digest Digest) string {
+	if position := t.Position(digest); position > 0 {
+		return t.list[position-1].user
+	}
+	return ""
+}
+
 // Sent returns the digest of the token in an Authorization header. The token follows "Bearer", or is the password after
 // "Basic", for clients that log in with a name and a password.
 //

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -39,19 +40,21 @@ func (r *refusals) admit(now time.Time, text string) (message string, logged boo
 	return text, r.count <= loggedRefusals
 }
 
-// Event is a call that needs the scope admin, or that was refused because of its token.
+// Event is a call that needs the scope admin, that changes a definition, or that was refused because of its token.
 type Event struct {
 	At       time.Time
 	Token    access.Digest // zero if the client has sent none
 	From     net.Addr
 	Refusal  *fault.Error // nil unless the call was refused because of its token
 	ReadOnly bool
-	Details  []any // keys and values that describe the call
+	// Credentials are those that accepted the client; nil = the current ones. Tokens may be replaced during a call.
+	Credentials *Credentials
+	Details     []any // keys and values that describe the call
 }
 
 // Audit logs an event with the address of the client. Refusals are warnings, and only some of them are logged if there
 // are many. Calls that only read are logged at the level debug. The log identifies a token by its position in the
-// settings, never by its text.
+// settings and by its user name, never by its text.
 func (g *Gate) Audit(ctx context.Context, logger *slog.Logger, e Event) {
 	level, message := slog.LevelInfo, "administrative call"
 	switch {
@@ -66,7 +69,11 @@ func (g *Gate) Audit(ctx context.Context, logger *slog.Logger, e Event) {
 		message, logged = g.refusals.admit(e.At, message)
 	}
 	if logged {
-		who := []any{"token", g.Credentials().name(e.Token), "from", e.From.String()}
+		credentials := cmp.Or(e.Credentials, g.Credentials())
+		who := []any{"token", credentials.name(e.Token), "from", e.From.String()}
+		if user := credentials.tokens.UserOf(e.Token); user != "" {
+			who = append(who, "token_user", user)
+		}
 		logger.Log(ctx, level, message, append(who, e.Details...)...)
 	}
 }

@@ -70,7 +70,7 @@ func (c *conn) start(keepSlot func() bool) error {
 	c.session = session.New(c.life, session.Config{
 		Executor: c.config.Executor, Client: c, Settings: values, Memory: c.memory,
 		Pool: c.config.Memory, Interrupt: func() { _ = c.socket.SetWriteDeadline(time.Unix(1, 0)) },
-		Guard: queries.SessionGuard(c.grants, func(table string) { c.audit(nil, "table", httperror.Clip(table)) }),
+		Guard: queries.SessionGuard(c.grants, func(details ...any) { c.audit(nil, details...) }),
 	})
 	binary.BigEndian.PutUint32(c.key[:], id)
 	_, _ = rand.Read(c.key[4:]) // never fails

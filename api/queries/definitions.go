@@ -60,8 +60,8 @@ func scopeOf(req *transport.Request) (definitions.Scope, error) {
 			"that begin with %q; give its own prefix with %s", httperror.Clip(prefix), howto.Prefix).
 			With("scope", access.Admin.String())
 	}
-	// The route is in the audit log already.
-	return definitions.Scope{Prefix: strings.Clone(prefix), Guard: SessionGuard(req.Grants, func(string) {})}, nil
+	// The guard also checks trials, so it writes nothing to the audit log. See definitions.Request.Audit.
+	return definitions.Scope{Prefix: strings.Clone(prefix), Guard: SessionGuard(req.Grants, func(...any) {})}, nil
 }
 
 // Export answers GET /definitions.
@@ -76,7 +76,7 @@ func (h *Definitions) Export(req *transport.Request) (a ExportedDefinitions, _ e
 // Apply answers POST /definitions.
 func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ error) {
 	req.HideBody() // the options of a sink may have a secret
-	var r definitions.Request
+	r := definitions.Request{Audit: auditChanges(req.Auditor())}
 	var errs [6]error
 	var waitMs int64
 	r.Scope, errs[0] = scopeOf(req)

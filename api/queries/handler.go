@@ -3,6 +3,7 @@
 package queries
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"net/http"
@@ -54,7 +55,7 @@ func (h *Handler) Create(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	return h.createSpec(req, written, plain, h.queries.Create)
+	return h.createSpec(req, "create", written, plain, h.queries.Create)
 }
 
 // Put answers PUT /queries/{name} like POST /queries with a spec of that name. With the parameter state, it replaces
@@ -68,13 +69,10 @@ func (h *Handler) Put(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	var named struct {
-		Name string `json:"name"`
-	}
 	// A spec that cannot be parsed or has no name is refused below, with a list of all its problems.
-	if json.Unmarshal(plain, &named) == nil && named.Name != "" && named.Name != name {
+	if named := nameIn(plain); named != "" && named != name {
 		return fault.New(fault.Invalid, "invalid_query", "The spec has the name %q, the address the name %q",
-			httperror.Clip(named.Name), name).
+			httperror.Clip(named), name).
 			With("pointer", "/name")
 	}
 	state, err := req.Params.Choice("state", "", "keep", "rebuild")
@@ -86,21 +84,30 @@ func (h *Handler) Put(req *transport.Request) error {
 		return err
 	}
 	if state != "" {
-		change := h.queries.Edit
+		action, change := "edit", h.queries.Edit
 		if state == "rebuild" {
-			change = h.queries.Rebuild
+			action, change = "rebuild", h.queries.Rebuild
 		}
 		switch _, err = h.query(req); {
 		case err == nil && state == "keep" && nodeParam(req) != "":
 			return fault.New(fault.Invalid, "invalid_parameter",
 				"An edit keeps the query on its node; state=rebuild can move it").With("parameter", "node")
 		case err == nil:
-			return h.createSpec(req, written, plain, h.editing(change, allowLoss))
+			return h.createSpec(req, action, written, plain, h.editing(change, allowLoss))
 		case !isUnknown(err):
 			return err
 		}
 	}
-	return h.createSpec(req, written, plain, h.queries.Create)
+	return h.createSpec(req, "create", written, plain, h.queries.Create)
+}
+
+// nameIn returns the name in a spec without comments, or "" if it has none.
+func nameIn(spec []byte) string {
+	var named struct {
+		Name string `json:"name"`
+	}
+	_ = json.Unmarshal(spec, &named) // the compiler reports what is wrong with the spec
+	return named.Name
 }
 
 // nodeParam returns the node that a request names for a query, "" for none.
@@ -130,14 +137,17 @@ func (h *Handler) editing(edit accept, allowLoss bool) accept {
 	}
 }
 
-// createSpec answers a spec, which it has as it was written and without comments.
-func (h *Handler) createSpec(req *transport.Request, written, plain []byte, create accept) error {
+// createSpec answers a spec, which it has as it was written and without comments. action is for the audit log.
+func (h *Handler) createSpec(req *transport.Request, action string, written, plain []byte, create accept) error {
 	var a Created
 	var existing bool
 	err := h.retryUnknown(req, func() (err error) {
 		a.Name, a.Warnings, existing, err = create(onNode(withLimits(req.Deadline(), req), req), written)
 		return err
 	})
+	if action != "create" || !existing {
+		auditQuery(req, action, cmp.Or(a.Name, nameIn(plain)), err)
+	}
 	if err != nil {
 		return h.hideForeign(req, h.audience(req).Error(err), plain)
 	}
@@ -161,10 +171,7 @@ func (h *Handler) hideForeign(req *transport.Request, err error, spec []byte) er
 	if f == nil || f.Code != "query_exists" {
 		return err
 	}
-	var named struct {
-		Name string `json:"name"`
-	}
-	if json.Unmarshal(spec, &named) == nil && h.covers(named.Name)(req.Grants) == nil {
+	if h.covers(nameIn(spec))(req.Grants) == nil {
 		return err
 	}
 	return fault.New(f.Kind, f.Code, "There is a query of that name with another spec")
@@ -283,14 +290,16 @@ type Named struct {
 
 // Delete answers DELETE /queries/{name}.
 func (h *Handler) Delete(req *transport.Request) (a Warned, err error) {
-	if a.Named, err = h.change(req, h.queries.Delete); err == nil {
+	if a.Named, err = h.change(req, "drop", h.queries.Delete); err == nil {
 		a.Warnings = h.queries.BrokenViews(withLimits(req.Deadline(), req), a.Name)
 	}
 	return a, err
 }
 
 // Pause answers POST /queries/{name}/pause.
-func (h *Handler) Pause(req *transport.Request) (Named, error) { return h.change(req, h.queries.Pause) }
+func (h *Handler) Pause(req *transport.Request) (Named, error) {
+	return h.change(req, "pause", h.queries.Pause)
+}
 
 // Warned answers a call that resumes, restarts or deletes a query.
 type Warned struct {
@@ -300,7 +309,7 @@ type Warned struct {
 
 // Resume answers POST /queries/{name}/resume.
 func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
-	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
+	a.Named, err = h.change(req, "resume", func(ctx context.Context, name string) error {
 		a.Warnings = h.queries.ResumeWarnings(name)
 		return h.queries.Resume(withLimits(ctx, req), name)
 	})
@@ -309,7 +318,7 @@ func (h *Handler) Resume(req *transport.Request) (a Warned, err error) {
 
 // Restart answers POST /queries/{name}/restart.
 func (h *Handler) Restart(req *transport.Request) (a Warned, err error) {
-	a.Named, err = h.change(req, func(ctx context.Context, name string) error {
+	a.Named, err = h.change(req, "restart", func(ctx context.Context, name string) error {
 		a.Warnings = h.audience(req).Texts(h.queries.RestartWarnings(ctx, name))
 		return h.queries.Restart(onNode(withLimits(ctx, req), req), name)
 	})
@@ -319,14 +328,17 @@ func (h *Handler) Restart(req *transport.Request) (a Warned, err error) {
 	return a, err
 }
 
+// change applies a change to the query in the path. action is for the audit log.
 func (h *Handler) change(
-	req *transport.Request, change func(ctx context.Context, name string) error,
+	req *transport.Request, action string, change func(ctx context.Context, name string) error,
 ) (a Named, err error) {
 	h.node.Settle(req.Deadline(), bus.MetaShard) // the token has to cover the query that has the name now
 	if a.Name, err = h.query(req); err != nil {
 		return a, err
 	}
-	return a, h.audience(req).Error(change(req.Deadline(), a.Name))
+	err = change(req.Deadline(), a.Name)
+	auditQuery(req, action, a.Name, err)
+	return a, h.audience(req).Error(err)
 }
 
 // LastHour has samples of a query, oldest first.

@@ -28,7 +28,8 @@ func (h *SQL) RunSpec(req *transport.Request) error {
 	a := &runAnswer{most: h.limits.ResponseBytes}
 	a.reservedBody = reservedBody{out: append(req.Out(), `{"ok":true,"rows":[`...), budget: req.Answers()}
 	summary, err := h.statements.RunSpec(req.WhileConnected(req.UntilShutdown()), statements.SpecRequest{
-		Spec: spec, Guard: newSQLGuard(req.Grants, nil), Timeout: time.Duration(ms) * time.Millisecond, Row: a.addRow,
+		Spec: spec, Guard: newSQLGuard(req.Grants, nil, nil), Timeout: time.Duration(ms) * time.Millisecond,
+		Row: a.addRow,
 	})
 	if err == nil {
 		err = a.end(&summary)

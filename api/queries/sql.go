@@ -68,7 +68,7 @@ func (h *SQL) Execute(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	guard := newSQLGuard(req.Grants, nil)
+	guard := newSQLGuard(req.Grants, nil, auditChanges(req.Auditor()))
 	defer guard.audit(req)
 	r.Guard, r.Timeout = guard, cmp.Or(time.Duration(ms)*time.Millisecond, statements.DefaultTimeout)
 	r.AwaitSources, r.AllowLoss = awaitSources, allowLoss

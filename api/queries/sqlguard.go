@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"leat/api/access"
+	"leat/api/httperror"
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/queries/adhoc/statements"
@@ -22,6 +23,7 @@ type sqlGuard struct {
 	reading *sqlGuard
 	// administers is set for a session, whose guard remembers nothing.
 	administers func(name string)
+	changes     func(authz.Change) // writes to the audit log; may be nil
 	*passedChecks
 }
 
@@ -32,17 +34,25 @@ type passedChecks struct {
 	administered []string                             // tables and topics
 }
 
-func newSQLGuard(grants access.Grants, administers func(name string)) *sqlGuard {
-	g := &sqlGuard{grants: grants, administers: administers, passedChecks: &passedChecks{}}
+func newSQLGuard(grants access.Grants, administers func(name string), changes func(authz.Change)) *sqlGuard {
+	g := &sqlGuard{grants: grants, administers: administers, changes: changes, passedChecks: &passedChecks{}}
 	reading := *g
 	reading.grants, reading.adds = grants.Adding(access.Query, access.Read), access.Read
 	g.reading, reading.reading = &reading, &reading
 	return g
 }
 
-// SessionGuard returns the guard for all statements of a session. It calls administers at each use of the scope admin.
-func SessionGuard(grants access.Grants, administers func(name string)) statements.Guard {
-	return newSQLGuard(grants, administers)
+// SessionGuard returns the guard for all statements of a session. It calls audit, with keys and values for the audit
+// log, at each use of the scope admin and at each change of a query or a view.
+func SessionGuard(grants access.Grants, audit func(details ...any)) statements.Guard {
+	return newSQLGuard(grants, func(table string) { audit("table", httperror.Clip(table)) }, auditChanges(audit))
+}
+
+// Audit implements statements.Guard.
+func (g *sqlGuard) Audit(c authz.Change) {
+	if g.changes != nil {
+		g.changes(c)
+	}
 }
 
 // Reading implements statements.Guard.

@@ -8,7 +8,7 @@ import (
 
 // TestGuardRemembersACheckOnce: each unknown name in a script checks all tables of the node.
 func TestGuardRemembersACheckOnce(t *testing.T) {
-	g := newSQLGuard(nil, nil)
+	g := newSQLGuard(nil, nil, nil)
 	calls := 0
 	count := func(access.Grants) error {
 		calls++

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net/http"
+	"slices"
 
 	"leat/api/access"
 	"leat/api/gate"
@@ -16,6 +17,26 @@ func (r *Request) HideBody() { r.secret = true }
 // values for the audit log.
 func (r *Request) Administers(details ...any) { r.audited = details }
 
+// Auditor returns a function that writes a line about the request to the audit log at once. details are keys and
+// values. Any goroutine may call the function, also after the handler has returned.
+func (r *Request) Auditor() func(details ...any) {
+	s, call := r.server, r.event()
+	return func(details ...any) {
+		event := call
+		event.At, event.Details = s.config.Clock(), slices.Concat(call.Details, details)
+		s.gate.Audit(s.base, s.logger, event)
+	}
+}
+
+// event returns an event that identifies the client and the call.
+func (r *Request) event() gate.Event {
+	c := r.http.Context()
+	return gate.Event{
+		At: r.Started, Token: r.token(), Credentials: r.credentials, From: c.RemoteAddr(),
+		Details: []any{"method", string(c.Method()), "path", httperror.Clip(string(c.Path()))},
+	}
+}
+
 // audit writes the call to the audit log if it needs the scope admin, or was refused because of its token. A download
 // does not count as a call that only reads.
 func (r *Request) audit(route *Route, err error) {
@@ -24,14 +45,9 @@ func (r *Request) audit(route *Route, err error) {
 	if !refused && route.Scope != access.Admin && r.audited == nil {
 		return
 	}
-	c := r.http.Context()
-	event := gate.Event{
-		At: r.Started, Token: r.token(), From: c.RemoteAddr(),
-		ReadOnly: route.Method == http.MethodGet && !c.Hijacked(),
-		Details: []any{
-			"method", string(c.Method()), "path", httperror.Clip(string(c.Path())), "status", c.Response.StatusCode(),
-		},
-	}
+	c, event := r.http.Context(), r.event()
+	event.ReadOnly = route.Method == http.MethodGet && !c.Hijacked()
+	event.Details = append(event.Details, "status", c.Response.StatusCode())
 	event.Details = append(event.Details, r.audited...)
 	switch {
 	case refused:

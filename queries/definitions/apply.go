@@ -11,6 +11,7 @@ import (
 
 	"leat/codecs/registry"
 	"leat/internal/fault"
+	"leat/queries/authz"
 	"leat/queries/sql/sqltable"
 )
 
@@ -27,6 +28,8 @@ type Request struct {
 	FromNow bool
 	// Wait is how long the call waits for rebuilds.
 	Wait time.Duration
+	// Audit is called after each attempt to change the cluster, but not during a trial. It may be nil.
+	Audit func(authz.Change)
 }
 
 // Result describes the changes that the files ask for.
@@ -171,6 +174,7 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 	for len(steps) > 0 {
 		s := steps[0]
 		result, failure := s.apply(ctx, cluster)
+		r.audit(s, result.Rebuilt, failure)
 		if failure == nil {
 			steps, pending = steps[1:], append(pending, result.Awaited...)
 			if at, changes := r.changed[s.identity()]; changes {
@@ -207,6 +211,30 @@ func (r *run) execute(ctx context.Context, cluster *site, steps []*step) (pendin
 		}
 	}
 	return pending, ctx.Err()
+}
+
+// audit reports a step that has run on the cluster, and the queries that are rebuilt because of it.
+func (r *run) audit(s *step, rebuilt []string, err error) {
+	if r.Audit == nil {
+		return
+	}
+	c := authz.Change{Action: string(r.actionOn(s.identity())), Kind: string(s.kind), Name: s.name, Err: err}
+	if s.identity().kind == Query {
+		c.Kind = string(Query)
+	}
+	if n, renames := s.object.(renaming); renames {
+		c.Action, c.FormerName = "rename", n.from.Name
+	} else if s.file == nil {
+		c.Action = string(Drop)
+	}
+	if c.Action != "" { // otherwise the step only waits for an earlier change
+		r.Audit(c)
+	}
+	for _, name := range rebuilt {
+		if name != s.name || c.Action == "" {
+			r.Audit(authz.Change{Action: string(Rebuild), Kind: string(Query), Name: name, Err: err})
+		}
+	}
 }
 
 // isTemporary reports whether an error says nothing about the definitions.

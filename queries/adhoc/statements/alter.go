@@ -148,7 +148,7 @@ func (e *execution) replaceTable(ctx context.Context, name string, edit func(*sq
 		}
 		return next, e.checkRecords(ctx, present, next)
 	}
-	return e.redefine(ctx, change.Redefinition{Name: name, Declare: declare, Replace: true})
+	return e.redefine(ctx, sql.KindTable, change.Redefinition{Name: name, Declare: declare, Replace: true})
 }
 
 // partitionsOf returns the partitions of a topic with all records that have been acknowledged.

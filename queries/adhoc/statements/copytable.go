@@ -51,7 +51,7 @@ func (e *execution) copyOnce(ctx context.Context, c *sql.CreateTableAs) (tag str
 	if _, isTopic := e.config.Log.Topic(d.Name); isTopic {
 		err = errTaken(d.Name)
 	} else {
-		err = e.redefine(ctx, change.Redefinition{Name: d.Name, Declare: constant(d)})
+		err = e.redefine(ctx, sql.KindTable, change.Redefinition{Name: d.Name, Declare: constant(d)})
 	}
 	if err != nil || c.NoData {
 		return withoutRows, e.created(err, o, c.IfNotExists, c.Options)

@@ -54,7 +54,7 @@ func (e *execution) createTable(ctx context.Context, c *sql.CreateTable) error {
 	if e.converged != nil {
 		return e.created(e.convergeTable(ctx, d), o, false, c.Options)
 	}
-	err = e.redefine(ctx, change.Redefinition{Name: d.Name, Declare: constant(d), Lenient: true})
+	err = e.redefine(ctx, sql.KindTable, change.Redefinition{Name: d.Name, Declare: constant(d), Lenient: true})
 	return e.created(err, o, c.IfNotExists, c.Options)
 }
 
@@ -66,7 +66,7 @@ func (e *execution) convergeTable(ctx context.Context, d *sqltable.Definition) e
 	}
 	if present == nil || present.Kind != sqltable.Declared {
 		d.MadeTopic = e.MadeTopic
-		return e.redefine(ctx, change.Redefinition{Name: d.Name, Declare: constant(d)})
+		return e.redefine(ctx, sql.KindTable, change.Redefinition{Name: d.Name, Declare: constant(d)})
 	}
 	if err := e.warnOfRemovedColumns(ctx, present, d); err != nil {
 		return err
@@ -200,7 +200,7 @@ func (e *execution) createView(ctx context.Context, c *sql.CreateView) error {
 			_, _, err := e.bindView(ctx, c.Select, path, true)
 			return err
 		}
-		err = e.redefine(ctx, change.Redefinition{
+		err = e.redefine(ctx, sql.KindView, change.Redefinition{
 			Name: d.Name, Declare: constant(d), Check: stillBinds, Replace: replace, Lenient: true,
 		})
 	}
@@ -286,10 +286,12 @@ func (e *execution) createQuery(ctx context.Context, c *sql.CreateView) error {
 		shift = math.MinInt32
 	}
 	if exists {
-		err = e.redefine(ctx, change.Redefinition{Name: name, Spec: body})
+		err = e.redefine(ctx, sql.KindMaterializedView, change.Redefinition{Name: name, Spec: body})
 	} else {
 		var warnings spec.Warnings
-		if _, warnings, _, err = e.queries.Create(ctx, body); err == nil {
+		_, warnings, _, err = e.queries.Create(ctx, body)
+		e.audit("create", object{sql.KindMaterializedView, name}, err)
+		if err == nil {
 			e.notify(warnings...)
 		} else if f := fault.As(err); f != nil && f.Code == "query_exists" {
 			err = errTaken(name)

@@ -44,14 +44,22 @@ func (e *execution) define(ctx context.Context, command any) (tag string, _ erro
 	return "", fmt.Errorf("unknown command %T", command)
 }
 
-// redefine makes a change, and waits until the views that depend on it have switched.
-func (e *execution) redefine(ctx context.Context, change change.Redefinition) error {
+// redefine changes an object of a kind, and waits until the views that depend on it have switched.
+func (e *execution) redefine(ctx context.Context, kind sql.ObjectKind, change change.Redefinition) error {
 	change.AllowLoss = e.AllowLoss || e.Settings.AllowsLoss()
 	change.FromNow = e.FromNow
 	change.Lenient = change.Lenient && e.converged == nil
 	result, err := e.queries.Redefine(ctx, change)
+	action := "create"
+	if change.Replace || change.Spec != nil {
+		action = "replace"
+	}
+	e.audit(action, object{kind, change.Name}, err)
 	if err != nil {
 		return err
+	}
+	for _, name := range result.Rebuilt {
+		e.audit("rebuild", object{sql.KindMaterializedView, name}, nil)
 	}
 	e.warn(result.Warnings...)
 	if e.converged != nil {

@@ -67,7 +67,9 @@ func (d *dropping) dropOrdered(ctx context.Context) error {
 		if o.kind == sql.KindMaterializedView {
 			remove = d.queries.Delete
 		}
-		switch err := remove(ctx, o.name); {
+		err := remove(ctx, o.name)
+		d.audit("drop", o, err)
+		switch {
 		case isGone(err):
 		case err != nil:
 			return err

@@ -7,6 +7,7 @@ import (
 	"leat/queries"
 	"leat/queries/authz"
 	"leat/queries/sink"
+	"leat/queries/sql"
 	"leat/queries/sql/sqlstate"
 	"leat/queries/status"
 )
@@ -37,6 +38,18 @@ type Guard interface {
 	SchemaPrefixes() []string
 	// Reading returns the guard for statements that change no definition. It may give the right Read for more names.
 	Reading() Guard
+	// Audit is called after each attempt to change a query or a plain view.
+	Audit(authz.Change)
+}
+
+// audit reports an attempt to change an object. Changes of tables are audited through the right Administer.
+func (e *execution) audit(action string, o object, err error) {
+	switch o.kind {
+	case sql.KindMaterializedView:
+		e.Guard.Audit(authz.Change{Action: action, Kind: "query", Name: o.name, Err: err})
+	case sql.KindView:
+		e.Guard.Audit(authz.Change{Action: action, Kind: "view", Name: o.name, Err: err})
+	}
 }
 
 // Limited returns a context in which the manager of queries finds only what a guard allows to be read. g may be nil.
@@ -85,3 +98,4 @@ func (unguarded) CheckTouched(string, authz.Touched) error { return nil }
 func (unguarded) CheckSpec([]byte, sink.Kinds) error       { return nil }
 func (unguarded) SchemaPrefixes() []string                 { return nil }
 func (u unguarded) Reading() Guard                         { return u }
+func (unguarded) Audit(authz.Change)                       {}

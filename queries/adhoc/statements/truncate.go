@@ -72,5 +72,6 @@ func (e *execution) erase(ctx context.Context, table *sqltable.Definition) error
 		return err
 	}
 	defer e.leaveMoment()
-	return e.redefine(Limited(ctx, e.definer), change.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
+	return e.redefine(Limited(ctx, e.definer), sql.KindTable,
+		change.Redefinition{Name: table.Name, Topic: table.Topic, Erase: erase})
 }
