@@ -30,6 +30,8 @@ type Request struct {
 	Wait time.Duration
 	// Audit is called after each attempt to change the cluster, but not during a trial. It may be nil.
 	Audit func(authz.Change)
+
+	leftOut map[string]string // the reason for each optional file that is left out, by path
 }
 
 // Result describes the changes that the files ask for.
@@ -78,11 +80,7 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	t, err := s.planWithRenames(ctx, request, cluster)
-	if fault.CodeOf(err) == codeInvalid && t.awaitLateSources(ctx) {
-		cluster.awaitedSources = nil
-		t, err = s.planWithRenames(ctx, request, cluster)
-	}
+	t, err := s.planLeavingOut(ctx, request, cluster)
 	r := t.run
 	switch {
 	case fault.CodeOf(err) == codeInvalid:
@@ -99,6 +97,20 @@ func (s *Service) Apply(ctx context.Context, request Request) (Result, error) {
 	}
 	r.result.Rebuilding = append([]string{}, r.result.Rebuilding...)
 	return r.result, err
+}
+
+// planAfterSources is like planWithRenames. After a refusal it waits for sources that are behind, and tries again.
+func (s *Service) planAfterSources(ctx context.Context, request Request, cluster *site) (*trial, error) {
+	t, err := s.planWithRenames(ctx, request, cluster)
+	if fault.CodeOf(err) != codeInvalid || t.sources == nil || cluster.awaitedLateSources {
+		return t, err
+	}
+	cluster.awaitedLateSources = true
+	if !t.awaitLateSources(ctx) {
+		return t, err
+	}
+	cluster.awaitedSources = nil
+	return s.planWithRenames(ctx, request, cluster)
 }
 
 func (s *Service) newRun(ctx context.Context, request Request, cluster *site) *run {

@@ -139,6 +139,8 @@ type site struct {
 	madeTopics map[string]uint64 // the IDs of the topics that steps have created
 	// awaitedSources lets the trials of one request share their brief wait. It is nil before that.
 	awaitedSources []*usedSource
+	// awaitedLateSources is true once the request has had its only long wait.
+	awaitedLateSources bool
 }
 
 // cluster returns the site of the cluster, and a context with the rights of the client.

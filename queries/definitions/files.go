@@ -93,6 +93,9 @@ func (in *reader) read(f *File) {
 	extension := f.extension()
 	isJSON := extension == ".json" || extension == ".jsonc"
 	switch {
+	case (extension == ".avsc" || extension == ".proto") && folder == subjectFolder:
+		in.schemas = append(in.schemas, f) // even if it is left out, because others may import it
+	case in.leavesOut(f):
 	case extension == ".sql":
 		err = in.readSQL(f)
 	case isJSON && folder == queryFolder:
@@ -103,8 +106,6 @@ func (in *reader) read(f *File) {
 		err = in.readSubject(f)
 	case isJSON && folder == sourceFolder:
 		err = in.readSource(f)
-	case (extension == ".avsc" || extension == ".proto") && folder == subjectFolder:
-		in.schemas = append(in.schemas, f)
 	case in.Prune && strings.Contains(f.Path, "/"+queryFolder+"/"):
 		err = errors.New("the file would be left out, and its query dropped; " + whereDefinitionsAre)
 	default:
@@ -146,16 +147,15 @@ func (s *step) identity() identity {
 // dropShadowed lets a file *.sql or *.json win over one of another type that defines the same object. Folders for
 // release 0.6 may have both, such as a schema and the file of its subject.
 func (in *reader) dropShadowed() {
-	wins := func(s *step) bool { return s.file.extension() == ".sql" || s.file.extension() == ".json" }
 	winners := map[identity]*File{}
 	for _, s := range in.steps {
-		if wins(s) {
+		if s.file.isRequired() {
 			winners[s.identity()] = s.file
 		}
 	}
 	in.steps = slices.DeleteFunc(in.steps, func(s *step) bool {
 		winner := winners[s.identity()]
-		if winner == nil || wins(s) {
+		if winner == nil || s.file.isRequired() {
 			return false
 		}
 		in.warn(fmt.Sprintf("file %q is left out, because %s defines %q too", s.file.Path, winner.Path, s.name))

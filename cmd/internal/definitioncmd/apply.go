@@ -72,6 +72,7 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 		if r.files, r.leftOut, err = readFolder(r.folder); err != nil {
 			return err
 		}
+		r.fitRequest()
 		if r.Format == output.FormatTable { // with -o json or -o yaml, the warnings are part of the output
 			r.Warn(r.leftOut...)
 		}
@@ -84,6 +85,20 @@ func (r *applyRun) command(run func(context.Context) error, c *cobra.Command) *c
 	cli.AllowLossFlag(c.Flags(), &r.options.AllowLoss)
 	r.ClientFlags(c)
 	return c
+}
+
+// maxRequestBytes is the node's limit for the body of a request.
+const maxRequestBytes = 16 << 20
+
+// fitRequest leaves out the schema files if they make the request too large, as a copy of another repository can.
+func (r *applyRun) fitRequest() {
+	others := slices.DeleteFunc(slices.Clone(r.files), func(f client.DefinitionFile) bool { return isSchemaFile(f.Path) })
+	body, _ := json.Marshal(map[string]any{"files": r.files}) // strings cannot fail
+	if len(body) > maxRequestBytes && len(others) > 0 && len(others) < len(r.files) {
+		r.files = others
+		r.leftOut = append(r.leftOut, "the files subjects/*.avsc and subjects/*.proto are left out, because the folder has "+
+			"more than 16 MiB")
+	}
 }
 
 func (r *applyRun) diff(ctx context.Context) error {

@@ -98,13 +98,19 @@ const definitionPatterns = "*.sql, *.json, *.jsonc, subjects/*.avsc or subjects/
 
 // isDefinitionFile reports whether a file can hold definitions. path is relative to the folder, with slashes.
 func isDefinitionFile(path string) bool {
-	switch strings.ToLower(filepath.Ext(path)) {
-	case ".sql", ".json", ".jsonc":
-		return true
-	case ".avsc", ".proto":
-		return strings.HasPrefix(path, "subjects/")
-	}
-	return false
+	return isRequiredFile(path) || hasExtension(path, ".jsonc") || isSchemaFile(path)
+}
+
+// isRequiredFile reports whether a problem with a file fails the command. Release 0.6 skipped all other files, so
+// folders for it may have invalid ones.
+func isRequiredFile(path string) bool { return hasExtension(path, ".sql", ".json") }
+
+func isSchemaFile(path string) bool {
+	return hasExtension(path, ".avsc", ".proto") && strings.HasPrefix(path, "subjects/")
+}
+
+func hasExtension(path string, extensions ...string) bool {
+	return slices.Contains(extensions, strings.ToLower(filepath.Ext(path)))
 }
 
 // readFolder returns the files with definitions in a folder and below it, and a warning for each other file. It ignores
@@ -137,6 +143,13 @@ func readFolder(folder string) (files []client.DefinitionFile, warnings []string
 			return nil
 		}
 		text, err := input.ReadText(full)
+		if err != nil && !isRequiredFile(path) {
+			warnings = append(warnings, fmt.Sprintf("file %q is left out, because it cannot be read: %v", path, err))
+			if isSchemaFile(path) {
+				return nil
+			}
+			err = nil // send it empty, so that the node does not prune a query that it may define
+		}
 		files = append(files, client.DefinitionFile{Path: path, Text: string(text)})
 		return err
 	})
