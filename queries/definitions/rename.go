@@ -26,19 +26,21 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 	if !request.Prune {
 		return first, cmp.Or(refused, first.checkResends(orphans, created))
 	}
+	// Two queries that compute different rows are one only if the client asks for an edit, or if replacing one fails.
 	renames := pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
 		return cluster.queries.IsReproducible(c.Query)
-	}), created)
+	}), created, request.FromNow || refused != nil)
 	if renames == nil {
 		return first, cmp.Or(refused, first.checkResends(orphans, created))
 	}
 	second, err := s.planRepeatedly(ctx, request, cluster, renames)
+	repeatsRows := func(n renaming) bool { return n.resends() && cluster.hasResults(ctx, n.from.Name) }
 	switch {
 	case err == nil:
 		return second, second.checkResends(orphans, created)
 	case isTemporary(ctx, err):
 		return second, err
-	case refused != nil || !request.AllowLoss && slices.ContainsFunc(renames, renaming.resends):
+	case refused != nil || !request.AllowLoss && slices.ContainsFunc(renames, repeatsRows):
 		return second, second.explainRenames(err)
 	}
 	for _, n := range renames {
@@ -46,6 +48,12 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 			"fails: %v", n.from.Name, n.to.Name, err))
 	}
 	return first, nil
+}
+
+// hasResults reports whether a query may have given rows to its sink.
+func (s *site) hasResults(ctx context.Context, name string) bool {
+	status, err := s.queries.Get(ctx, name)
+	return err != nil || status.Rows.Out > 0 || status.ResultsFrom > 0
 }
 
 // checkResends warns of new queries that may repeat rows in the sink of a query without a file. It refuses those that
@@ -63,7 +71,11 @@ func (r *run) checkResends(orphans, created []*candidate) error {
 			hint := fmt.Sprintf("To rename the query, use %s. To run both, use %s.", howto.Prune, howto.AllowLoss)
 			problems = append(problems, renaming{orphans[original], to}.duplicateProblem(hint))
 		case similar >= 0:
-			r.warn(renaming{orphans[similar], to}.resendWarning())
+			n, advice := renaming{orphans[similar], to}, ""
+			if r.Prune && !r.FromNow && n.resendsToAddress() {
+				advice = "; if it is the same query under a new name, use " + howto.FromNow
+			}
+			r.warn(n.resendWarning() + advice)
 		}
 	}
 	return refusal(problems)

@@ -65,12 +65,15 @@ func canBeRenamed(q *catalogue.Query) bool {
 // renaming pairs a query without a file with its successor.
 type renaming struct{ from, to *candidate }
 
-// pair returns the renamings, preferring closer matches. No query is in two of them.
-func pair(orphans, created []*candidate) (list []renaming) {
+// pair returns the renamings, preferring closer matches. No query is in two of them. If mayDiffer is true, it also pairs
+// queries that append different rows from the same input to the same sink.
+func pair(orphans, created []*candidate, mayDiffer bool) (list []renaming) {
+	criteria := []func(renaming) bool{renaming.isIdentical, renaming.isDuplicate, renaming.computesSame}
+	if mayDiffer {
+		criteria = append(criteria, renaming.resendsToAddress)
+	}
 	paired := map[*candidate]bool{}
-	for _, matches := range []func(renaming) bool{
-		renaming.isIdentical, renaming.isDuplicate, renaming.computesSame, renaming.resendsToAddress,
-	} {
+	for _, matches := range criteria {
 		for _, to := range created {
 			for _, from := range orphans {
 				if n := (renaming{from, to}); !paired[from] && !paired[to] && matches(n) {
