@@ -97,8 +97,6 @@ func (d *dropping) add(ctx context.Context, o object) error {
 	switch o.kind {
 	case sql.KindTable:
 		topic, err = d.checkTable(ctx, o.name)
-	case sql.KindView:
-		err = d.Guard.Check(Read, o.name)
 	case sql.KindMaterializedView:
 		touched, unknown := d.queries.Touched(o.name)
 		err = cmp.Or(unknown, d.Guard.CheckTouched(o.name, touched))
