@@ -65,15 +65,20 @@ func canBeRenamed(q *catalogue.Query) bool {
 // renaming pairs a query without a file with its successor.
 type renaming struct{ from, to *candidate }
 
-// pair returns the renamings, preferring closer matches. No query is in two of them. If mayDiffer is true, it also pairs
-// queries that append different rows from the same input to the same sink.
+// pair returns the renamings, preferring closer matches. No query is in two of them. Queries with different specs that
+// append from the same input to the same sink are paired only if mayDiffer is true, or if the old one reads an orphan,
+// whose new name may be the whole difference.
 func pair(orphans, created []*candidate, mayDiffer bool) (list []renaming) {
-	criteria := []func(renaming) bool{renaming.isIdentical, renaming.isDuplicate, renaming.computesSame}
-	if mayDiffer {
-		criteria = append(criteria, renaming.resendsToAddress)
+	isOrphan := func(w spec.Writer) bool {
+		return slices.ContainsFunc(orphans, func(c *candidate) bool { return c.Name == w.Name })
+	}
+	isEdit := func(n renaming) bool {
+		return n.resendsToAddress() && (mayDiffer || slices.ContainsFunc(n.from.Reads, isOrphan))
 	}
 	paired := map[*candidate]bool{}
-	for _, matches := range criteria {
+	for _, matches := range []func(renaming) bool{
+		renaming.isIdentical, renaming.isDuplicate, renaming.computesSame, isEdit,
+	} {
 		for _, to := range created {
 			for _, from := range orphans {
 				if n := (renaming{from, to}); !paired[from] && !paired[to] && matches(n) {

@@ -35,7 +35,7 @@ func TestApplyRenamesAlert(t *testing.T) {
 	r.await("", 91, 92)
 
 	d.write("queries/q.json", r.alert("c", 80, newKey))
-	d.want(1, `"c" counts as the new name of query "b"`, "apply", "DIR", "--prune")
+	d.want(4, "drop query b\ncreate query c\n", "diff", "DIR", "--prune")
 	d.want(0, "alter query c (renamed from b)", "apply", "DIR", "--prune", "--from-now")
 	d.want(0, "", "sql", "INSERT INTO heat VALUES (93)")
 	r.await("", 91, 92, 93)
