@@ -316,7 +316,7 @@ func (c *cascade) addBroken(q *catalogue.Query, compileErr error) error {
 // If dueToChange is true, the user must have permission to change q, and the rebuild must lose no rows unless AllowLoss
 // is set. If either check fails, rebuild only adds the reason to c.obstacles.
 func (c *cascade) rebuild(q, newVersion *catalogue.Query, dueToChange bool) error {
-	if dueToChange && !c.isAuthorized(q) {
+	if dueToChange && (!c.isAuthorized(q) || authz.CheckDatabases(c.ctx, newVersion.Sinks) != nil) {
 		c.obstacles = append(c.obstacles, c.forbiddenQuery(q))
 		return nil
 	}

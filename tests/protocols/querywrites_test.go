@@ -125,6 +125,8 @@ func TestStoredQueriesThatATokenCannotCreate(t *testing.T) {
 	const sink = `,"sink":{"postgres":"hr","table":"salaries"}`
 	n.want(rootToken, "POST /queries", pricesSpec("shop.q", sink), `"ok":true`)
 	n.want(rootToken, "POST /queries", pricesSpec("hr.q", ""), `"ok":true`)
+	n.want(rootToken, "POST /sql", `CREATE VIEW shop.v AS TABLE shop.prices;
+		CREATE MATERIALIZED VIEW shop.m WITH (sink.postgres = 'hr', sink.table = 't') AS TABLE shop.v`, `"ok":true`)
 	const resent = "the query has this spec already"
 	for _, c := range [][3]string{
 		{"GET /queries/shop.q", "", `"state":"running"`},
@@ -142,6 +144,7 @@ func TestStoredQueriesThatATokenCannotCreate(t *testing.T) {
 		{"POST /queries", pricesSpec("hr.q", ""), resent},
 		{"PUT /queries/hr.q?state=keep", pricesSpec("hr.q", `,"filter":"id > 0"`), lacksScope},
 		{"psql", `CREATE OR REPLACE MATERIALIZED VIEW hr.q AS SELECT id FROM shop.prices`, lacksScope},
+		{"POST /sql", `CREATE OR REPLACE VIEW shop.v AS SELECT id, 0 AS cents FROM shop.prices`, "keeps the earlier definition"},
 		{"POST /queries/hr.q/restart", "", `"ok":true`},
 	} {
 		n.want(shopToken, c[0], c[1], c[2])
