@@ -19,6 +19,8 @@ type Problem struct {
 	Message  string `json:"message"`
 	SQLState string `json:"sqlstate,omitempty"`
 	Hint     string `json:"hint,omitempty"`
+
+	isEdit bool // the file is optional, but must not be left out; see trial.isRefusedEdit
 }
 
 const codeInvalid = "invalid_definitions"

@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"leat/codecs/registry"
 	"leat/internal/fault"
 )
 
 // Release 0.6 read only files *.sql and *.json. A folder for it may have other files that are no valid definitions,
 // such as a schema whose imports are in another repository. These files are optional: one that cannot be applied is
-// left out with a warning.
+// left out with a warning, unless it edits an existing object.
 
 // isOptional reports whether a file has a type that release 0.6 skipped, and later ones read.
 func (f *File) isOptional() bool {
@@ -23,6 +24,33 @@ func (f *File) isRequired() bool { return f.extension() == ".sql" || f.extension
 
 func (f *File) mayDefineQuery() bool { return strings.Contains("/"+f.Path, "/"+queryFolder+"/") }
 
+// isRefusedEdit reports whether the failed step of an optional file changes an object that exists. Leaving the file out
+// would report success for a deployment that has not happened. A schema only counts if the registry finds it
+// incompatible, because its subject may be registered from another folder that has the imports.
+func (t *trial) isRefusedEdit(ctx context.Context, s *step, failure error) bool {
+	if s.file == nil || !s.file.isOptional() {
+		return false
+	}
+	if s.kind == Subject {
+		return fault.CodeOf(failure) == registry.CodeIncompatible
+	}
+	before, _ := s.show(ctx, t.site) // an error would have been that of the step
+	return before != ""
+}
+
+func problemsOf(refused error) []Problem {
+	problems, _ := fault.As(refused).Detail["problems"].([]Problem)
+	return problems
+}
+
+// withProblem adds a problem to a refusal that does not have it yet.
+func withProblem(refused error, p Problem) error {
+	if slices.Contains(problemsOf(refused), p) {
+		return refused
+	}
+	return refusal(append(problemsOf(refused), p))
+}
+
 // planLeavingOut is like planAfterSources, but leaves out the optional files that cause a refusal. If that does not
 // help, it returns the refusal of the whole folder.
 func (s *Service) planLeavingOut(ctx context.Context, request Request, cluster *site) (*trial, error) {
@@ -32,6 +60,9 @@ func (s *Service) planLeavingOut(ctx context.Context, request Request, cluster *
 	}
 	t, err := first, refused
 	for fault.CodeOf(err) == codeInvalid {
+		if at := slices.IndexFunc(problemsOf(err), func(p Problem) bool { return p.isEdit }); at >= 0 {
+			return first, withProblem(refused, problemsOf(err)[at])
+		}
 		leftOut := t.filesToLeaveOut(err)
 		if len(leftOut) == len(request.leftOut) {
 			return first, refused
@@ -49,7 +80,7 @@ func (s *Service) planLeavingOut(ctx context.Context, request Request, cluster *
 // them may still conflict with a required file, so the result has all of them. It omits queries while a source is
 // behind, because they may only lack a migration.
 func (r *run) filesToLeaveOut(refused error) map[string]string {
-	problems, _ := fault.As(refused).Detail["problems"].([]Problem)
+	problems := problemsOf(refused)
 	isBehind := slices.ContainsFunc(r.sources, func(u *usedSource) bool { return u.lag != nil })
 	blamed, all := map[string]string{}, map[string]string{}
 	for _, f := range r.Files {

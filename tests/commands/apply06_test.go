@@ -17,15 +17,15 @@ func TestApplyLeavesOutOptionalFiles(t *testing.T) {
 	const proto = `syntax = "proto3"; message Bill { int64 total = 1; }`
 	d.write("subjects/taken.avsc", `"int"`)
 	d.want(0, "applied 1", "apply", "DIR")
-	d.write("subjects/taken.avsc", `"boolean"`, "subjects/valid.avsc", `"int"`)
-	d.want(1, "incompatible", "apply", "DIR") // release 0.6 refused a folder without *.sql and *.json too
+	d.write("subjects/taken.avsc", "{", "subjects/valid.avsc", `"int"`)
+	d.want(1, "refused", "apply", "DIR") // release 0.6 refused a folder without *.sql and *.json too
 	d.write("subjects/taken.avsc", "", "subjects/valid.avsc", "")
 	for i, c := range []struct{ path, text string }{
 		{"subjects/bill.proto", `syntax = "proto3"; import "company/money.proto"; message Bill { company.Money total = 1; }`},
 		{"subjects/bill.proto", "message {"},
 		{"subjects/bill.proto", "// \xff\xfe\x00\x00\xd8"},
 		{"subjects/bill.avsc", `{"type": "record", "name": "Bill", "fields": [{"name": "total", "type": "company.Money"}]}`},
-		{"subjects/taken.avsc", `"boolean"`},
+		{"subjects/taken.avsc", `"company.Count"`},
 		{"subjects/valid.proto", proto},
 		{"subjects/notes.jsonc", `{"owner": "billing"}`},
 		{"topics/template.jsonc", `{"partitions": "${N}"}`},
@@ -63,12 +63,29 @@ func TestPruneKeepsTheQueryOfAnInvalidFile(t *testing.T) {
 	d := newDeployment(t)
 	d.write("a.sql", heatTable, "queries/q.jsonc", `{"name": "q", "source": {"topic": "heat"}}`)
 	d.want(0, "applied 2", "apply", "DIR")
-	for _, text := range []string{"{", "\xff\xfe\x00\xd8", `{"name": "q", "source": {"topic": "missing"}}`, `{"name": "renamed"}`} {
+	for _, text := range []string{"{", "\xff\xfe\x00\xd8", `{"name": "renamed"}`} {
 		d.write("queries/q.jsonc", text)
 		d.want(1, "DIR/queries/q.jsonc:1: ", "apply", "DIR", "--prune")
 		d.want(0, `"queries/q.jsonc" is left out`, "apply", "DIR")
 	}
 	d.want(0, "", "query", "show", "q")
+}
+
+// TestApplyRefusesInvalidEdits: a pipeline must not succeed if it has failed to change an existing object.
+func TestApplyRefusesInvalidEdits(t *testing.T) {
+	t.Parallel()
+	d := newDeployment(t)
+	for _, c := range []struct{ path, text, edit string }{
+		{"subjects/taken.avsc", `"int"`, `"boolean"`},
+		{"queries/q.jsonc", `{"name": "q", "source": {"topic": "heat"}}`, `{"name": "q", "source": {"topic": "missing"}}`},
+		{"topics/wide.jsonc", `{"partitions": 2}`, `{"partitions": 1}`},
+	} {
+		d.write("a.sql", heatTable, c.path, c.text)
+		d.want(0, "applied", "apply", "DIR")
+		d.write(c.path, c.edit)
+		d.want(1, "DIR/"+c.path+":1: ", "apply", "DIR")
+		d.write(c.path, c.text)
+	}
 }
 
 func TestApplyReplacesAQueryByAnother(t *testing.T) {
