@@ -80,13 +80,13 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # collects garbage only near 2 GiB. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
 QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-build demo test test-all check test-clients kafka seeds race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+build demo test test-all check test-clients kafka seeds race test-race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 # The packages in tests have much code that runs only briefly. Without inlining they compile a third faster.
 test test-all check test-clients: export GOFLAGS += '-gcflags=leat/tests/...=-dwarf=false -l'
 
 .PHONY: test
-test test-all race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
+test test-all race test-race oracle: export TMPDIR ?= $(or $(IN_MEMORY),/tmp)
 test test-all: export LEAT_BINARY ?= $(CURDIR)/leat
 test: build ## run the tests, except the slow ones
 	$(GO) test -short -tags quick -vet=off $(PACKAGES_AT_ONCE) $(FEWER_COLLECTIONS) -timeout 60m $(SLOW_PACKAGES) ./... # make check vets
@@ -138,7 +138,19 @@ SEEDED_PACKAGES = $(sort $(dir $(shell grep -rlE --include='*_test.go' 'testenv\
 seeds:
 	LEAT_ORACLE_CASES=1000 $(GO) test -vet=off $(FEWER_COLLECTIONS) -count=1 -timeout 60m $(SEEDED_PACKAGES)
 
-# Runs the tests under the race detector, which needs a C compiler.
+# The packages whose goroutines share memory. With the race detector, their short tests have to stay quick and reliable.
+CONCURRENT_PACKAGES = ./cluster ./queries/engine/... ./log/... ./dataflow/... \
+	$(addprefix ./api/,gate groups kafka kafka/coordinator) \
+	$(addprefix ./cluster/,batch control disk fsm host members peer raftlog reads repair shards sqltxn state transactions) \
+	$(addprefix ./internal/,arrival headroom iolock links memory readscope) \
+	$(addprefix ./operators/,running windows) \
+	$(addprefix ./queries/,adhoc/tablewrite catalogue results/view runner source workload)
+
+.PHONY: test-race
+test-race: ## run the short tests of concurrent packages with the race detector (needs a C compiler)
+	CGO_ENABLED=1 $(GO) test -race -short -vet=off $(FEWER_COLLECTIONS) -timeout 20m $(CONCURRENT_PACKAGES)
+
+# Runs all tests under the race detector, which needs a C compiler.
 # With the race detector, the tests of clusters compute rather than wait. So no more packages run at once than usual.
 .PHONY: race
 race:
