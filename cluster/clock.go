@@ -18,6 +18,7 @@ func (n *Node) keepTime(ctx context.Context) {
 func (n *Node) compareClocks() {
 	survey := n.peers.SurveyClocks()
 	for _, s := range n.shards.All() {
+		survey.HasLeader = survey.HasLeader || s.Leader().ID != 0
 		survey.LogTimeMs = max(survey.LogTimeMs, s.Clock.FollowedMs())
 	}
 	n.Clock.Compare(survey)

@@ -153,12 +153,12 @@ func (c *NodeClock) update(decide func(*state)) *state {
 	if s.isSet && !last.isSet {
 		close(c.set)
 	}
-	ahead := -s.correction.Round(time.Millisecond)
+	text := func(d time.Duration) string { return d.Round(time.Millisecond).String() }
 	if last.isSet && jump.Abs() >= tolerance {
-		c.logger.Warn("the system clock has jumped", "by", jump.Round(time.Millisecond), "clock_ahead", ahead)
+		c.logger.Warn("the system clock has jumped", "by", text(jump), "clock_ahead", text(-s.correction))
 	}
 	if moved := s.correction - undecided; moved.Abs() >= tolerance {
-		c.logger.Warn("the node's time has been adjusted", "by", moved.Round(time.Millisecond), "clock_ahead", ahead)
+		c.logger.Warn("the node's time has been adjusted", "by", text(moved), "clock_ahead", text(-s.correction))
 	}
 	return &s
 }

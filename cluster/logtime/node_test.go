@@ -19,6 +19,7 @@ type world struct {
 	began        time.Time
 	awake, slept time.Duration
 	logTimeMs    int64
+	hasLeader    bool
 	nodes        []*machine
 }
 
@@ -59,7 +60,7 @@ func (w *world) startAll() {
 }
 
 func (w *world) survey(m *machine) Survey {
-	v := Survey{Others: len(w.nodes) - 1, LogTimeMs: m.shard.FollowedMs()}
+	v := Survey{Others: len(w.nodes) - 1, LogTimeMs: m.shard.FollowedMs(), HasLeader: w.hasLeader}
 	for _, other := range w.nodes {
 		if other == m || other.node == nil {
 			continue
@@ -166,8 +167,11 @@ func TestStart(t *testing.T) {
 		running []int // they have been running with correct clocks
 		starts  []int
 		legacy  bool // node 0 has release 0.7
+		leader  bool
 		want    time.Duration
 	}{
+		"two of five, with a leader":      {offsets: offsets{hour, 0, 0, 0, 0}, starts: []int{0, 1}, leader: true},
+		"a leader, but no answer":         {offsets: offsets{hour, 0, 0}, starts: []int{0}, leader: true, want: -time.Minute - 3*second},
 		"lone":                            {offsets: offsets{hour}, starts: []int{0}, want: hour},
 		"one of three ahead":              {offsets: offsets{hour, 0, 0}, starts: []int{0, 1, 2}},
 		"one of three a little behind":    {offsets: offsets{-10 * second, 0, 0}, starts: []int{0, 1, 2}},
@@ -182,7 +186,7 @@ func TestStart(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(make(offsets, len(c.offsets))...)
-			w.nodes[0].legacy = c.legacy
+			w.nodes[0].legacy, w.hasLeader = c.legacy, c.leader
 			if c.running != nil {
 				w.start(c.running...)
 				w.run(2 * second)
@@ -230,8 +234,9 @@ func TestOutdatedSampleMakesNoMajority(t *testing.T) {
 		w.awake += second / 10
 		m.node.Compare(outdated)
 	}
-	w.run(second)
-	w.check(t, 0, 0)
+	if got := wallBetween(w.now(), m.node.Now()); got != 0 {
+		t.Errorf("the node's time is %s ahead", got)
+	}
 }
 
 // TestChangingJumpIsNotBelieved: the ten minutes begin again with each jump.
@@ -263,15 +268,16 @@ func TestNowBetweenComparisons(t *testing.T) {
 	}
 }
 
-// TestPauseBetweenReadings: the process is stopped after it has read the wall clock, and before it reads the uptime.
+// TestPauseBetweenReadings: the process is stopped after it has read the uptime, and before it reads the wall clock.
 func TestPauseBetweenReadings(t *testing.T) {
 	t.Parallel()
 	w := newWorld()
 	var pause time.Duration
 	c := NewNodeClock(w.now, func() time.Duration {
+		uptime := w.uptime()
 		w.awake += pause
 		pause = 0
-		return w.uptime()
+		return uptime
 	}, slog.New(slog.DiscardHandler))
 	c.Compare(Survey{})
 	pause = hour

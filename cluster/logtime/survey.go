@@ -24,6 +24,7 @@ type Survey struct {
 	Others    int      // the number of other members
 	Samples   []Sample // of those that are reachable
 	LogTimeMs int64    // the highest log time of the node's replicas
+	HasLeader bool     // a shard has a leader, and so needs a time
 }
 
 // estimate bounds how far a clock is ahead of the node's time.
@@ -64,7 +65,7 @@ func (v *Survey) isPlausible(now *state, distance time.Duration) bool {
 //
 //  1. the time on which the wall clocks of a majority agree
 //  2. the median of the times of the members that are running already
-//  3. the median of the wall clocks, once a majority has answered or after BelieveAfter
+//  3. the median of the wall clocks, once a majority has answered or a shard has a leader
 //
 // A median ignores clocks that are before the log time, because they are slow. Of two clocks in the middle, it is the
 // earlier one, because that deletes nothing.
@@ -85,7 +86,7 @@ func (v *Survey) startDistance(now *state, waited time.Duration) (time.Duration,
 	if distance, ok := v.median(now, running); ok {
 		return distance, true
 	}
-	if len(walls) < v.majority() && waited < BelieveAfter {
+	if len(walls) < v.majority() && !v.HasLeader {
 		return 0, false
 	}
 	if distance, ok := v.median(now, walls); ok {

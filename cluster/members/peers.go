@@ -344,12 +344,20 @@ func (p *Peers) UnreachableSuffix() string {
 	return fmt.Sprintf("; not reached: %s", strings.Join(names, ", "))
 }
 
-// SurveyClocks returns the clocks of the other members, without a log time.
-func (p *Peers) SurveyClocks() logtime.Survey {
-	others := p.Members().Others
-	survey := logtime.Survey{Others: len(others)}
-	for _, other := range others {
-		if s := other.Status(); s != nil && s.WallMs != 0 {
+// SurveyClocks returns the clocks of the other members, without the fields that describe shards. It omits an
+// unreachable member that is joining or leaving, because the cluster has a majority without it.
+func (p *Peers) SurveyClocks() (survey logtime.Survey) {
+	view := p.Members()
+	for i := range view.Members {
+		other := view.Others[view.Members[i].ReplicaID]
+		if other == nil {
+			continue
+		}
+		s := other.Status()
+		if s != nil || view.Members[i].State == membership.Voting {
+			survey.Others++
+		}
+		if s != nil && s.WallMs != 0 {
 			report := logtime.Report{WallMs: s.WallMs + s.ClockAheadMs, NodeMs: s.WallMs, IsSet: s.ClockIsSet}
 			survey.Samples = append(survey.Samples, logtime.Sample{Report: report, Asked: s.asked, Arrived: s.arrived})
 		}
