@@ -3,23 +3,27 @@ package sim_test
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"leat/cluster/logtime"
+	"leat/cmd/server"
 	"leat/internal/testenv"
 	"leat/tests/sim"
+	"leat/tests/sim/faults"
+	"leat/tests/sim/kafkaclient"
 )
 
-// expiring is a thing that ends 50 minutes after it was made.
+// expiring is a thing that ends between 15 and 50 minutes after it was made.
 type expiring struct {
 	name     string
 	hasEnded func() bool
 }
 
-// makeExpiring makes one thing of each kind that ends by time.
-func makeExpiring(c *sim.Cluster) []expiring {
+// makeExpiring makes one thing of each kind that ends by time. The nodes keep one backup in the folder backups.
+func makeExpiring(c *sim.Cluster, backups string) []expiring {
 	const ttlMs = 3_000_000
 	post := func(path, body string) sim.Response { return c.Admin.Retry("POST", path, body) }
 	answers := func(path, text string) bool {
@@ -28,7 +32,7 @@ func makeExpiring(c *sim.Cluster) []expiring {
 	rows := func(query string) func() bool {
 		return func() bool { return answers("/queries/"+query+"/results", `"n":1`) }
 	}
-	for _, topic := range []string{"aging", "events"} {
+	for _, topic := range []string{"aging", "events", "jobs", "pending"} {
 		c.CreateTopic(topic, 1)
 	}
 	post("/broker/retention", fmt.Sprintf(`{"topic":"aging","ttl_ms":%d}`, ttlMs))
@@ -42,12 +46,35 @@ func makeExpiring(c *sim.Cluster) []expiring {
 		post("/queries", fmt.Sprintf(
 			`{"name":%q,"source":{"topic":"events"%s},"window":{"tumbling":"50m"},"aggregate":{"n":"count()"}}`, name, source))
 	}
-	began := time.Now()
+	post("/broker/topics/jobs/produce", "1")
+	lease := fmt.Sprintf("/broker/queue/jobs/workers?lease_ms=%d", ttlMs)
+	if !answers(lease, `"attempt":1`) {
+		c.Fatalf("no job is leased")
+	}
+	producer, err := kafkaclient.NewTransactor(c, c.NewClient("producer"), "open", 15*time.Minute)
+	c.Must(err)
+	c.Must(producer.Produce("pending", 0, []byte("1")))
+	producer.Close()
+	firstBackup := func() string {
+		files, err := os.ReadDir(backups)
+		c.Must(err)
+		for _, f := range files {
+			if strings.HasSuffix(f.Name(), ".backup") {
+				return f.Name()
+			}
+		}
+		return ""
+	}
+	testenv.Eventually(c.T, "there is a backup", func() bool { return firstBackup() != "" })
+	backup, began := firstBackup(), time.Now()
 	post("/broker/topics/events/produce", fmt.Sprintf(`{"at":%d}`, began.UnixMilli()))
 	later := fmt.Sprintf(`SELECT CASE WHEN now() > to_timestamp(%d) THEN 'after' END`, began.Unix()+ttlMs/1000)
 	return []expiring{
 		{"a record", func() bool { return answers("/broker/consume/aging/check/0", `"count":0`) }},
 		{"a key", func() bool { return c.Admin.Call("GET", "/kv/app/session", "").Status == 404 }},
+		{"a lease", func() bool { return answers(lease, `"attempt":2`) }},
+		{"a transaction", func() bool { return !answers("/transactions", `"open"`) }},
+		{"a backup", func() bool { return firstBackup() != backup }},
 		{"a window by append time", rows("appended")},
 		{"a window with max_delay", rows("delayed")},
 		{"a window with idle_advance", rows("idle")},
@@ -81,11 +108,14 @@ func TestWhenAJumpIsBelieved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			sim.Test(t, func(t *testing.T, seed uint64) {
-				cluster := sim.Start(t, seed, c.nodes)
-				things, nodes := makeExpiring(cluster), cluster.Shuffled()
+				backups := t.TempDir()
+				cluster := sim.Start(t, seed, c.nodes, func(s *server.Settings) {
+					s.Backups = server.Backups{To: backups, Every: "50m", Keep: 1}
+				})
+				things, nodes := makeExpiring(cluster, backups), cluster.Shuffled()
 				for _, offset := range []time.Duration{time.Hour, 0, -time.Hour, 0, time.Hour} {
 					nodes[0].Clock.SetOffset(offset)
-					time.Sleep(12 * time.Second)
+					time.Sleep(70 * time.Second) // a node looks at its backups once a minute
 					cluster.AwaitLogTime(0, 0)
 					for _, thing := range things {
 						if thing.hasEnded() {
@@ -107,6 +137,11 @@ func TestWhenAJumpIsBelieved(t *testing.T) {
 			})
 		})
 	}
+}
+
+// TestSlowClockAtStart runs its fault on three nodes, where the two that return are divided about the time.
+func TestSlowClockAtStart(t *testing.T) {
+	sim.Test(t, sim.Scenario{Faults: faults.Named("slow-clock-at-start")}.Run)
 }
 
 // TestCorrectedClocks: log time has followed clocks that were ahead. After their correction locks still end, and log
