@@ -13,7 +13,8 @@ func TestSurveyClocks(t *testing.T) {
 	t.Parallel()
 	list := membership.List{NextReplicaID: 1}
 	for i, name := range []string{"self", "current", "old", "down", "joiner"} {
-		if list.Add(membership.Node{ID: name}); name != "joiner" {
+		list.Add(membership.Node{ID: name})
+		if name != "joiner" {
 			list.Members[i].State = membership.Voting
 		}
 	}
