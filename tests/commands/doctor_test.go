@@ -33,12 +33,12 @@ func TestDoctorOfARunningNode(t *testing.T) {
 		OK     bool
 		Checks []finding
 	}
-	if err := json.Unmarshal([]byte(got.out), &report); err != nil || len(report.Checks) != 9 {
+	if err := json.Unmarshal([]byte(got.out), &report); err != nil || len(report.Checks) != 10 {
 		t.Fatalf("%v: %s%s", err, got.out, got.err)
 	}
 	for _, check := range report.Checks {
 		switch check.Check {
-		case "port", "server", "directory", "settings", "memory":
+		case "port", "server", "directory", "settings", "memory", "log time":
 			if check.Status != "ok" {
 				t.Errorf("%+v", check)
 			}
