@@ -34,6 +34,7 @@ type Guard struct {
 
 	mu         sync.Mutex
 	probations map[uint64]*probation // by shard
+	origins    map[uint64]origin     // by shard
 	failed     bool                  // the node is ending, and must not vote meanwhile
 }
 
@@ -41,7 +42,10 @@ var _ peer.Screen = (*Guard)(nil)
 
 // NewGuard returns a guard without replicas on probation.
 func NewGuard(c Config) *Guard {
-	return &Guard{config: c, begun: make(chan struct{}, 1), probations: make(map[uint64]*probation)}
+	return &Guard{
+		config: c, begun: make(chan struct{}, 1),
+		probations: make(map[uint64]*probation), origins: make(map[uint64]origin),
+	}
 }
 
 // BeginProbation puts a replica on probation. Call it before raft starts the replica.
@@ -52,7 +56,7 @@ func (g *Guard) BeginProbation(s *shards.Local) error {
 		return err
 	}
 	p := &probation{
-		shard: s.ID, committed: log.Committed, witnesses: make(map[uint64]witness), changed: time.Now(),
+		shard: s.ID, witnesses: make(map[uint64]witness), changed: time.Now(),
 		started: membership.Progress{Replica: s.ReplicaID, Term: db.DurableTerm(s.ID, s.ReplicaID), Index: log.Last.Index},
 	}
 	// The ledger has a record of this node while it has amnesia. The member that told it may be unreachable by now.
@@ -61,7 +65,7 @@ func (g *Guard) BeginProbation(s *shards.Local) error {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.probations[s.ID] = p
+	g.probations[s.ID], g.origins[s.ID] = p, origin{s.ReplicaID, p.started.Term, log.Committed}
 	select {
 	case g.begun <- struct{}{}:
 	default:
@@ -94,12 +98,12 @@ func (g *Guard) MayReceive(m *pb.Message) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	p := g.onProbation(m.ShardID)
-	if err := g.checkLeader(p, m); err != nil {
+	if err := g.checkLeader(m); err != nil {
 		g.failed = true
 		g.config.Fail(err)
 		return false
 	}
+	p := g.onProbation(m.ShardID)
 	return p == nil || !p.isDeposed(m.Term)
 }
 
@@ -117,18 +121,19 @@ func (g *Guard) mayVote(m *pb.Message) bool {
 		time.Now())
 }
 
-// checkLeader returns an error if a message of a leader shows that the replica cannot follow it. p may be nil.
-func (g *Guard) checkLeader(p *probation, m *pb.Message) error {
+// checkLeader returns an error if a message of a leader shows that the replica cannot follow it. It needs mu.
+func (g *Guard) checkLeader(m *pb.Message) error {
 	if m.Type == pb.Heartbeat {
 		return g.checkAcknowledged(m)
 	}
-	if p == nil || m.To != p.started.Replica || !p.contradicts(m) {
+	o := g.origins[m.ShardID]
+	if !o.isContradicted(m) {
 		return nil
 	}
 	return fault.New(fault.Corrupt, "diverged",
 		"the leader of shard %d lacks entries that this node has committed, up to entry %d: the other nodes have lost "+
 			"data, for example because a disk was put back from a snapshot. Only this data directory may have the lost "+
-			"writes, so keep a copy of it", m.ShardID, p.committed.Index)
+			"writes, so keep a copy of it", m.ShardID, o.committed.Index)
 }
 
 // checkAcknowledged returns an error if the replica lacks what it has acknowledged to the sender of a heartbeat. The

@@ -4,8 +4,6 @@ import (
 	"slices"
 	"time"
 
-	pb "github.com/lni/dragonboat/v4/raftpb"
-
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/raftlog"
@@ -37,9 +35,8 @@ type witness struct {
 
 // probation applies the rules of the package to one replica. It has no clock, disk or network.
 type probation struct {
-	shard     uint64
-	started   membership.Progress // what the replica had at its start; Index is the end of its log
-	committed raftlog.Position    // what it knew to be committed at its start
+	shard   uint64
+	started membership.Progress // what the replica had at its start; Index is the end of its log
 
 	witnesses map[uint64]witness  // by member
 	required  raftlog.Position    // the highest entry that a member has reported as committed
@@ -103,15 +100,3 @@ func (p *probation) silent(others []*members.Remote) (names []string) {
 // isDeposed reports whether the leader of a term is known to have a successor. A replica that has forgotten the later
 // term would otherwise give that leader a majority.
 func (p *probation) isDeposed(term uint64) bool { return term < p.required.Term }
-
-// contradicts reports whether a Replicate message shows that its leader lacks an entry which the replica had committed.
-// Terms never fall within a log, so a log with that entry has no later term before it. Only a leader of an earlier term
-// may lack the entry.
-func (p *probation) contradicts(m *pb.Message) bool {
-	conflicts := func(term, index uint64) bool { return term > p.committed.Term && index <= p.committed.Index }
-	if m.Term < p.started.Term {
-		return false
-	}
-	return conflicts(m.LogTerm, m.LogIndex) ||
-		slices.ContainsFunc(m.Entries, func(e pb.Entry) bool { return conflicts(e.Term, e.Index) })
-}

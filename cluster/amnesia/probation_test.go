@@ -4,8 +4,6 @@ import (
 	"testing"
 	"time"
 
-	pb "github.com/lni/dragonboat/v4/raftpb"
-
 	"leat/cluster/members"
 	"leat/cluster/membership"
 	"leat/cluster/raftlog"
@@ -15,10 +13,10 @@ const testShard = 2
 
 func at(term, index uint64) raftlog.Position { return raftlog.Position{Term: term, Index: index} }
 
-// newProbation returns the probation of replica 3, which has started with 10 entries, 8 of them committed, in term 4.
+// newProbation returns the probation of replica 3, which has started with 10 entries in term 4.
 func newProbation(start time.Time) *probation {
 	return &probation{
-		shard: testShard, started: membership.Progress{Replica: 3, Term: 4, Index: 10}, committed: at(3, 8),
+		shard: testShard, started: membership.Progress{Replica: 3, Term: 4, Index: 10},
 		witnesses: make(map[uint64]witness), changed: start,
 	}
 }
@@ -108,28 +106,5 @@ func TestCommittedEntryOutlastsItsWitness(t *testing.T) {
 	}
 	if !p.isDeposed(5) || p.isDeposed(6) {
 		t.Error("only the leaders before the term of that entry are deposed")
-	}
-}
-
-func TestContradictingLeader(t *testing.T) {
-	entry := func(term, index uint64) []pb.Entry { return []pb.Entry{{Term: term, Index: index}} }
-	for name, c := range map[string]struct {
-		m    pb.Message
-		want bool
-	}{
-		"it repeats a committed entry":        {pb.Message{Term: 5, LogTerm: 2, LogIndex: 7, Entries: entry(3, 8)}, false},
-		"it replaces an uncommitted entry":    {pb.Message{Term: 5, LogTerm: 3, LogIndex: 8, Entries: entry(5, 9)}, false},
-		"it replaces a committed entry":       {pb.Message{Term: 5, LogTerm: 3, LogIndex: 7, Entries: entry(5, 8)}, true},
-		"it continues after a replaced entry": {pb.Message{Term: 5, LogTerm: 5, LogIndex: 8}, true},
-	} {
-		if got := newProbation(time.Now()).contradicts(&c.m); got != c.want {
-			t.Errorf("%s: %v", name, got)
-		}
-	}
-	// An entry of term 1 can be committed in term 4, although the leader of term 2 had another one in its place.
-	p := newProbation(time.Now())
-	p.committed = at(1, 8)
-	if p.contradicts(&pb.Message{Term: 2, LogTerm: 1, LogIndex: 7, Entries: entry(2, 8)}) {
-		t.Error("a delayed message of an earlier leader counts")
 	}
 }
