@@ -2,10 +2,12 @@ package simnet
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"maps"
 	"net"
 	"net/netip"
+	"os"
 	"slices"
 	"sync"
 	"syscall"
@@ -158,7 +160,14 @@ func (h *Host) connect(ip string, port uint16) (net.Conn, error) {
 	return near, nil
 }
 
-func opError(op string, err error) error { return &net.OpError{Op: op, Net: "tcp", Err: err} }
+// opError wraps err as package net does. Clients depend on that: franz-go retries only an os.SyscallError.
+func opError(op string, err error) error {
+	if errno, ok := err.(syscall.Errno); ok {
+		call := cmp.Or(map[string]string{"dial": "connect", "listen": "bind"}[op], op)
+		err = os.NewSyscallError(call, errno)
+	}
+	return &net.OpError{Op: op, Net: "tcp", Err: err}
+}
 
 type listener struct {
 	host    *Host

@@ -85,6 +85,13 @@ func TestFaults(t *testing.T) {
 			if !errors.Is(request, c.request) || !errors.Is(response, c.response) || !errors.Is(dial, c.dial) {
 				t.Errorf("%s: request: %v; response: %v; dial: %v", name, request, response, dial)
 			}
+			_, write := p.near.Write([]byte{1})
+			for _, err := range []error{request, response, dial, write} {
+				_, isErrno := errors.AsType[syscall.Errno](err)
+				if _, isSyscall := errors.AsType[*os.SyscallError](err); isSyscall != isErrno {
+					t.Errorf("%s: %v: want an os.SyscallError exactly if there is an errno", name, err)
+				}
+			}
 		})
 	}
 }
