@@ -7,14 +7,16 @@ import (
 
 // content is the bytes of a file. Those after head are zeros, so space that a file preallocates costs nothing.
 type content struct {
-	head []byte
-	size int64
+	head   []byte
+	size   int64
+	shared int64 // clones use that many bytes of head's array, so it is copied before one of them changes
 }
 
 // dataOp is a write, or where data is nil, a truncation to off.
 type dataOp struct {
 	off  int64
 	data []byte
+	seq  uint64 // see Disk.seq
 }
 
 // zeros is never written.
@@ -26,12 +28,16 @@ func isZeros(b []byte) bool { return bytes.HasPrefix(zeros[:], b) }
 // newWrite returns a write that does not refer to the memory of b.
 func newWrite(off int64, b []byte) dataOp {
 	if isZeros(b) {
-		return dataOp{off, zeros[:len(b)]}
+		return dataOp{off: off, data: zeros[:len(b)]}
 	}
-	return dataOp{off, slices.Clone(b)}
+	return dataOp{off: off, data: slices.Clone(b)}
 }
 
-func (c *content) clone() content { return content{slices.Clone(c.head), c.size} }
+// clone takes constant time.
+func (c *content) clone() content {
+	c.shared = max(c.shared, int64(len(c.head)))
+	return content{slices.Clip(c.head), c.size, c.shared}
+}
 
 func (c *content) readAt(b []byte, off int64) int {
 	b = b[:max(0, min(int64(len(b)), c.size-off))]
@@ -49,6 +55,9 @@ func (c *content) apply(op dataOp) {
 	c.size = max(c.size, end)
 	if op.off >= stored && isZeros(op.data) {
 		return
+	}
+	if min(op.off, stored) < c.shared {
+		c.head, c.shared = slices.Clone(c.head), 0
 	}
 	c.head = append(c.head, make([]byte, max(0, end-stored))...)
 	copy(c.head[op.off:], op.data)

@@ -28,12 +28,26 @@ func (d *Disk) Crash() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.crashes++
-	rng := rand.New(rand.NewPCG(d.seed, d.crashes))
+	return d.afterPowerCut(rand.New(rand.NewPCG(d.seed, d.crashes)))
+}
+
+// Synced is like Crash for the power cut that loses everything that is not synced.
+func (d *Disk) Synced() *Disk {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.afterPowerCut(nil)
+}
+
+// afterPowerCut keeps no unsynced operation if rng is nil. The caller must hold mu.
+func (d *Disk) afterPowerCut(rng *rand.Rand) *Disk {
 	cut := powerCut{rng: rng, names: map[*node]map[string]*node{}, copies: map[*node]*node{}}
 	for _, i := range survivors(rng, len(d.pending)) {
 		d.pending[i].apply(cut.entries)
 	}
-	cut.after = New(rng.Uint64())
+	cut.after = New(d.seed)
+	if rng != nil {
+		cut.after.seed = rng.Uint64()
+	}
 	cut.after.root = cut.copyOf(d.root)
 	return cut.after
 }
@@ -80,7 +94,7 @@ func (d *Disk) Clone() *Disk {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	copies, clone := clones{}, New(d.seed+1)
-	clone.root, clone.used, clone.crashes = copies.of(d.root), d.used, d.crashes
+	clone.root, clone.used, clone.crashes, clone.seq = copies.of(d.root), d.used, d.crashes, d.seq
 	for _, op := range d.pending {
 		op.node, op.from.dir, op.to.dir = copies.of(op.node), copies.of(op.from.dir), copies.of(op.to.dir)
 		clone.pending = append(clone.pending, op)
@@ -129,13 +143,13 @@ func (n *node) crash(rng *rand.Rand) *node {
 // tear returns the sectors of a write that reached the disk.
 func (op dataOp) tear(rng *rand.Rand) []dataOp {
 	if rng.IntN(2) == 0 {
-		return []dataOp{{op.off, op.data[:1+rng.IntN(len(op.data))]}}
+		return []dataOp{{off: op.off, data: op.data[:1+rng.IntN(len(op.data))]}}
 	}
 	var pieces []dataOp
 	for at := int64(0); at < int64(len(op.data)); {
 		end := min(int64(len(op.data)), (op.off+at)/sectorBytes*sectorBytes+sectorBytes-op.off)
 		if rng.IntN(2) == 0 {
-			pieces = append(pieces, dataOp{op.off + at, op.data[at:end]})
+			pieces = append(pieces, dataOp{off: op.off + at, data: op.data[at:end]})
 		}
 		at = end
 	}
@@ -144,6 +158,9 @@ func (op dataOp) tear(rng *rand.Rand) []dataOp {
 
 // survivors returns the indexes of the operations, out of n, that survive a power cut, in order.
 func survivors(rng *rand.Rand, n int) []int {
+	if rng == nil {
+		return nil
+	}
 	fate := rng.IntN(fates)
 	first := rng.IntN(n + 1)
 	var kept []int

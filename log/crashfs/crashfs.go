@@ -2,14 +2,17 @@
 // test can get the possible contents of the disk after a power cut at any moment.
 //
 // The model: a file's bytes are durable after its Sync, a name after SyncDir of its directory, and neither implies the
-// other. Of the writes and truncations that are not yet synced, a power cut keeps none, all, the first few, or any
-// subset. A write may be kept in part: up to any byte, or any subset of its 512-byte sectors. Lost bytes before a kept
-// one read as zeros. The same applies to names that are not yet synced, but a rename is kept or lost as a whole. So a
-// rename between two directories is durable after SyncDir of either.
+// other. A sync covers only what was written before it was called, however long it takes.
+//
+// Of the writes and truncations that are not yet synced, a power cut keeps none, all, the first few, or any subset. A
+// write may be kept in part: up to any byte, or any subset of its 512-byte sectors. Lost bytes before a kept one read
+// as zeros. The same applies to names that are not yet synced, but a rename is kept or lost as a whole. So a rename
+// between two directories is durable after SyncDir of either.
 package crashfs
 
 import (
 	"errors"
+	"path/filepath"
 	"sync"
 
 	"leat/log"
@@ -32,6 +35,7 @@ type Disk struct {
 	root       *node
 	used       int64 // see UsedBytes
 	pending    []nameOp
+	seq        uint64 // the sequence number of the last dataOp or nameOp
 	crashes    uint64
 	ignoreSync bool
 	failSync   int // countdown, 0: off
@@ -103,22 +107,38 @@ func (d *Disk) UsedBytes() int64 {
 	return d.used
 }
 
-// Before sets a function that is called before each Op. f may block, and may call Crash or Clone.
+// LargestUnsynced returns the size of the largest write that is not synced, among the files directly in dir.
+func (d *Disk) LargestUnsynced(dir string) (sizeBytes int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if n := d.find(filepath.Clean(dir)); n != nil {
+		for _, file := range n.entries {
+			for _, op := range file.pending {
+				sizeBytes = max(sizeBytes, len(op.data))
+			}
+		}
+	}
+	return sizeBytes
+}
+
+// Before sets a function that is called before each Op. f may block, and may call Crash, Synced or Clone.
 func (d *Disk) Before(f func(Op)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.before = f
 }
 
-// step calls the function set by Before, and then locks the disk for the operation.
-func (d *Disk) step(kind, name string) {
+// step calls the function set by Before, and then locks the disk for the operation. It returns the value that d.seq had
+// when it was called.
+func (d *Disk) step(kind, name string) (seq uint64) {
 	d.mu.Lock()
-	before := d.before
+	before, seq := d.before, d.seq
 	d.mu.Unlock()
 	if before != nil {
 		before(Op{kind, name})
 	}
 	d.mu.Lock()
+	return seq
 }
 
 // countdown reports whether this call has to fail.

@@ -3,6 +3,7 @@ package crashfs
 import (
 	"io"
 	"io/fs"
+	"slices"
 	"time"
 )
 
@@ -53,18 +54,23 @@ func (f *file) Truncate(size int64) error {
 }
 
 func (f *file) Sync() error {
-	f.disk.step("sync", f.name)
+	seq := f.disk.step("sync", f.name)
 	defer f.disk.mu.Unlock()
 	if f.disk.ignoreSync {
 		return nil
 	}
 	failed := countdown(&f.disk.failSync)
+	covered := 0
 	for _, op := range f.node.pending {
+		if op.seq > seq {
+			break
+		}
 		if !failed {
 			f.node.durable.apply(op)
 		}
+		covered++
 	}
-	f.node.pending = nil
+	f.node.pending = slices.Delete(f.node.pending, 0, covered)
 	if failed {
 		return &fs.PathError{Op: "sync", Path: f.name, Err: ErrInjected}
 	}
@@ -81,6 +87,8 @@ func (f *file) Close() error { return nil }
 
 // write changes the bytes of a file. The caller must hold mu.
 func (d *Disk) write(n *node, op dataOp) {
+	d.seq++
+	op.seq = d.seq
 	before := n.data.size
 	n.data.apply(op)
 	n.pending = append(n.pending, op)

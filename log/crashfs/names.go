@@ -31,6 +31,7 @@ func (e entry) node() *node {
 type nameOp struct {
 	node     *node
 	from, to entry
+	seq      uint64 // see Disk.seq
 }
 
 // apply applies the operation to the maps that entries returns for its directories.
@@ -71,6 +72,8 @@ func (d *Disk) change(op nameOp) {
 	d.dropLink(op.to.node())
 	d.dropLink(op.from.node())
 	op.apply(func(dir *node) map[string]*node { return dir.entries })
+	d.seq++
+	op.seq = d.seq
 	d.pending = append(d.pending, op)
 }
 
@@ -255,7 +258,7 @@ func (d *Disk) MkdirAll(dir string) error {
 // SyncDir implements log.FS.
 func (d *Disk) SyncDir(dir string) error {
 	dir = filepath.Clean(dir)
-	d.step("syncdir", dir)
+	seq := d.step("syncdir", dir)
 	defer d.mu.Unlock()
 	n := d.find(dir)
 	if !n.isDir() {
@@ -264,7 +267,7 @@ func (d *Disk) SyncDir(dir string) error {
 	if d.ignoreSync {
 		return nil
 	}
-	covered := d.takePending(n)
+	covered := d.takePending(n, seq)
 	if countdown(&d.failSync) {
 		return fmt.Errorf("sync %s: %w", dir, ErrInjected)
 	}
@@ -276,11 +279,11 @@ func (d *Disk) SyncDir(dir string) error {
 
 // takePending removes the operations that a sync of dir covers from d.pending, and returns them in order. Besides those
 // in dir, they are the ones in its removed subdirectories, and the earlier ones on the other name of a rename, which
-// would otherwise undo it.
-func (d *Disk) takePending(dir *node) (covered []nameOp) {
+// would otherwise undo it. Operations after seq are not covered.
+func (d *Disk) takePending(dir *node, seq uint64) (covered []nameOp) {
 	dirs, renamed := map[*node]bool{dir: true}, map[entry]bool{}
 	for i, op := range slices.Backward(d.pending) {
-		if !dirs[op.from.dir] && !dirs[op.to.dir] && !renamed[op.from] && !renamed[op.to] {
+		if op.seq > seq || !dirs[op.from.dir] && !dirs[op.to.dir] && !renamed[op.from] && !renamed[op.to] {
 			continue
 		}
 		switch {
