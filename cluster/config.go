@@ -14,6 +14,7 @@ import (
 
 	sm "github.com/lni/dragonboat/v4/statemachine"
 
+	"leat/cluster/fsm"
 	"leat/cluster/membership"
 	"leat/cluster/peer"
 	"leat/internal/fault"
@@ -116,6 +117,8 @@ type Config struct {
 	// Abort must not return. If a process runs several nodes, the Abort of the first one is used. If nil, the process
 	// panics.
 	Abort func(error)
+	// OnReplica is called with the directory and the state machine of each replica that the node opens. It may be nil.
+	OnReplica func(shard, replica uint64, dir string, m *fsm.Machine)
 
 	// supported overrides feature.Latest in tests, as the highest cluster version that the node supports.
 	supported feature.Version

@@ -216,6 +216,9 @@ func (n *Node) openShard(list *membership.List, id uint64) (*shards.Shard, error
 	if _, err := m.Open(nil); err != nil {
 		return nil, fmt.Errorf("open shard %d: %w", id, err)
 	}
+	if n.config.OnReplica != nil {
+		n.config.OnReplica(id, replica, n.replicaDir(id, replica), m)
+	}
 	clock := logtime.NewShardClock(n.Clock, m.Store().LogTimeMs())
 	s := n.shards.NewLocal(id, n.identity.ReplicaID, replica, m, clock, repairs, stored)
 	s.Coalescer.LimitQueue(n.buffers.Limit)

@@ -197,6 +197,19 @@ func (m *Machine) Close() error {
 	return m.store.close()
 }
 
+// Inspect calls read between two Updates, unless the Machine is closed or being restored. read must not modify its
+// arguments or call the Store.
+func (m *Machine) Inspect(read func(applied uint64, s *state.State, logs map[state.PartitionID]*log.Partition)) {
+	m.writer.Lock()
+	defer m.writer.Unlock()
+	s := m.store
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if s.stateLog != nil {
+		read(s.Applied(), s.state, s.logs)
+	}
+}
+
 // Digests returns the last digests of the state, ascending by raft index.
 func (m *Machine) Digests() []Digest { return m.digests.all() }
 

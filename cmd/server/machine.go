@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"leat/cluster/fsm"
 	"leat/cluster/logtime"
 	"leat/log"
 	"leat/queries/engine"
@@ -27,6 +28,8 @@ type Machine struct {
 	Process Process
 	// Databases, if not nil, replaces the kinds of sources that the settings configure.
 	Databases []source.Kind
+	// OnReplica lets the simulation compare the node's replicas with its disk, see cluster.Config.
+	OnReplica func(shard, replica uint64, dir string, m *fsm.Machine)
 }
 
 // Clock is the wall clock of a machine, with a second clock that reveals its jumps.

@@ -140,7 +140,7 @@ func Open(
 	}
 	config.Restore, config.Getenv = c.Restore, c.getenv
 	config.Dir, config.Logger, config.Abort = c.DataDir, logger.With("component", "cluster"), abort
-	config.FS, config.BootID = c.Machine.FS, c.Machine.BootID
+	config.FS, config.BootID, config.OnReplica = c.Machine.FS, c.Machine.BootID, c.Machine.OnReplica
 	config.Dialer, config.Clock, config.After = c.Machine.Network, c.Machine.Clock.Now, c.Machine.Clock.After
 	config.Uptime = c.Machine.Clock.Uptime
 	config.Services, config.Memory = c.Kafka.services(), e.memory

@@ -43,6 +43,7 @@ type conn struct {
 	writing       bool        // a Write is in progress
 	userTimeout   time.Duration
 	writeDeadline time.Time
+	tap           func([]byte) // see Host.Tap; it does not change
 
 	received     bytes.Buffer
 	receivedAt   time.Time
@@ -190,6 +191,9 @@ func (c *conn) Read(p []byte) (int, error) {
 
 // Write does not interleave its bytes with those of a concurrent call.
 func (c *conn) Write(p []byte) (n int, err error) {
+	if c.tap != nil {
+		c.tap(p)
+	}
 	c.host.net.mu.Lock()
 	defer c.host.net.mu.Unlock()
 	if err := c.await(&c.writeDeadline, func() bool { return !c.writing }); err != nil {

@@ -35,6 +35,7 @@ type Host struct {
 	frozen    bool
 	capturing bool
 	captured  []*conn
+	tap       func(local, remote *net.TCPAddr) func([]byte) // see Tap
 }
 
 // Boot returns a new host. An earlier host with that IP address has to have ended.
@@ -150,6 +151,8 @@ func (h *Host) connect(ip string, port uint16) (net.Conn, error) {
 	l := other.listeners[port]
 	near, far := newConn(h, h.address(0)), newConn(other, l.address)
 	near.peer, far.peer, near.dialed = far, near, true
+	near.startTap()
+	far.startTap()
 	n.conns = append(n.conns, near, far)
 	if other.capturing {
 		far.capture = new(bytes.Buffer)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -37,6 +38,8 @@ type Cluster struct {
 	subnet    int // tells the addresses of clusters on one network apart
 	clients   int
 	workers   workers
+	audited   bool         // nodes start with an auditor
+	audits    atomic.Int64 // those that have compared a replica with its copy
 
 	mu    sync.Mutex
 	nodes []*Node

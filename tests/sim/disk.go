@@ -1,9 +1,9 @@
 package sim
 
 import (
-	"bytes"
 	"path/filepath"
-	"runtime/debug"
+	"runtime"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -18,7 +18,8 @@ type Disk struct {
 	*crashfs.Disk
 	beforeOp  atomic.Pointer[func()]
 	observer  atomic.Pointer[func(crashfs.Op)]
-	crashFrom func() bool // see DeferCrash
+	user      atomic.Pointer[process] // the last one that was started on it
+	crashFrom func() bool             // see DeferCrash
 	hanging   gate
 	probes    gate
 	syncDelay atomic.Int64 // nanoseconds
@@ -31,7 +32,15 @@ func newDisk(files *crashfs.Disk) *Disk {
 	return d
 }
 
+// syncYields is how often a sync lets other goroutines run, as a real one does, although it takes no virtual time.
+const syncYields = 2
+
 func (d *Disk) before(op crashfs.Op) {
+	if op.Kind == "sync" || op.Kind == "syncdir" {
+		for range syncYields {
+			runtime.Gosched()
+		}
+	}
 	delay := time.Duration(d.syncDelay.Load())
 	if op.Kind == "sync" && (delay > 0 || d.hanging.isShut()) && savesRaftState() {
 		time.Sleep(delay)
@@ -39,6 +48,9 @@ func (d *Disk) before(op crashfs.Op) {
 	}
 	if op.Kind == "sync" && d.probes.isShut() && filepath.Base(op.Name) == "lock" {
 		d.probes.pass()
+	}
+	if p := d.user.Load(); p != nil {
+		p.operates(op)
 	}
 	if f := d.beforeOp.Load(); f != nil {
 		(*f)()
@@ -53,7 +65,18 @@ func (d *Disk) Observe(f func(crashfs.Op)) { d.observer.Store(&f) }
 
 // savesRaftState reports whether the goroutine is appending to the raft log, for which each write waits. Other
 // syncs may hold a mutex of dragonboat or Pebble, so they cannot take virtual time.
-func savesRaftState() bool { return bytes.Contains(debug.Stack(), []byte(").SaveRaftState(")) }
+func savesRaftState() bool {
+	var callers [32]uintptr
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers[:])])
+	for more := true; more; {
+		var frame runtime.Frame
+		frame, more = frames.Next()
+		if strings.HasSuffix(frame.Function, ").SaveRaftState") {
+			return true
+		}
+	}
+	return false
+}
 
 // Hang blocks the syncs of the raft log until Heal.
 func (d *Disk) Hang() { d.hanging.shut() }

@@ -24,6 +24,7 @@ func (c *Cluster) ReplaceDisk(n *Node) {
 	c.Logf("%s gets an empty disk", n)
 	c.renewMember(n)
 	n.Disk = newDisk(crashfs.New(c.Rand.Uint64()))
+	n.damaged.Store(false)
 	n.invite()
 }
 
@@ -33,6 +34,7 @@ func (c *Cluster) Rejoin(n *Node) {
 	c.renewMember(n)
 	aside, err := membership.Rejoin(n.Disk, n.Settings.DataDir, n.ID, c.invitation())
 	c.Must(err)
+	n.damaged.Store(false)
 	if kept, _ := n.Disk.List(aside); len(kept) == 0 {
 		c.Fatalf("%s has kept nothing of its old directory", n)
 	}

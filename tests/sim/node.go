@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
 	"net"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -45,6 +47,8 @@ type Node struct {
 
 	invitation *membership.Invitation // with which it joins; nil for a founder
 	mayExit    atomic.Bool
+	damaged    atomic.Bool // see AllowDamage
+	crashAt    Moment      // see AimCrash
 }
 
 // process is one run of a node.
@@ -56,7 +60,19 @@ type process struct {
 	err     error // valid once ended is closed
 	mayEnd  atomic.Bool
 	crashed atomic.Bool
+
+	disk     *Disk
+	dataDir  string
+	bootID   string
+	damaged  *atomic.Bool // of the node
+	aims     aims
+	promises promises
+	replicas replicas
+	helpers  sync.WaitGroup // goroutines of the simulation that use the replicas
 }
+
+// isChecked reports whether the disk of the process has to be intact, and still counts.
+func (p *process) isChecked() bool { return !p.crashed.Load() && !p.damaged.Load() }
 
 func newNode(c *Cluster, number int) *Node {
 	n := &Node{
@@ -94,9 +110,13 @@ func (n *Node) Start() {
 	settings := n.Settings
 	settings.Machine = server.Machine{Network: p.host, FS: n.Disk, BootID: strconv.Itoa(n.boots), Clock: n.Clock}
 	settings.Machine.Process, settings.Machine.Databases = resources{}, n.Settings.Machine.Databases
+	settings.Machine.OnReplica = p.onReplica
 	n.process = p
+	n.watch(ctx, p, settings)
 	go func() {
 		defer close(p.ended)
+		defer p.helpers.Wait()
+		defer cancel()
 		p.err = n.serve(ctx, settings, p.logger)
 		switch {
 		case p.mayEnd.Load():
@@ -108,6 +128,21 @@ func (n *Node) Start() {
 		}
 	}()
 }
+
+// watch lets a new process report its moments, and starts the checks of its disk.
+func (n *Node) watch(ctx context.Context, p *process, settings server.Settings) {
+	p.disk, p.dataDir, p.bootID, p.damaged = n.Disk, settings.DataDir, settings.Machine.BootID, &n.damaged
+	p.promises.node, p.promises.process = n, p
+	p.host.Tap(p.tap)
+	p.disk.user.Store(p)
+	if n.cluster.audited {
+		a := &auditor{node: n, process: p, rand: rand.New(rand.NewPCG(n.cluster.Rand.Uint64(), 0))}
+		p.helpers.Go(func() { a.run(ctx) })
+	}
+}
+
+// AllowDamage ends the checks of the node's disk, until it gets an empty one. Call it before damaging a file.
+func (n *Node) AllowDamage() { n.damaged.Store(true) }
 
 // AllowExit sets whether the node may end by itself, see Exited.
 func (n *Node) AllowExit(allowed bool) { n.mayExit.Store(allowed) }
@@ -194,12 +229,26 @@ func CutPower(nodes ...*Node) {
 	}
 }
 
-// crash ends nodes together, just before one of the next operations on the disk of the first one. Goroutines cannot be
-// killed, so they shut down with a host and a disk that nobody else sees any longer.
+// AimCrash makes the next Kill or CutPower that names this node first wait for a moment, as At does.
+func (n *Node) AimCrash(m Moment) { n.crashAt = m }
+
+// interrupt calls f at the moment of the node's next crash.
+func (n *Node) interrupt(f func()) {
+	m := n.crashAt
+	n.crashAt = ""
+	if m != "" {
+		n.At(m, f)
+		return
+	}
+	n.Disk.interrupt(1+n.cluster.Rand.Int64N(n.cluster.CrashWithin), f)
+}
+
+// crash ends nodes together, by default just before one of the next operations on the disk of the first one. Goroutines
+// cannot be killed, so they shut down with a host and a disk that nobody else sees any longer.
 func crash(nodes []*Node, how string, disconnect func(*simnet.Host), remains func(*crashfs.Disk) *crashfs.Disk) {
 	c := nodes[0].cluster
 	left := make([]*crashfs.Disk, len(nodes))
-	nodes[0].Disk.interrupt(1+c.Rand.Int64N(c.CrashWithin), func() {
+	nodes[0].interrupt(func() {
 		for _, n := range nodes {
 			n.process.mayEnd.Store(true)
 			n.process.crashed.Store(true)

@@ -47,7 +47,9 @@ type Scenario struct {
 
 // Run runs the scenario within Test.
 func (s Scenario) Run(t *testing.T, seed uint64) {
-	c := Start(t, seed, cmp.Or(s.Nodes, 3), s.configure)
+	c := New(t, seed, cmp.Or(s.Nodes, 3), s.configure)
+	c.audited = true
+	c.StartAll()
 	if s.Balanced {
 		c.Balance()
 	}
@@ -65,6 +67,7 @@ func (s Scenario) Run(t *testing.T, seed uint64) {
 	for _, check := range checks {
 		check()
 	}
+	t.Logf("%d crashes were tried on copies of the disks", c.audits.Load())
 }
 
 func (s Scenario) configure(settings *server.Settings) {

@@ -1,7 +1,6 @@
 package sim_test
 
 import (
-	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -11,18 +10,16 @@ import (
 	"leat/tests/sim/workloads/records"
 )
 
-// TestIgnoredSyncsAreFound: the simulation fails if disks ignore syncs. Usually a node notices that when it starts.
+// TestIgnoredSyncsAreFound: the simulation fails if disks ignore syncs. The first acknowledgement shows that.
 func TestIgnoredSyncsAreFound(t *testing.T) {
 	ignore := sim.Fault{Name: "ignored-syncs", Outage: true, Inject: func(c *sim.Cluster) func() {
 		for _, n := range c.Nodes() {
 			n.Disk.IgnoreSyncs()
 		}
-		c.AwaitProgress(sim.ProgressLimit)
-		return faults.Named("power-all")[0].Inject(c)
+		return func() {}
 	}}
-	// One power cut may happen to lose nothing.
-	s := sim.Scenario{Workloads: []sim.Workload{records.Workload()}, Faults: slices.Repeat([]sim.Fault{ignore}, 20)}
-	sim.TestFails(t, `powered off(?s:.*?)(FAIL: |panic: |not so after).*`, s.Run)
+	s := sim.Scenario{Workloads: []sim.Workload{records.Workload()}, Faults: []sim.Fault{ignore}}
+	sim.TestFails(t, `fault: ignored-syncs(?s:.*?)FAIL: .*(has synced only|would).*`, s.Run)
 }
 
 // TestLostWritesAreFound: all disks lose what was synced after one instant. No node can notice that, so the workload's

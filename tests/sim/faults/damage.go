@@ -104,7 +104,9 @@ func prepareDamage(c *sim.Cluster) (*probe, *sim.Node) {
 	c.Admin.Retry("POST", p.batchPath()+"&idempotency_key=ballast", ballast(ballastRecords/4))
 	time.Sleep(compactionInterval)
 	leader, followers := c.Replicas(p.shard)
-	return p, append(followers, leader)[c.Rand.IntN(len(followers)+1)]
+	n := append(followers, leader)[c.Rand.IntN(len(followers)+1)]
+	n.AllowDamage()
+	return p, n
 }
 
 // chooseFile returns a file that is not empty. Each kind of file is as likely as any other.
