@@ -31,11 +31,22 @@ type Client struct {
 // NewClient returns a client with an IP address of its own.
 func (c *Cluster) NewClient(name string) *Client {
 	c.clients++
-	host := c.Net.Boot(fmt.Sprintf("127.%d.%d.%d", 1+c.subnet, c.clients/256, c.clients%256))
+	host := c.Net.Boot(c.clientIP(c.clients))
 	return &Client{
 		Name: name, Host: host, Rand: rand.New(rand.NewPCG(c.Rand.Uint64(), 0)), Header: http.Header{},
 		HTTP:    &http.Client{Timeout: RequestTimeout, Transport: &http.Transport{DialContext: host.DialContext}},
 		cluster: c, turn: c.clients,
+	}
+}
+
+func (c *Cluster) clientIP(number int) string {
+	return fmt.Sprintf("127.%d.%d.%d", 1+c.subnet, number/256, number%256)
+}
+
+// ResetClients breaks the connections between a node and all clients, and drops their bytes in flight.
+func (c *Cluster) ResetClients(n *Node) {
+	for i := range c.clients {
+		c.Net.Reset(n.IP, c.clientIP(1+i))
 	}
 }
 

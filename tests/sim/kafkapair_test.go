@@ -142,13 +142,7 @@ func (p kafkaPair) awaitDecoded(topic string, want ...string) {
 }
 
 func (p kafkaPair) setTopicConfig(topic, name, value string) {
-	request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-	}}}
-	response, err := request.RequestWith(context.Background(), kafkaclient.NewCaller(p.kafka, p.kafka.Admin))
-	p.Must(err)
-	p.Must(kerr.ErrorForCode(response.Resources[0].ErrorCode))
+	kafkaclient.SetTopicConfig(p.kafka, topic, name, value)
 }
 
 func (p kafkaPair) cleanupPolicy(topic string) string {

@@ -39,6 +39,16 @@ func TestEach(t *testing.T) {
 	}
 }
 
+// TestAimed runs each workload under the faults that are aimed at moments. Alone, it causes all of these moments.
+func TestAimed(t *testing.T) {
+	for _, w := range workloads.All() {
+		t.Run(w.Name, func(t *testing.T) {
+			testenv.Slow(t)
+			sim.Test(t, sim.Scenario{Workloads: []sim.Workload{w}, Faults: slices.Repeat(faults.Aimed(), 2)}.Run)
+		})
+	}
+}
+
 // TestFiveNodes runs each fault in a cluster of five, in which some nodes have no replica of a shard.
 func TestFiveNodes(t *testing.T) {
 	testenv.Slow(t)

@@ -19,6 +19,7 @@ func All() []sim.Fault {
 		Members(),
 		Damage(),
 		OldCopies(),
+		Aimed(),
 	)
 }
 

@@ -50,6 +50,7 @@ type catchUp struct {
 	receiving atomic.Bool // it has begun to store the snapshot
 	received  atomic.Bool // it has stored the last chunk
 	restoring atomic.Bool // it has begun to replace the shard
+	restored  atomic.Bool // it has replaced the shard
 }
 
 // snapshotFault returns a fault in which restart brings the follower back.
@@ -106,6 +107,8 @@ func (u *catchUp) start() {
 	dataDir, snapshots := u.follower.Settings.DataDir+"/", fmt.Sprintf("/snapshot-%d-", u.shard)
 	u.follower.Disk.Observe(func(op crashfs.Op) {
 		switch name := strings.TrimPrefix(op.Name, dataDir); {
+		case op.Kind == "remove" && filepath.Base(name) == "recovering" && shardOf(name) == u.shard:
+			u.restored.Store(u.restoring.Load())
 		case op.Kind != "create":
 		case strings.Contains(name, snapshots) && strings.Contains(name, ".receiving/"):
 			u.receiving.Store(true)
@@ -161,15 +164,17 @@ func (u *catchUp) crashSender() {
 	u.cluster.Net.Heal()
 }
 
-// crashReceiver ends the follower while it receives or saves the snapshot, or while it replaces the shard.
+// crashReceiver ends the follower while it receives or saves the snapshot, or during or after replacing the shard.
 func (u *catchUp) crashReceiver() {
 	c := u.cluster
 	u.startSlowly()
-	switch c.Rand.IntN(3) {
+	switch c.Rand.IntN(4) {
 	case 0:
 		u.follower.Disk.DeferCrash(u.received.Load)
 	case 1:
 		u.follower.Disk.DeferCrash(u.restoring.Load)
+	case 2:
+		u.follower.Disk.DeferCrash(u.restored.Load)
 	}
 	crashRandomly(c, u.follower)
 	c.Net.Heal()

@@ -57,9 +57,12 @@ func (t *Transactor) call(what string, f func(context.Context) error) error {
 
 // Produce adds a record to the transaction.
 func (t *Transactor) Produce(topic string, partition int32, value []byte) error {
-	return t.call("produce", func(ctx context.Context) error {
-		return t.client.ProduceSync(ctx, &kgo.Record{Topic: topic, Partition: partition, Value: value}).FirstErr()
-	})
+	return t.ProduceRecords(&kgo.Record{Topic: topic, Partition: partition, Value: value})
+}
+
+// ProduceRecords adds records to the transaction.
+func (t *Transactor) ProduceRecords(records ...*kgo.Record) error {
+	return t.call("produce", func(ctx context.Context) error { return t.client.ProduceSync(ctx, records...).FirstErr() })
 }
 
 // SendOffset adds the offset of a group to a transaction that has a record.

@@ -4,6 +4,7 @@ package workloads
 import (
 	"leat/tests/sim"
 	"leat/tests/sim/workloads/commits"
+	"leat/tests/sim/workloads/compaction"
 	"leat/tests/sim/workloads/consumergroups"
 	"leat/tests/sim/workloads/counter"
 	"leat/tests/sim/workloads/join"
@@ -43,5 +44,6 @@ func All() []sim.Workload {
 		consumergroups.Consumer(),
 		transactions.Workload(),
 		statements.Workload(),
+		compaction.Workload(),
 	}
 }

@@ -4,6 +4,7 @@ package keys
 import (
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"leat/internal/testenv"
@@ -31,6 +32,7 @@ func start(c *sim.Cluster, late time.Duration) (check func()) {
 		c.GoRecorder("keys/client", pause, registers.Step)
 	}
 	c.GoRecorder("keys/expiry", pause, expirer(registers))
+	c.Go("keys/overlap", 2*pause, overlapper(c, registers))
 	w := &watcher{cluster: c}
 	c.Go("keys/watcher", pause/5, w.step)
 	return func() {
@@ -78,6 +80,33 @@ func expirer(registers *history.Registers) history.Step {
 			return errors.New(key + " has not expired")
 		}
 		exists = err != nil
+		return err
+	}
+}
+
+// overlapper returns a step that reads its own writes at a node, while earlier reads are in progress there. Reads share
+// their confirmation by the leader, and must not share one that is older than the write.
+func overlapper(c *sim.Cluster, registers *history.Registers) func(*sim.Client) error {
+	const rounds = 2
+	other, steps := c.NewClient("keys/overlap"), 0
+	return func(client *sim.Client) (err error) {
+		defer client.FailOver()
+		steps++
+		n, key := client.Node(), fmt.Sprintf("keys_%c/overlap%d", 'a'+steps%2, steps/4)
+		var reading sync.WaitGroup
+		defer reading.Wait()
+		reading.Go(func() {
+			for range rounds {
+				if _, err := registers.Version(other.RecorderAt(n), key); err != nil {
+					return
+				}
+			}
+		})
+		for i := 0; i < rounds && err == nil; i++ {
+			if _, err = registers.Put(client.RecorderAt(n), key, 0); err == nil {
+				_, err = registers.Version(client.RecorderAt(n), key)
+			}
+		}
 		return err
 	}
 }

@@ -8,13 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"leat/internal/testenv"
 	"leat/log/bus"
 	"leat/tests/sim"
+	"leat/tests/sim/kafkaclient"
 	"leat/tests/sim/simquery"
 )
 
@@ -73,7 +70,7 @@ func (l *ledger) create() {
 	admin := l.cluster.Admin
 	admin.Retry("POST", "/sql", `CREATE TABLE IF NOT EXISTS views_ledger (id int PRIMARY KEY, amount int, moves int)
 		WITH (partitions = 3)`)
-	testenv.Succeeds(l.cluster.T, "the compaction lag is set", l.compactOften)
+	kafkaclient.SetTopicConfig(l.cluster, Table, bus.MaxCompactionLag, "5000") // however small the table is
 	admin.Retry("POST", "/sql", fmt.Sprintf(`INSERT INTO views_ledger SELECT i, 100, 0 FROM generate_series(1, %d) i
 		ON CONFLICT DO NOTHING`, tableRows))
 	for _, view := range []string{
@@ -84,25 +81,6 @@ func (l *ledger) create() {
 	} {
 		admin.Retry("POST", "/sql", "CREATE MATERIALIZED VIEW IF NOT EXISTS "+view)
 	}
-}
-
-// compactOften has the table compacted however small it is. Only Kafka's protocol has that setting.
-func (l *ledger) compactOften() error {
-	admin := l.cluster.Admin
-	client, err := kgo.NewClient(kgo.SeedBrokers(admin.Node().Address(sim.KafkaPort)), kgo.Dialer(admin.Host.DialContext))
-	if err != nil {
-		return err
-	}
-	defer client.Close()
-	request := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: Table,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: bus.MaxCompactionLag, Value: new("5000")}},
-	}}}
-	response, err := request.RequestWith(l.cluster.T.Context(), client.SeedBrokers()[0])
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(response.Resources[0].ErrorCode)
 }
 
 // move changes two rows, which are often in different shards.

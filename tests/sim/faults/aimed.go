@@ -1,0 +1,131 @@
+package faults
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"leat/internal/simnet"
+	"leat/log/bus"
+	"leat/tests/sim"
+)
+
+// Aimed returns the faults that strike at a sim.Moment, and one that makes such moments last longer.
+func Aimed() []sim.Fault {
+	return []sim.Fault{
+		{Name: "aimed-crash", Inject: aimedCrash},
+		{Name: "aimed-power-all", Inject: aimedPowerAll, Outage: true},
+		{Name: "aimed-isolation", Inject: aimedIsolation},
+		{Name: "lost-answers", Inject: loseAnswers},
+		{Name: "start-from-images", Inject: startFromImages, Outage: true},
+		{Name: "uneven", Inject: uneven, Lasting: true},
+	}
+}
+
+// chooseMoment returns a moment and a node that is about to reach it.
+func chooseMoment(c *sim.Cluster) (*sim.Node, sim.Moment) {
+	// Each protocol with several steps has a moment of Apply between them.
+	moments := []sim.Moment{
+		sim.Apply, sim.Apply, sim.Apply, sim.Apply, sim.Apply, sim.Answer, sim.Answer,
+		sim.Acknowledge, sim.RaftSync, sim.Vote, sim.Checkpoint, sim.Image,
+	}
+	n, m := c.Shuffled()[0], moments[c.Rand.IntN(len(moments))]
+	switch m {
+	case sim.Vote:
+		n = beginElection(c)
+	case sim.Image:
+		n.SaveImages()
+	}
+	return n, m
+}
+
+// beginElection asks for the transfer of a shard without waiting for it, and returns a replica that will vote.
+func beginElection(c *sim.Cluster) *sim.Node {
+	shard := bus.MetaShard + c.Rand.Uint64N(2) // every cluster has these two
+	leader, followers := c.Replicas(shard)
+	client := c.NewClient("election")
+	go func() {
+		defer client.HTTP.CloseIdleConnections()
+		client.CallAt(leader, "POST", "/cluster/transfer", fmt.Sprintf(`{"shard":%d,"to":%q}`, shard, followers[0].ID))
+	}()
+	return followers[c.Rand.IntN(len(followers))]
+}
+
+// aimedCrash ends one node. Half of the time it is back before the others have reacted.
+func aimedCrash(c *sim.Cluster) func() {
+	n, m := chooseMoment(c)
+	n.AimCrash(m)
+	crashRandomly(c, n)
+	if c.Rand.IntN(2) == 0 {
+		n.Start()
+	}
+	return func() { startStopped(c) }
+}
+
+// aimedPowerAll cuts the power of all nodes, while their syncs take about as long as their messages or longer.
+func aimedPowerAll(c *sim.Cluster) func() {
+	for _, n := range c.Nodes() {
+		n.Disk.SetSyncDelay(randomDelay(c, 8*time.Millisecond))
+	}
+	first, m := chooseMoment(c)
+	first.AimCrash(m)
+	sim.CutPower(append([]*sim.Node{first}, othersThan(c, first)...)...)
+	return func() { startStopped(c) }
+}
+
+func othersThan(c *sim.Cluster, n *sim.Node) []*sim.Node {
+	return slices.DeleteFunc(c.Shuffled(), func(other *sim.Node) bool { return other == n })
+}
+
+// aimedIsolation cuts a node off. Unlike after a crash, it continues its work when its successor has taken over.
+func aimedIsolation(c *sim.Cluster) func() {
+	n, m := chooseMoment(c)
+	others := othersThan(c, n)
+	n.At(m, func() {
+		for _, other := range others {
+			c.Net.SetLinks(n.IP, other.IP, simnet.Link{Cut: true})
+		}
+	})
+	return c.Net.Heal
+}
+
+// loseAnswers breaks the connections of clients when their requests have taken effect, so that they repeat them.
+func loseAnswers(c *sim.Cluster) func() {
+	for range 4 {
+		n := c.Shuffled()[0]
+		n.At(sim.Answer, func() { c.ResetClients(n) })
+	}
+	return func() {}
+}
+
+// startFromImages ends all nodes when they have written images, so that no replica keeps what those lack.
+func startFromImages(c *sim.Cluster) func() {
+	for _, n := range c.Nodes() {
+		n.SaveImages()
+	}
+	c.Sleep(time.Millisecond, 10*time.Millisecond)
+	crashRandomly(c, c.Shuffled()...)
+	return func() { startStopped(c) }
+}
+
+// uneven gives each disk and each link between nodes its own delay. Writes then arrive during syncs, and some replicas
+// learn of a commit long after its client.
+func uneven(c *sim.Cluster) func() {
+	for _, n := range c.Nodes() {
+		n.Disk.SetSyncDelay(randomDelay(c, 40*time.Millisecond))
+		for _, other := range othersThan(c, n) {
+			delay := randomDelay(c, 80*time.Millisecond)
+			c.Net.SetLink(n.IP, other.IP, simnet.Link{Delay: delay, Jitter: delay / 2})
+		}
+	}
+	time.Sleep(2 * time.Second)
+	return func() {
+		c.Net.Heal()
+		for _, n := range c.Nodes() {
+			n.Disk.Heal()
+		}
+	}
+}
+
+// randomDelay returns most, or a fraction of it down to 1/64.
+func randomDelay(c *sim.Cluster, most time.Duration) time.Duration { return most >> c.Rand.IntN(7) }
