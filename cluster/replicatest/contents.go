@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"github.com/cespare/xxhash/v2"
 
 	"leat/cluster/fsm"
 	"leat/cluster/state"
+	"leat/cluster/state/statetest"
 	"leat/log"
 )
 
@@ -23,7 +25,7 @@ type contents struct {
 // describe returns nil if the machine is closed or being restored, or if its logs are ahead of its state after a crash.
 func describe(m *fsm.Machine) (c *contents, err error) {
 	m.Inspect(func(applied uint64, s *state.State, logs map[state.PartitionID]*log.Partition) {
-		lines := describeState(s)
+		lines := statetest.Describe(s, ignoredFields(s)...)
 		for id, p := range logs {
 			if uint64(p.LastRaftIndex()) > applied {
 				return
@@ -39,6 +41,18 @@ func describe(m *fsm.Machine) (c *contents, err error) {
 		c = &contents{applied, lines}
 	})
 	return c, err
+}
+
+// ignoredFields returns the fields that depend on when a replica has started, or on what is reading it.
+func ignoredFields(s *state.State) []string {
+	fields := []string{
+		"State.retained", "Slots.changed", "Slots.held", "keyWindow.places", "keyWindow.gone",
+		"spanSet.chunks", "spanSet.tail", "spanSet.total", // describe lists the offsets instead
+	}
+	if s.Slots.Count() > 0 {
+		return append(fields, "State.expiring") // a part of it may be in Slots.held
+	}
+	return fields
 }
 
 // sumOfRecords returns a checksum of the records and their times, however they are divided into frames. It leaves out
@@ -59,7 +73,7 @@ func sumOfRecords(p *log.Partition, of *state.Partition) (uint64, error) {
 	return sum.Sum64(), err
 }
 
-// compare returns the first differences between c and a copy of its replica.
+// compare returns the differences between c and a copy of its replica.
 func (c *contents) compare(m *fsm.Machine) error {
 	got, err := describe(m)
 	switch {
@@ -70,19 +84,7 @@ func (c *contents) compare(m *fsm.Machine) error {
 	case slices.Equal(got.lines, c.lines):
 		return nil
 	}
-	return fmt.Errorf("the copy differs from the replica:%s%s",
-		surplus("replica", c.lines, got.lines), surplus("copy", got.lines, c.lines))
-}
-
-// surplus lists a few of the lines that others lacks.
-func surplus(owner string, lines, others []string) (text string) {
-	const most = 4
-	listed := 0
-	for _, line := range lines {
-		if _, found := slices.BinarySearch(others, line); !found && listed < most {
-			text += fmt.Sprintf("\n  only the %s has %.500s", owner, line)
-			listed++
-		}
-	}
-	return text
+	return fmt.Errorf("the copy differs from the replica\nonly the replica has: %.2000s\nonly the copy has: %.2000s",
+		strings.Join(statetest.Surplus(c.lines, got.lines), "\n  "),
+		strings.Join(statetest.Surplus(got.lines, c.lines), "\n  "))
 }

@@ -2,12 +2,11 @@ package state
 
 import (
 	"fmt"
-	"maps"
-	"reflect"
 	"slices"
 	"strings"
 	"testing"
 
+	"leat/cluster/state/statetest"
 	"leat/log"
 	"leat/log/bus"
 )
@@ -57,61 +56,17 @@ func everyOp() []Op {
 	return append(ops, Clock{nowMs})
 }
 
-// localFields may differ between replicas that have applied the same operations.
-var localFields = []string{
-	"State.changes", "State.docSweep", "State.namespaceWrites", "Slots.changedAfter",
-	"leases.last", "queue.number", "lease.queue",
-}
-
-// flatten adds each number and text that v refers to, by its path. Unlike State.Equal, it does not depend on images.
-func flatten(v reflect.Value, path string, to map[string]string) {
-	switch v.Kind() {
-	case reflect.Pointer, reflect.Interface:
-		if v.IsNil() {
-			return
-		}
-		scan := v.Elem().MethodByName("Scan")
-		if !scan.IsValid() {
-			flatten(v.Elem(), path, to)
-			return
-		}
-		n := 0
-		scan.Call([]reflect.Value{reflect.MakeFunc(scan.Type().In(0), func(item []reflect.Value) []reflect.Value {
-			for i := range item {
-				flatten(item[i], fmt.Sprintf("%s[%d/%d]", path, n, i), to)
-			}
-			n++
-			return []reflect.Value{reflect.ValueOf(true)}
-		})})
-	case reflect.Struct:
-		addressable := reflect.New(v.Type()).Elem()
-		addressable.Set(v)
-		for i := range v.NumField() {
-			if field := v.Type().Field(i); !slices.Contains(localFields, v.Type().Name()+"."+field.Name) {
-				flatten(reflect.NewAt(field.Type, addressable.Field(i).Addr().UnsafePointer()).Elem(), path+"."+field.Name, to)
-			}
-		}
-	case reflect.Slice, reflect.Array, reflect.Map:
-		for key, item := range v.Seq2() {
-			flatten(item, fmt.Sprintf("%s[%v]", path, key), to)
-		}
-	default:
-		to[path] = fmt.Sprintf("%#v", v)
-	}
-}
-
 // expectSameFields compares the fields whose paths begin with one of the prefixes.
 func expectSameFields(t *testing.T, got, want *State, prefixes ...string) {
 	t.Helper()
-	have, wanted := map[string]string{}, map[string]string{}
-	flatten(reflect.ValueOf(got), "", have)
-	flatten(reflect.ValueOf(want), "", wanted)
-	all := maps.Clone(have)
-	maps.Copy(all, wanted)
-	for _, path := range slices.Sorted(maps.Keys(all)) {
-		compared := slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
-		if compared && have[path] != wanted[path] {
-			t.Errorf("State%s is %q, want %q", path, have[path], wanted[path])
+	have, wanted := statetest.Describe(got), statetest.Describe(want)
+	for problem, lines := range map[string][]string{
+		"unexpected": statetest.Surplus(have, wanted), "missing": statetest.Surplus(wanted, have),
+	} {
+		for _, line := range lines {
+			if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(line, prefix) }) {
+				t.Errorf("%s: State%s", problem, line)
+			}
 		}
 	}
 }
