@@ -2,10 +2,13 @@ package raftlog
 
 import (
 	"errors"
+	"sync"
 	"testing"
+	"time"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
 
+	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/crashfs"
 )
@@ -91,4 +94,31 @@ func TestPowerCutAfterConcurrentRemoval(t *testing.T) {
 		shut(t, open(t, "/raft", Options{FS: disk.Crash()}))
 	}
 	shut(t, db)
+}
+
+// TestSaveDuringASync: a sync does not cover what another shard writes meanwhile, so that save waits for the next one.
+func TestSaveDuringASync(t *testing.T) {
+	testenv.VirtualTime(t, func(t *testing.T) {
+		disk := crashfs.New(1)
+		db := open(t, "/raft", Options{FS: disk})
+		disk.Before(func(o crashfs.Op) {
+			if o.Kind == "sync" {
+				time.Sleep(10 * time.Millisecond)
+			}
+		})
+		var saving sync.WaitGroup
+		for shard := uint64(1); shard <= 3; shard++ {
+			saving.Go(func() {
+				time.Sleep(time.Duration(shard) * 6 * time.Millisecond)
+				save(t, db, update(shard, 1, pb.State{Term: 1}, entries(1, 1, 2, 100)))
+				after := open(t, "/raft", Options{FS: disk.Synced()})
+				if last := after.DurableIndex(shard, 1); last != 2 {
+					t.Errorf("shard %d has saved 2 entries, and has %d after a power cut", shard, last)
+				}
+				shut(t, after)
+			})
+		}
+		saving.Wait()
+		shut(t, db)
+	})
 }
