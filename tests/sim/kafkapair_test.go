@@ -17,6 +17,7 @@ import (
 	"leat/internal/testenv"
 	"leat/tests/sim"
 	"leat/tests/sim/kafkaclient"
+	"leat/tests/sim/kafkaproxy"
 	"leat/tests/sim/simquery"
 )
 
@@ -28,7 +29,9 @@ type kafkaPair struct {
 
 // newKafkaPair starts only the brokers.
 func newKafkaPair(t *testing.T, seed uint64, nodes, brokers int, configure ...func(*server.Settings)) kafkaPair {
-	kafka := sim.Start(t, seed, brokers, configure...)
+	kafka := sim.New(t, seed, brokers, configure...)
+	kafkaproxy.Install(kafka)
+	kafka.StartAll()
 	var seeds, registries []string
 	for _, n := range kafka.Nodes() {
 		seeds = append(seeds, n.Address(sim.KafkaPort))

@@ -40,6 +40,8 @@ type Node struct {
 	Clock    *Clock
 	// Disk is replaced by Kill and CutPower.
 	Disk *Disk
+	// Sidecar runs on the machine beside each process of the node, and has to return when ctx ends. It may be nil.
+	Sidecar func(ctx context.Context, host *simnet.Host)
 
 	cluster *Cluster
 	boots   int
@@ -68,7 +70,7 @@ type process struct {
 	aims     aims
 	promises promises
 	replicas replicas
-	helpers  sync.WaitGroup // goroutines of the simulation that use the replicas
+	helpers  sync.WaitGroup // goroutines of the simulation that end with the process
 }
 
 // isChecked reports whether the disk of the process has to be intact, and still counts.
@@ -113,6 +115,9 @@ func (n *Node) Start() {
 	settings.Machine.OnReplica = p.onReplica
 	n.process = p
 	n.watch(ctx, p, settings)
+	if sidecar := n.Sidecar; sidecar != nil {
+		p.helpers.Go(func() { sidecar(ctx, p.host) })
+	}
 	go func() {
 		defer close(p.ended)
 		defer p.helpers.Wait()
