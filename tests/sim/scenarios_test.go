@@ -40,12 +40,12 @@ func TestEach(t *testing.T) {
 }
 
 // TestAimed runs each workload under the faults that are aimed at moments. Alone, it causes all of these moments.
+// "make test" runs every third workload, and each fault only once.
 func TestAimed(t *testing.T) {
-	for _, w := range workloads.All() {
-		t.Run(w.Name, func(t *testing.T) {
-			testenv.Slow(t)
-			sim.Test(t, sim.Scenario{Workloads: []sim.Workload{w}, Faults: slices.Repeat(faults.Aimed(), 2)}.Run)
-		})
+	loads, kinds := workloads.All(), slices.Repeat(faults.Aimed(), testenv.Count(1, 3))
+	for i := 0; i < len(loads); i += testenv.Stride(3) {
+		s := sim.Scenario{Workloads: loads[i : i+1], Faults: kinds}
+		t.Run(loads[i].Name, func(t *testing.T) { sim.Test(t, s.Run) })
 	}
 }
 
