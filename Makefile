@@ -80,7 +80,7 @@ FEWER_COLLECTIONS = -exec 'env GOGC=400'
 # collects garbage only near 2 GiB. On a small machine the packages keep all processors busy, so each compiler uses one thread.
 # These targets have the same flags so that they share the compiled packages.
 QUICK_BUILD = -trimpath -gcflags=all=-dwarf=false -ldflags=-w '-toolexec=env GOGC=off GOMEMLIMIT=2GiB$(if $(SMALL_MACHINE), GOMAXPROCS=1)'
-build demo test test-all check test-clients kafka seeds race test-race simulate kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
+build demo test test-all check test-clients kafka seeds race test-race simulate planted kills torture migrations oracle level: export GOFLAGS := $(QUICK_BUILD) $(shell $(GO) env GOFLAGS)
 
 # The packages in tests have much code that runs only briefly. Without inlining they compile a third faster.
 test test-all check test-clients: export GOFLAGS += '-gcflags=leat/tests/...=-dwarf=false -l'
@@ -176,6 +176,11 @@ LONG_RUN = -vet=off -count=1 -timeout 5h -v
 .PHONY: simulate
 simulate:
 	LEAT_SIM_RUNS=$(RUNS) $(GO) test ./tests/sim $(LONG_RUN)
+
+# Plants one bug at a time, and checks that the simulation finds it with its fixed seeds. PATCHES names other bugs.
+.PHONY: planted
+planted:
+	GO="$(GO)" tests/sim/planted/run $(PATCHES)
 
 # Kills a single node under load, ROUNDS times and for SECONDS seconds.
 .PHONY: kills

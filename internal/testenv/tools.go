@@ -11,6 +11,7 @@ import (
 var debianPackages = map[string]string{
 	"curl":       "curl",
 	"dpkg-deb":   "dpkg",
+	"git":        "git",
 	"java":       "default-jdk-headless",
 	"kcat":       "kcat",
 	"localedef":  "libc-bin",
