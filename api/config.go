@@ -12,6 +12,7 @@ import (
 	"leat/api/queries"
 	"leat/api/schemas"
 	"leat/api/sources"
+	"leat/codecs/formats"
 	"leat/internal/memory"
 	"leat/queries/adhoc/oneshot"
 	"leat/queries/workload"
@@ -34,6 +35,7 @@ type Config struct {
 	Sources     sources.Service
 	Browser     queries.Browser
 	Schemas     schemas.Registry
+	SchemaCache *formats.Cache   // nil = one of its own
 	Formats     oneshot.Decoders // nil: one-shot queries and joins read JSON only
 	Readiness   Readiness
 	Freezes     gate.Freezes  // nil = none are noticed

@@ -46,7 +46,7 @@ func New(c Config) (*transport.Server, error) {
 		Count:     func(route string) func(int) { return countRoute(requests, route) },
 	})
 	n := &node.Node{Services: c.Node, Forwarding: c.Forwarding, Name: c.NodeID, Server: server}
-	library := formats.New(c.Schemas)
+	library := cmp.Or(c.SchemaCache, new(formats.Cache)).Library(c.Schemas)
 	tasks := cmp.Or(c.Scheduler, workload.New(workload.Config{}))
 	consume := &consumeHandler{node: n, limits: c.Limits, formats: library}
 	spaces := kv.New(c.Node, c.Node, c.Limits.KV())

@@ -30,9 +30,11 @@ import (
 func (m *Manager) wireRunning() {
 	c := &m.config
 	m.catalogue = catalogue.New(c.Topics, c.Docs, c.Spaces, c.Formats, c.SinkKinds)
+	m.catalogue.CountIn(c.Memory.Pool(memory.Caches))
 	m.tables = m.newSQLCatalog()
 	m.writers = writers.New(c.Topics, c.Docs, c.Spaces, m.catalogue, m.mirrors)
 	m.moments = &moments.Finder{Log: c.Moments, Topics: c.Topics, Docs: c.Docs}
+	m.moments.CountIn(c.Memory.Pool(memory.Caches))
 	if c.StateBytes > 0 {
 		m.budget = statebudget.New(c.StateBytes, c.Memory)
 	}
@@ -55,6 +57,7 @@ func (m *Manager) wireRunning() {
 	m.Views = view.New(view.Config{
 		Node: c.node(), Catalogue: m.catalogue, Topics: c.Topics, Docs: c.Docs, HasReplica: c.HasReplica,
 		Folder: c.Stores, StateBytes: c.StateBytes, Watch: m.runner.Watch, Memory: c.Memory.Pool(memory.Views),
+		Caches: c.Memory.Pool(memory.Caches),
 	})
 	m.cleaner = &cleanup.Cleaner{
 		Node: c.node(), Topics: c.Topics, Docs: c.Docs, Spaces: c.Spaces, Catalogue: m.catalogue, ForgetView: m.Forget,
@@ -111,6 +114,6 @@ func (m *Manager) newSQLCatalog() *sqlcatalog.Catalog {
 	sample := func(ctx context.Context, draft spec.Draft) ([][]byte, error) { return m.SampleOf(ctx, draft) }
 	return sqlcatalog.New(sqlcatalog.Config{
 		Topics: c.Topics, Docs: c.Docs, Queries: m.catalogue, Clock: c.Clock, Settings: c.Settings, Preview: sample,
-		Allow: authz.CheckTable, AllowQuery: authz.CheckQuery,
+		Allow: authz.CheckTable, AllowQuery: authz.CheckQuery, Caches: c.Memory.Pool(memory.Caches),
 	})
 }

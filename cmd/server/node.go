@@ -17,6 +17,7 @@ import (
 	"leat/cluster/backup"
 	"leat/cluster/membership"
 	"leat/cmd/config"
+	"leat/codecs/formats"
 	"leat/codecs/recordbatch"
 	"leat/internal/memory"
 	"leat/log"
@@ -44,6 +45,7 @@ type runningNode struct {
 	node     *cluster.Node
 	clock    engine.Clock // the node's time
 	unpacker *log.Unpacker
+	schemas  *formats.Cache
 	manager  *queries.Manager
 	sources  *source.Manager
 	crashes  *crashLog

@@ -17,7 +17,7 @@ type schemaFormats struct {
 
 // newSchemaFormats may be called before the manager of sources exists.
 func (e *runningNode) newSchemaFormats(r *registry.Registry) *schemaFormats {
-	return &schemaFormats{formats.New(r), func(topic string) bool { return e.sources.IsTranslated(topic) }}
+	return &schemaFormats{e.schemas.Library(r), func(topic string) bool { return e.sources.IsTranslated(topic) }}
 }
 
 // Source returns the format of a source's records.

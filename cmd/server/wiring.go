@@ -16,6 +16,7 @@ import (
 	"leat/cluster/kv"
 	topicretention "leat/cluster/retention"
 	"leat/cluster/sqltxn"
+	"leat/codecs/formats"
 	"leat/codecs/inline"
 	"leat/codecs/registry"
 	"leat/internal/memory"
@@ -67,7 +68,8 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		front = own
 	}
 	name := cmp.Or(c.NodeID, "1") // a lone node needs no --node-id
-	subjects := registry.New(own.Documents, registry.Limits{})
+	subjects := registry.New(own.Documents, registry.Limits{Memory: e.memory.Pool(memory.Caches)})
+	e.schemas = formats.NewCache(e.memory.Pool(memory.Caches))
 	c.outside.Schemas = subjects
 	spaces := kv.New(e.node.Documents, e.node.Admin, c.Limits.WithDefaults().KV())
 	e.crashes = openCrashLog(c.DataDir, c.Machine, logger)
@@ -110,7 +112,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Browser: &browse.Browser{Topics: own.Topics, Formats: e.newSchemaFormats(subjects)}, URL: cmp.Or(c.URL, e.URL),
 		NodeID: name, Version: c.Version, Rocket: c.rocket, Everywhere: c.everywhere,
 		TLS: c.TLS.server(), Tokens: c.tokens, Origins: c.origins, Limits: limits, Dev: c.Dev, AutoCreate: c.AutoCreate,
-		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory,
+		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory, SchemaCache: e.schemas,
 		Freezes:     e.node.Freezes,
 		Clock:       e.clock.Now,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),

@@ -82,6 +82,25 @@ func parseSchema(text string, references []codecs.NamedSchema, exact bool) (*Sch
 // Canonical returns the Parsing Canonical Form. Types of references are defined at their first use.
 func (s *Schema) Canonical() string { return s.canonical }
 
+// Bytes estimates the memory of the schema and its Type, without defaults.
+func (s *Schema) Bytes() int64 {
+	const nodeBytes, fieldBytes, symbolBytes = 450, 200, 64
+	bytes, seen := len(s.canonical), map[*node]bool{nil: true}
+	for pending := []*node{s.root}; len(pending) > 0; pending = pending[1:] {
+		n := pending[0]
+		if seen[n] {
+			continue
+		}
+		seen[n] = true
+		bytes += nodeBytes + fieldBytes*len(n.fields) + symbolBytes*len(n.symbols)
+		pending = append(append(pending, n.items), n.branches...)
+		for i := range n.fields {
+			pending = append(pending, n.fields[i].node)
+		}
+	}
+	return int64(bytes)
+}
+
 // Fingerprint returns the CRC-64-AVRO of the canonical form.
 func (s *Schema) Fingerprint() uint64 { return s.fingerprint }
 

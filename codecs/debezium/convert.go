@@ -41,6 +41,8 @@ type converter struct {
 	out     []byte
 	buffer  []byte
 	fault   jsontext.Fault
+
+	textBytes int // of the keys of byText
 }
 
 // table is what a schema says about rows.
@@ -49,8 +51,11 @@ type table struct {
 	defaults []byte  // the members that rows lack and gain from Options.Pinned, each after a comma
 }
 
-// maxTables limits the number of schemas that a converter remembers.
-const maxTables = 64
+// Limits of the schemas that a converter remembers: their number, and the total size of those in JSON.
+const (
+	maxTables    = 64
+	maxTextBytes = 1 << 20
+)
 
 // newConverter returns a converter that has seen no schema yet.
 func newConverter(options Options) *converter {
@@ -64,9 +69,11 @@ func (c *converter) tableIn(text string) *table {
 	}
 	c.text, c.last = strings.Clone(text), c.byText[text]
 	if c.last == nil {
-		if len(c.byText) == maxTables {
+		if len(c.byText) == maxTables || c.textBytes > maxTextBytes {
 			clear(c.byText)
+			c.textBytes = 0
 		}
+		c.textBytes += len(text)
 		c.last = c.newTable(parseSchema(text))
 		c.byText[c.text] = c.last
 	}

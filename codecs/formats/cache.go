@@ -1,44 +1,90 @@
 package formats
 
 import (
+	"maps"
 	"slices"
 	"sync"
+	"weak"
 
+	"leat/codecs/protocodec"
 	"leat/codecs/registry"
+	"leat/internal/memory"
 )
 
-// maxCached is the maximum number of schemas in a cache.
-const maxCached = 1024
-
-// cache has parsed schemas by ID. It is emptied when it is full, and is safe for concurrent use.
-type cache struct {
-	mu      sync.Mutex
-	schemas map[int]*schema
+// Cache has parsed schemas for several libraries. The zero value has a fixed limit. It is safe for concurrent use.
+type Cache struct {
+	recent   memory.Cache[int, *schema] // by ID
+	inUse    weakSchemas                // finds evicted schemas that a decoder still has
+	compiler protocodec.Compiler
+	parsing  registry.ParseLimiter
 }
 
-// get returns nil if the schema is not cached.
-func (c *cache) get(id int) *schema {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.schemas[id]
+// NewCache returns a cache that takes up to half of a pool, which may be nil.
+func NewCache(pool *memory.Pool) *Cache {
+	c := new(Cache)
+	c.recent.CountIn(pool, 2)
+	return c
 }
 
-func (c *cache) put(s *schema) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.schemas == nil || len(c.schemas) >= maxCached {
-		c.schemas = map[int]*schema{}
+// parse returns a registered schema in parsed form.
+func (c *Cache) parse(source *registry.Schema) *schema {
+	if s := c.find(source); s != nil {
+		return s
 	}
-	c.schemas[s.id] = s
+	defer c.parsing.Begin(source.Text, source.Sources)()
+	if s := c.find(source); s != nil { // it was parsed during the wait
+		return s
+	}
+	s := parseWith(&c.compiler, source)
+	c.inUse.put(s)
+	c.recent.Put(s.id, s, s.bytes, s.shared...)
+	return s
 }
 
-// parse returns a registered schema in parsed form. It compares the texts, because the mode IMPORT can give the ID of a
-// removed schema to another one.
-func (c *cache) parse(source *registry.Schema) *schema {
-	s := c.get(source.ID)
-	if s == nil || s.source.Text != source.Text || !slices.Equal(s.source.Sources, source.Sources) {
-		s = parse(source)
-		c.put(s)
+// find returns nil if a schema has to be parsed. The ID is not enough, because a dry run and the mode IMPORT can give
+// it to another schema.
+func (c *Cache) find(source *registry.Schema) *schema {
+	s, recent := c.recent.Get(source.ID)
+	if !recent {
+		s = c.inUse.get(source.ID)
+	}
+	if s == nil || !isSame(s.source, source) {
+		return nil
+	}
+	if !recent {
+		c.recent.Put(s.id, s, s.bytes, s.shared...)
 	}
 	return s
+}
+
+func isSame(a, b *registry.Schema) bool {
+	return a == b || a.Type == b.Type && a.Text == b.Text && a.FirstSubject == b.FirstSubject &&
+		slices.Equal(a.References, b.References) && slices.Equal(a.Sources, b.Sources)
+}
+
+// weakSchemas has schemas by ID, without keeping them in memory. It is safe for concurrent use.
+type weakSchemas struct {
+	mu      sync.Mutex
+	byID    map[int]weak.Pointer[schema]
+	pruneAt int // the number of entries at which those of collected schemas are deleted
+}
+
+// get returns nil if there is no such schema.
+func (w *weakSchemas) get(id int) *schema {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.byID[id].Value()
+}
+
+func (w *weakSchemas) put(s *schema) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.byID == nil {
+		w.byID = map[int]weak.Pointer[schema]{}
+	}
+	if len(w.byID) >= w.pruneAt {
+		maps.DeleteFunc(w.byID, func(_ int, p weak.Pointer[schema]) bool { return p.Value() == nil })
+		w.pruneAt = 2 * len(w.byID)
+	}
+	w.byID[s.id] = weak.Make(s)
 }

@@ -13,8 +13,12 @@ import (
 	"leat/codecs/jsoncodec"
 )
 
-// maxWriters is the maximum number of decoders that are kept from one batch to the next.
-const maxWriters = 64
+const (
+	// maxWriters is the maximum number of decoders that are kept from one batch to the next.
+	maxWriters = 64
+	// minWriterBytes is the memory for their schemas, if the cache of the library has less.
+	minWriterBytes = 8 << 20
+)
 
 // decoder implements codecs.FramedDecoder. It has a decoder for each schema that a frame identifies, and one for
 // records without framing.
@@ -26,6 +30,7 @@ type decoder struct {
 	tombstones    *writer // refuses empty records; nil if bare handles them
 	byID          map[uint32]*writer
 	byFingerprint map[uint64]*writer
+	schemaBytes   int64  // of the schemas of both, without what they share
 	batch         uint64 // number of batches so far
 	used          []*writer
 	bad           []codecs.RowError
@@ -49,6 +54,7 @@ type writer struct {
 
 	messages *messages // for a registered Protobuf schema: each record has the index of its message type
 	foreign  *foreign  // nil for schemas of the topic
+	parsed   *schema   // of a writer in byID or byFingerprint; may be nil
 }
 
 // Decoder implements codecs.Format.
@@ -193,8 +199,15 @@ func (d *decoder) add(id uint32) error {
 		}
 		d.misfits = d.misfits[:noted]
 	}
-	d.byID[id] = w
+	d.byID[id] = d.keep(w, s)
 	return nil
+}
+
+// keep counts the schema of a new writer, and returns the writer.
+func (d *decoder) keep(w *writer, s *schema) *writer {
+	w.parsed = s
+	d.schemaBytes += s.bytes
+	return w
 }
 
 // unknownFingerprint reports whether a record has the fingerprint of a schema that is unknown on this node, but may
@@ -314,7 +327,8 @@ func (d *decoder) writerOf(v []byte) (w *writer, value []byte) {
 	if mark, value, framed := codecs.CutSingleObject(v); framed {
 		if d.byFingerprint[mark] == nil {
 			if s := d.format.byFingerprint(mark); s != nil {
-				d.byFingerprint[mark] = d.newWriter(s, fmt.Sprintf("the schema with the fingerprint %016x", mark))
+				w := d.newWriter(s, fmt.Sprintf("the schema with the fingerprint %016x", mark))
+				d.byFingerprint[mark] = d.keep(w, s)
 			}
 		}
 		if w := d.byFingerprint[mark]; w != nil {
@@ -372,8 +386,8 @@ func unknownFrame(v []byte) string {
 	return ""
 }
 
-// forget removes the decoders without records in this batch if there are more than maxWriters decoders, and all
-// decoders if this batch alone used more than maxWriters.
+// forget removes the decoders without records in this batch if there are more than maxWriters decoders, or if
+// their schemas take too much memory. It removes all decoders if this batch alone used more than maxWriters.
 func (d *decoder) forget() {
 	all := len(d.used) > maxWriters
 	if all {
@@ -385,9 +399,16 @@ func (d *decoder) forget() {
 			w.messages.forget(stale)
 		}
 	}
-	if len(d.byID)+len(d.byFingerprint) <= maxWriters {
+	fit := d.schemaBytes <= minWriterBytes || d.schemaBytes <= d.format.library.cache.recent.Limit()
+	if fit && len(d.byID)+len(d.byFingerprint) <= maxWriters {
 		return
 	}
-	maps.DeleteFunc(d.byID, func(_ uint32, w *writer) bool { return stale(w) })
-	maps.DeleteFunc(d.byFingerprint, func(_ uint64, w *writer) bool { return stale(w) })
+	drop := func(w *writer) bool {
+		if stale(w) && w.parsed != nil {
+			d.schemaBytes -= w.parsed.bytes
+		}
+		return stale(w)
+	}
+	maps.DeleteFunc(d.byID, func(_ uint32, w *writer) bool { return drop(w) })
+	maps.DeleteFunc(d.byFingerprint, func(_ uint64, w *writer) bool { return drop(w) })
 }

@@ -36,17 +36,20 @@ type Library struct {
 	registry Schemas  // nil if there are no registered schemas
 	whole    Registry // the same without the limit of Within; nil if the library is read-only
 	last     atomic.Int64
-	known    cache  // the schemas that this library has found by ID
-	cache    *cache // shared with the results of Within
+	known    weakSchemas // those that this library has found by ID
+	cache    *Cache
 }
 
 // New returns a library that uses the schemas of registry, which may be nil.
-func New(registry Registry) *Library {
-	return &Library{registry: registry, whole: registry, cache: new(cache)}
+func New(registry Registry) *Library { return new(Cache).Library(registry) }
+
+// Library is like New for a library that keeps its parsed schemas in c.
+func (c *Cache) Library(registry Registry) *Library {
+	return &Library{registry: registry, whole: registry, cache: c}
 }
 
 // NewReadOnly returns a library whose methods Sink and Within must not be called.
-func NewReadOnly(schemas Schemas) *Library { return &Library{registry: schemas, cache: new(cache)} }
+func NewReadOnly(schemas Schemas) *Library { return &Library{registry: schemas, cache: new(Cache)} }
 
 // catchUp waits until this node knows all schemas that were registered before the call.
 func (l *Library) catchUp(ctx context.Context) error {

@@ -10,6 +10,7 @@ import (
 	"leat/codecs/jsoncodec"
 	"leat/codecs/protocodec"
 	"leat/codecs/registry"
+	"leat/internal/memory"
 )
 
 // schema is a parsed schema of any language. Immutable.
@@ -30,15 +31,24 @@ type schema struct {
 	branch int
 	// importID is the schema ID of the imported file that defines message; see Library.forWriting.
 	importID int
+
+	// The estimated memory of the schema, and that which it may share with others.
+	bytes  int64
+	shared []memory.Shared
 }
 
 // parse parses a schema, registered or not. Errors are in schema.err.
-func parse(text *registry.Schema) *schema {
+func parse(text *registry.Schema) *schema { return parseWith(new(protocodec.Compiler), text) }
+
+// parseWith is like parse. A Protobuf schema shares its imports with the others of compiler.
+func parseWith(compiler *protocodec.Compiler, text *registry.Schema) *schema {
 	s := &schema{source: text, id: text.ID, language: text.Type, row: codecs.UnknownType()}
+	s.bytes, s.shared = text.Memory()
 	switch text.Type {
 	case registry.Avro:
 		if s.avro, s.err = avrocodec.ParseSchema(text.Text, text.Sources); s.err == nil {
 			s.row = s.avro.Type()
+			s.bytes += 2 * s.avro.Bytes() // with exact
 			s.exact = sync.OnceValues(func() (*avrocodec.Schema, *codecs.Type) {
 				exact, _ := avrocodec.ParseExact(text.Text, text.Sources) // cannot fail after ParseSchema
 				return exact, exact.Type()
@@ -46,12 +56,16 @@ func parse(text *registry.Schema) *schema {
 		}
 	case registry.Protobuf:
 		// The limits for schemas bound the work, so there is no need for a context that can be cancelled.
-		if s.proto, s.err = protocodec.ParseSchema(context.Background(), text.Text, text.Sources); s.err == nil {
+		if s.proto, s.err = compiler.ParseSchema(context.Background(), text.Text, text.Sources); s.err == nil {
 			s.proto = s.proto.With(protocodec.Extended)
 			s.message, s.err = s.proto.Message("")
 		}
 		if s.err == nil {
 			s.row = s.message.Type()
+		}
+		if s.proto != nil {
+			own, imports := s.proto.Memory()
+			s.bytes, s.shared = s.bytes+own, append(s.shared, imports...)
 		}
 	case registry.JSON:
 	default:

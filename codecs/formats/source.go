@@ -125,8 +125,8 @@ type format struct {
 	translated      bool // see Library.TranslatedSource
 
 	mu           sync.Mutex
-	fingerprints map[uint64]*schema // the versions of the subject by fingerprint
-	state        uint64             // state of the registry when the fingerprints were read
+	fingerprints map[uint64]int // the schema IDs of the subject's versions by fingerprint
+	state        uint64         // state of the registry when the fingerprints were read
 }
 
 // target returns the schema to which records are converted, nil for none.
@@ -293,13 +293,17 @@ func (f *format) byFingerprint(mark uint64) *schema {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if found := f.fingerprints[mark]; found != nil {
-		return found
+	if f.fingerprints[mark] == 0 {
+		if state, _ := f.library.registry.Changed(); f.fingerprints == nil || state != f.state {
+			f.readFingerprints(state)
+		}
 	}
-	if state, _ := f.library.registry.Changed(); f.fingerprints == nil || state != f.state {
-		f.readFingerprints(state)
+	id := f.fingerprints[mark]
+	if id == 0 {
+		return nil
 	}
-	return f.fingerprints[mark]
+	s, _ := f.library.byID(id) // nil if it has been deleted
+	return s
 }
 
 func (f *format) readFingerprints(state uint64) {
@@ -307,10 +311,10 @@ func (f *format) readFingerprints(state uint64) {
 	if err != nil {
 		return
 	}
-	f.fingerprints, f.state = map[uint64]*schema{}, state
+	f.fingerprints, f.state = map[uint64]int{}, state
 	for _, v := range versions {
 		if s, err := f.library.byID(v.Schema.ID); err == nil && s.avro != nil {
-			f.fingerprints[s.avro.Fingerprint()] = s
+			f.fingerprints[s.avro.Fingerprint()] = s.id
 		}
 	}
 }

@@ -24,7 +24,7 @@ func builtinText(name string) (text string, found bool) {
 // BuiltIn reports whether schemas may import a file without a reference.
 func BuiltIn(name string) bool {
 	_, found := builtinText(name)
-	return found || strings.HasPrefix(name, standardPrefix)
+	return found || isStandard(name)
 }
 
 // Imports returns the names of the files that a .proto file imports. If the text has errors, the list may be

@@ -16,14 +16,14 @@ const (
 	Unpacked                  // in a google.protobuf.Any, the fields of the packed message
 )
 
-func newSchema(file protoreflect.FileDescriptor, flaw error) *Schema {
+func newSchema(file protoreflect.FileDescriptor, imports []*importedFile, flaw error) *Schema {
 	declared := sync.OnceValue(func() *declarations { return declarationsOf(file) })
 	views := new([Unpacked + 1]Schema)
 	for expansion := range views {
 		b := newBuilder()
 		b.expansion = Expansion(expansion)
 		b.declarations = declared
-		views[expansion] = Schema{file: file, built: b, flaw: flaw, declarations: declared, views: views}
+		views[expansion] = Schema{file: file, built: b, flaw: flaw, imports: imports, declarations: declared, views: views}
 	}
 	return &views[Plain]
 }

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"github.com/bufbuild/protocompile"
 	"github.com/bufbuild/protocompile/reporter"
@@ -42,11 +43,15 @@ const mainFile = "schema.proto"
 // standardPrefix is the prefix of the names of built-in files that references cannot replace.
 const standardPrefix = "google/protobuf/"
 
+func isStandard(name string) bool { return strings.HasPrefix(name, standardPrefix) }
+
 // Schema is a compiled file with all its imports. Immutable; safe for concurrent use.
 type Schema struct {
 	file  protoreflect.FileDescriptor
 	built *builder // creates the types of its messages
 	flaw  error    // see Flaw
+
+	imports []*importedFile
 
 	declarations func() *declarations
 	views        *[Unpacked + 1]Schema // by Expansion
@@ -71,27 +76,53 @@ func (e *SchemaError) Error() string {
 // google/protobuf/ are built in, and so are those below google/type/ and confluent/ unless there is a reference with
 // the same name. No files are opened. The error is a *SchemaError, or wraps the cause of ctx if that ends first.
 func ParseSchema(ctx context.Context, text string, references []codecs.NamedSchema) (*Schema, error) {
+	return new(Compiler).ParseSchema(ctx, text, references)
+}
+
+// ParseSchema is like the function ParseSchema.
+func (c *Compiler) ParseSchema(ctx context.Context, text string, references []codecs.NamedSchema) (*Schema, error) {
 	texts, err := checkTexts(text, references)
 	if err != nil {
 		return nil, err
 	}
-	return compile(ctx, texts)
+	return c.compile(ctx, texts)
 }
 
 // compile compiles the main file in texts. It looks for imported files in texts, and then among the built-in files.
-func compile(ctx context.Context, texts map[string]string) (*Schema, error) {
-	file, flaw := compileWith(ctx, texts, fromSource)
+func (c *Compiler) compile(ctx context.Context, texts map[string]string) (*Schema, error) {
+	imports := importSet{compiler: c, texts: texts, byName: map[string]*importedFile{}}
+	imports.findAll()
+	var shares atomic.Bool
+	file, flaw := compileWith(ctx, texts, func(name, text string) (protocompile.SearchResult, error) {
+		if f := imports.byName[name]; f != nil {
+			shares.Store(true)
+			return protocompile.SearchResult{Desc: f.file}, nil
+		}
+		return fromSource(name, text)
+	})
+	if flaw != nil && shares.Load() { // the error may need a position in an import
+		file, flaw = compileWith(ctx, texts, fromSource)
+	}
 	if flaw == nil {
-		return newSchema(file, nil), nil
+		return newSchema(file, imports.share(file), nil), nil
 	}
 	file, err := compileWith(ctx, texts, fromDialect)
 	switch {
 	case err == nil:
-		return newSchema(file, flaw), nil
+		imports.compiler = new(Compiler) // a schema that used these files would not notice their flaws
+		return newSchema(file, imports.share(file), flaw), nil
 	case ctx.Err() != nil:
 		return nil, err
 	}
 	return nil, flaw // only this error has a position
+}
+
+// findText returns the text of a file in texts, or else that of a built-in one.
+func findText(texts map[string]string, name string) (text string, found bool) {
+	if text, found = texts[name]; found {
+		return text, true
+	}
+	return builtinText(name)
 }
 
 // frontEnd prepares the text of a file for the compiler.
@@ -103,10 +134,7 @@ func fromSource(_, text string) (protocompile.SearchResult, error) {
 
 func compileWith(ctx context.Context, texts map[string]string, prepare frontEnd) (protoreflect.FileDescriptor, error) {
 	find := func(name string) (protocompile.SearchResult, error) {
-		text, known := texts[name]
-		if !known {
-			text, known = builtinText(name)
-		}
+		text, known := findText(texts, name)
 		if !known {
 			return protocompile.SearchResult{}, errors.New("there is no reference of this name")
 		}
@@ -138,7 +166,7 @@ func checkTexts(text string, references []codecs.NamedSchema) (map[string]string
 		switch {
 		case double:
 			return nil, &SchemaError{File: r.Name, Reason: "two references of this name"}
-		case strings.HasPrefix(r.Name, standardPrefix):
+		case isStandard(r.Name):
 			continue // the built-in file is used instead
 		}
 		texts[r.Name] = r.Text

@@ -86,7 +86,7 @@ func importsOf(d *descriptorpb.FileDescriptorProto) string {
 // does not validate descriptors.
 func link(ctx context.Context, d *descriptorpb.FileDescriptorProto,
 	texts map[string]string) (given *descriptorpb.FileDescriptorProto, text string, err error) {
-	imports, err := compile(ctx, texts)
+	imports, err := new(Compiler).compile(ctx, texts)
 	if err != nil {
 		return nil, "", err
 	}

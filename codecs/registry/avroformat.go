@@ -3,6 +3,7 @@ package registry
 import (
 	"leat/codecs"
 	"leat/codecs/avrocodec"
+	"leat/internal/memory"
 )
 
 // avroParsed is a parsed Avro schema.
@@ -60,6 +61,10 @@ func (p *avroParsed) warnings() []string {
 			`type such as ["null", "string"]`}
 	}
 	return nil
+}
+
+func (p *avroParsed) memory() (int64, []memory.Shared) {
+	return p.schema.Bytes() + int64(len(p.canonical)+2*len(p.full)), nil
 }
 
 func (p *avroParsed) identity() string { return p.canonical }

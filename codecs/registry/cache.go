@@ -1,9 +1,12 @@
 package registry
 
-import "sync"
+import (
+	"sync"
+	"unique"
 
-// cacheBytes is the maximum total size of the cached schemas.
-const cacheBytes = 8 << 20
+	"leat/codecs"
+	"leat/internal/memory"
+)
 
 // entry is a cached schema. version is the version of its document.
 type entry struct {
@@ -12,40 +15,51 @@ type entry struct {
 	parsed  parsed // nil if it has not been needed yet
 }
 
-func (e *entry) size() int {
-	size := len(e.schema.Text) + 256
-	for _, s := range e.schema.Sources {
-		size += len(s.Text)
-	}
-	return size
-}
-
-// cache has schemas by their IDs. It is emptied when it is full. The zero cache is empty.
-type cache struct {
-	mu      sync.Mutex
-	entries map[int]*entry
-	bytes   int
-}
+// cache has schemas by their IDs. The zero cache is empty.
+type cache struct{ entries memory.Cache[int, *entry] }
 
 // get returns the entry for a schema ID, or nil if there is none for this version of the document.
 func (c *cache) get(id int, version uint64) *entry {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if e := c.entries[id]; e != nil && e.version == version {
+	if e, found := c.entries.Get(id); found && e.version == version {
 		return e
 	}
 	return nil
 }
 
 func (c *cache) put(e *entry) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if old := c.entries[e.schema.ID]; old != nil {
-		c.bytes -= old.size()
+	bytes, shared := e.schema.Memory()
+	if e.parsed != nil {
+		own, imports := e.parsed.memory()
+		bytes, shared = bytes+own, append(shared, imports...)
 	}
-	if c.bytes+e.size() > cacheBytes || c.entries == nil {
-		c.entries, c.bytes = map[int]*entry{}, 0
+	c.entries.Put(e.schema.ID, e, bytes, shared...)
+}
+
+// Memory estimates the bytes of the schema, and those of its Sources. The schemas of a registry share the texts of
+// their sources for as long as one of these results is in use.
+func (s *Schema) Memory() (own int64, sources []memory.Shared) {
+	for _, source := range s.Sources {
+		sources = append(sources, memory.Shared{ID: unique.Make(source.Text), Bytes: int64(len(source.Text))})
 	}
-	c.entries[e.schema.ID] = e
-	c.bytes += e.size()
+	return int64(256 + len(s.Text) + 128*(len(s.References)+len(s.Sources))), sources
+}
+
+// largeText is the size of a schema with its sources from which a ParseLimiter makes it wait.
+const largeText = 16 << 10
+
+// ParseLimiter lets one large schema be parsed at a time, because a parser takes up to a hundred times the size of the
+// text. The zero value is ready for use.
+type ParseLimiter struct{ large sync.Mutex }
+
+// Begin waits until a schema may be parsed. The caller must not wait for anything before it calls end.
+func (l *ParseLimiter) Begin(text string, sources []codecs.NamedSchema) (end func()) {
+	size := len(text)
+	for _, s := range sources {
+		size += len(s.Text)
+	}
+	if size < largeText {
+		return func() {}
+	}
+	l.large.Lock()
+	return l.large.Unlock
 }

@@ -10,6 +10,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log/bus"
 )
 
@@ -102,6 +103,8 @@ func parseWords(text string, sources []codecs.NamedSchema) (parsed, error) {
 func (w words) flaw() error { return nil }
 
 func (w words) warnings() []string { return nil }
+
+func (w words) memory() (int64, []memory.Shared) { return 0, nil }
 
 func (w words) identity() string { return strings.Join(w, " ") }
 

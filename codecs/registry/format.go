@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"leat/codecs"
+	"leat/internal/memory"
 )
 
 // parser parses a schema of one language. sources has the schemas to which it may refer, each of them after the schemas
@@ -26,6 +27,8 @@ type parsed interface {
 	flaw() error
 	// warnings returns the probable mistakes with which a schema is registered all the same.
 	warnings() []string
+	// memory estimates its bytes, and those that it may share with other schemas.
+	memory() (own int64, shared []memory.Shared)
 }
 
 // roles has the words for the reader's and the writer's schema in messages: "new" and "old", or the other way round.
@@ -51,7 +54,7 @@ func reasons(list []codecs.Incompatibility, as roles) []string {
 
 // formats returns the parsers of all schema types.
 func formats() map[Type]parser {
-	return map[Type]parser{Avro: parseAvro, Protobuf: parseProtobuf, JSON: parseJSON}
+	return map[Type]parser{Avro: parseAvro, Protobuf: newProtoParser(), JSON: parseJSON}
 }
 
 // Types returns the types of schemas that can be registered, sorted by name.

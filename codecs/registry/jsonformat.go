@@ -10,6 +10,7 @@ import (
 	"leat/codecs"
 	"leat/codecs/registry/metaschema"
 	"leat/internal/fault"
+	"leat/internal/memory"
 )
 
 // jsonParsed is a parsed JSON Schema.
@@ -65,6 +66,12 @@ func (p *jsonParsed) flaw() error {
 }
 
 func (p *jsonParsed) warnings() []string { return nil }
+
+func (p *jsonParsed) memory() (int64, []memory.Shared) {
+	const objectBytes, elementBytes = 340, 48 // of a small map, and of a value in it
+	text := p.canonical
+	return int64(2*len(text) + objectBytes*strings.Count(text, "{") + elementBytes*strings.Count(text, ",")), nil
+}
 
 func (p *jsonParsed) identity() string { return p.canonical }
 

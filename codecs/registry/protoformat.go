@@ -5,6 +5,7 @@ import (
 
 	"leat/codecs"
 	"leat/codecs/protocodec"
+	"leat/internal/memory"
 )
 
 // protoParsed is a parsed Protobuf schema.
@@ -14,9 +15,17 @@ type protoParsed struct {
 	ordered   string
 }
 
+// newProtoParser returns a parser whose schemas share their imports.
+func newProtoParser() parser {
+	compiler := new(protocodec.Compiler)
+	return func(text string, sources []codecs.NamedSchema) (parsed, error) {
+		return parseProtobuf(compiler, text, sources)
+	}
+}
+
 // parseProtobuf compiles a schema. The limits of protocodec bound the time and memory for this.
-func parseProtobuf(text string, sources []codecs.NamedSchema) (parsed, error) {
-	schema, err := protocodec.ParseSchema(context.Background(), text, sources)
+func parseProtobuf(compiler *protocodec.Compiler, text string, sources []codecs.NamedSchema) (parsed, error) {
+	schema, err := compiler.ParseSchema(context.Background(), text, sources)
 	if err != nil {
 		return nil, err
 	}
@@ -34,6 +43,11 @@ func parseProtobuf(text string, sources []codecs.NamedSchema) (parsed, error) {
 func (p *protoParsed) flaw() error { return p.schema.Flaw() }
 
 func (p *protoParsed) warnings() []string { return nil }
+
+func (p *protoParsed) memory() (int64, []memory.Shared) {
+	own, imports := p.schema.Memory()
+	return own + int64(len(p.canonical)+len(p.ordered)), imports
+}
 
 func (p *protoParsed) identity() string { return p.canonical }
 

@@ -8,6 +8,7 @@ import (
 	"context"
 
 	"leat/codecs"
+	"leat/internal/memory"
 	"leat/log/bus"
 )
 
@@ -33,10 +34,14 @@ type Limits struct {
 	Subjects    int // number of subjects, including those with deleted versions only; 10,000
 	Versions    int // number of versions of one subject, including deleted ones; 1,000
 	References  int // number of references of one schema, including indirect ones; 200
+
+	// Memory is the pool in which cached schemas count. It may be nil.
+	Memory *memory.Pool
 }
 
 func (l Limits) withDefaults() Limits {
 	return Limits{
+		Memory:      l.Memory,
 		SchemaBytes: cmp.Or(l.SchemaBytes, 1<<20), TotalBytes: cmp.Or(l.TotalBytes, 64<<20),
 		Subjects: cmp.Or(l.Subjects, 10_000), Versions: cmp.Or(l.Versions, 1_000), References: cmp.Or(l.References, 200),
 	}
@@ -50,11 +55,14 @@ type Registry struct {
 	formats map[Type]parser
 	writing chan struct{} // has an element during a change on this node, so that there is only one at a time
 	parsed  cache
+	parsing ParseLimiter
 }
 
 // New returns a registry that stores its data in docs. It has no other state.
 func New(docs Documents, limits Limits) *Registry {
-	return &Registry{docs: docs, limits: limits.withDefaults(), formats: formats(), writing: make(chan struct{}, 1)}
+	r := &Registry{docs: docs, limits: limits.withDefaults(), formats: formats(), writing: make(chan struct{}, 1)}
+	r.parsed.entries.CountIn(limits.Memory, 4)
+	return r
 }
 
 // Type is the language of a schema.
@@ -117,4 +125,8 @@ type Draft struct {
 }
 
 // Over returns a registry with the same limits that stores its data in other documents.
-func (r *Registry) Over(docs Documents) *Registry { return New(docs, r.limits) }
+func (r *Registry) Over(docs Documents) *Registry {
+	limits := r.limits
+	limits.Memory = nil // the pool would keep the cache from being garbage collected
+	return New(docs, limits)
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"unique"
 
 	"leat/codecs"
 	"leat/codecs/protocodec"
@@ -64,6 +65,7 @@ func (r *Registry) parse(t Type, text string, sources []codecs.NamedSchema) (par
 	if t != Protobuf && strings.TrimSpace(text) == "" {
 		return nil, errInvalidSchema(`The member "schema" is missing or empty: it has the text of the schema`)
 	}
+	defer r.parsing.Begin(text, sources)()
 	p, err := read(text, sources)
 	if err != nil {
 		return nil, errInvalidSchema("%w%s", err, otherLanguage(t, text))
@@ -140,6 +142,7 @@ func (w *walk) follow(references []Reference, depth int) error {
 		if w.bytes += len(record.Text); w.bytes > limits.SchemaBytes {
 			return errInvalidSchema("The schemas that it needs have more than %d bytes", limits.SchemaBytes)
 		}
+		record.Text = unique.Make(record.Text).Value() // see Schema.Memory
 		w.texts[reference.Name] = record.Text
 		if err := w.follow(record.References, depth+1); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/plan"
@@ -76,6 +77,9 @@ func New(topics Topics, docs Documents, spaces sink.Namespaces, formats plan.For
 		known: map[string]*Query{}, turn: make(chan struct{}, 1),
 	}
 }
+
+// CountIn makes the caches count in a pool, see memory.Cache.CountIn.
+func (c *Catalogue) CountIn(pool *memory.Pool) { c.tables.CountIn(pool) }
 
 // Over returns a catalogue of other documents, such as an overlay of its own. Equal versions of a document have to be
 // the same in both, because it takes over the specs that have been parsed.

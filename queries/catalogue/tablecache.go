@@ -1,6 +1,7 @@
 package catalogue
 
 import (
+	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/engine/decoded"
 	"leat/queries/plan/sourcetable"
@@ -17,6 +18,9 @@ type StoredTable struct {
 // TableCache keeps the tables whose descriptions have not changed. Describing a table takes longer than a SELECT by
 // key, especially if an enum has many labels. The zero value is ready for use. It is safe for concurrent use.
 type TableCache struct{ tables decoded.Cache[StoredTable] }
+
+// CountIn is memory.Cache.CountIn.
+func (c *TableCache) CountIn(pool *memory.Pool) { c.tables.CountIn(pool) }
 
 // Load returns the table of a topic that a source owns, or the zero value if none has been stored. shard is that of its
 // partition. A nil c keeps nothing.

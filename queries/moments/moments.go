@@ -22,6 +22,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/engine/checkpoint"
@@ -75,6 +76,13 @@ type Finder struct {
 	cuts        decoded.Cache[bus.Cut] // as they are stored
 	wholeCuts   decoded.Cache[bus.Cut] // with the topics of their bases
 	pinTime     atomic.Int64           // the duration of the last call of Log.PinEverywhere
+}
+
+// CountIn makes the caches count in a pool, see memory.Cache.CountIn.
+func (f *Finder) CountIn(pool *memory.Pool) {
+	f.Checkpoints.CountIn(pool)
+	f.cuts.CountIn(pool)
+	f.wholeCuts.CountIn(pool)
 }
 
 // HasMoments reports whether cuts can be aligned. Otherwise only Newest may be called.

@@ -84,6 +84,7 @@ func NewReader(c Config) *Reader {
 		config: c, indexes: indexes{most: int(c.IndexBytes / indexedKeyBytes)},
 		zones: zoneMaps{most: int(c.IndexBytes / 4 / zoneMemory)},
 	}
+	r.sources.CountIn(c.Memory)
 	c.Memory.Track(func() int64 { return r.indexes.bytes() + r.zones.bytes() })
 	c.Memory.OnPressure(func(excess int64) { r.zones.shrink(r.indexes.shrink(excess)) })
 	return r

@@ -1,20 +1,17 @@
 package checkpoint
 
 import (
-	"sync"
-
+	"leat/internal/memory"
 	"leat/log/bus"
+	"leat/queries/engine/decoded"
 )
-
-// maxCached is the number of checkpoints at which a Cache forgets all, so that deleted queries do not add up.
-const maxCached = 4096
 
 // Cache has decoded checkpoints, because decoding one takes longer than a SELECT by key. The zero value is ready for
 // use. It is safe for concurrent use.
-type Cache struct {
-	mu   sync.Mutex
-	byID map[string]*Stored
-}
+type Cache struct{ byID memory.Cache[string, *Stored] }
+
+// CountIn is memory.Cache.CountIn.
+func (s *Cache) CountIn(pool *memory.Pool) { s.byID.CountIn(pool, 8) }
 
 // Stored is a checkpoint with the place and the time of its document.
 type Stored struct {
@@ -29,9 +26,7 @@ func (s *Cache) Load(docs Documents, shard uint64, id string) (*Stored, error) {
 	if err != nil || doc.Version == 0 {
 		return nil, err
 	}
-	s.mu.Lock()
-	c := s.byID[id]
-	s.mu.Unlock()
+	c, _ := s.byID.Get(id)
 	if c != nil && c.Shard == shard && c.Version == doc.Version {
 		return c, nil
 	}
@@ -39,11 +34,6 @@ func (s *Cache) Load(docs Documents, shard uint64, id string) (*Stored, error) {
 	if c.Checkpoint, err = bus.DecodeDoc[Checkpoint](doc); err != nil {
 		return nil, err
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.byID == nil || len(s.byID) >= maxCached {
-		s.byID = map[string]*Stored{}
-	}
-	s.byID[id] = c
+	s.byID.Put(id, c, int64(decoded.Expansion*len(doc.Value)))
 	return c, nil
 }

@@ -3,19 +3,21 @@ package decoded
 
 import (
 	"bytes"
-	"sync"
 
+	"leat/internal/memory"
 	"leat/log/bus"
 )
 
-// maxDocuments is the number at which a Cache begins again, so that deleted documents do not add up.
-const maxDocuments = 1024
+// Expansion is an estimate of how many times the size of its JSON a decoded document takes.
+const Expansion = 6
 
 // Cache has the last value of some documents. The zero value is ready for use. It is safe for concurrent use.
 type Cache[T any] struct {
-	mu    sync.Mutex
-	byKey map[string]entry[T]
+	byKey memory.Cache[string, entry[T]]
 }
+
+// CountIn is memory.Cache.CountIn.
+func (c *Cache[T]) CountIn(pool *memory.Pool) { c.byKey.CountIn(pool, 32) }
 
 type entry[T any] struct {
 	text  []byte
@@ -43,20 +45,13 @@ func (c *Cache[T]) Decode(doc bus.Doc, decode func(bus.Doc) (T, error)) (value T
 	if doc.Version == 0 {
 		return value, nil
 	}
-	c.mu.Lock()
-	last, ok := c.byKey[doc.Key]
-	c.mu.Unlock()
+	last, ok := c.byKey.Get(doc.Key)
 	if ok && bytes.Equal(last.text, doc.Value) {
 		return last.value, nil
 	}
 	if value, err = decode(doc); err != nil {
 		return value, err
 	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if c.byKey == nil || len(c.byKey) >= maxDocuments {
-		c.byKey = map[string]entry[T]{}
-	}
-	c.byKey[doc.Key] = entry[T]{doc.Value, value}
+	c.byKey.Put(doc.Key, entry[T]{doc.Value, value}, int64(len(doc.Key)+(1+Expansion)*len(doc.Value)))
 	return value, nil
 }

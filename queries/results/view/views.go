@@ -68,6 +68,8 @@ type Config struct {
 	StateBytes int64
 	// Memory counts the tables in memory, and the batches of all tables. It may be nil.
 	Memory *memory.Pool
+	// Caches counts decoded documents. It may be nil.
+	Caches *memory.Pool
 }
 
 // Views answers requests for the views of all queries. It is safe for concurrent use.
@@ -95,6 +97,8 @@ func New(c Config) *Views {
 		config: c, tables: tables{folder: c.Folder, clock: c.Clock, memory: most, all: map[tableName]*table{}},
 		largeBytes: 8 << 20, batchBytes: 4 << 20, runBytes: int(min(most/4, maxRunBytes)), planGroups: int(most / 128),
 	}
+	v.decoded.wholes.CountIn(c.Caches)
+	v.decoded.copies.CountIn(c.Caches)
 	c.Memory.Track(v.tables.memoryBytes)
 	c.Memory.OnPressure(v.tables.shrink)
 	return v

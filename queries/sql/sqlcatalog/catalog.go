@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log/bus"
 	"leat/queries/catalogue"
 	"leat/queries/plan"
@@ -42,6 +43,8 @@ type Config struct {
 	AllowQuery func(context.Context, *catalogue.Query) error
 	// Preview returns rows that a query makes of the newest records.
 	Preview func(ctx context.Context, query spec.Draft) ([][]byte, error)
+	// Caches counts the descriptions of tables. It may be nil.
+	Caches *memory.Pool
 }
 
 // Catalog has the tables of a node. It is safe for concurrent use.
@@ -55,7 +58,10 @@ type Catalog struct {
 
 // New returns a catalog.
 func New(c Config) *Catalog {
-	return &Catalog{config: c, words: &viewWords{byKey: map[string]*wordsOfView{}}}
+	catalog := &Catalog{config: c, words: &viewWords{byKey: map[string]*wordsOfView{}}}
+	catalog.recent.byName.CountIn(c.Caches, 8)
+	catalog.sources.CountIn(c.Caches)
+	return catalog
 }
 
 // Over returns a catalog of other documents, and of the queries in those.

@@ -1,9 +1,9 @@
 package sqlcatalog
 
 import (
-	"sync"
 	"time"
 
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
@@ -36,7 +36,7 @@ func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Defini
 		d.Infer(rows)
 	}
 	now.table = d
-	if r.Reader == "" {
+	if r.Reader == "" && l.ctx.Err() == nil { // otherwise the sample may be incomplete
 		l.recent.add(q.Name, now)
 	}
 	return d, nil
@@ -45,8 +45,7 @@ func (l *lookup) query(q *catalogue.Query, r sqltable.Request) (*sqltable.Defini
 // recentQueries keeps the tables of queries for statements that run once, because it takes much longer to describe a
 // query than to look up one of its rows.
 type recentQueries struct {
-	mu     sync.Mutex
-	byName map[string]recentQuery
+	byName memory.Cache[string, recentQuery]
 }
 
 type recentQuery struct {
@@ -60,9 +59,7 @@ type recentQuery struct {
 // rows out of date. That is ignored for a second, unless the sample was small. The origins of its columns may
 // change without further results, so the table of a query over a source holds for a second at most.
 func (r *recentQueries) find(name string, now recentQuery) *sqltable.Definition {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	then := r.byName[name]
+	then, _ := r.byName.Get(name)
 	isRecent := now.at.Sub(then.at) < time.Second
 	switch {
 	case then.revision != now.revision:
@@ -74,11 +71,6 @@ func (r *recentQueries) find(name string, now recentQuery) *sqltable.Definition 
 }
 
 func (r *recentQueries) add(name string, q recentQuery) {
-	const most = 1024 // so that deleted queries do not add up
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.byName == nil || len(r.byName) >= most {
-		r.byName = map[string]recentQuery{}
-	}
-	r.byName[name] = q
+	const tableBytes, columnBytes = 2 << 10, 512
+	r.byName.Put(name, q, int64(tableBytes+columnBytes*len(q.table.Columns)))
 }
