@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/adhoc/browse"
 	"leat/queries/authz"
@@ -18,6 +19,7 @@ import (
 	"leat/queries/monitor"
 	"leat/queries/preview"
 	"leat/queries/results"
+	"leat/queries/results/output"
 	"leat/queries/results/view"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
@@ -275,6 +277,16 @@ func (f *fakeQueries) Plan(ctx context.Context, name, format string) ([]byte, er
 			`"rows_in":2,"rows_out":2,"busy":0,"state_bytes":0,"watermark":null}]}`), nil
 	}
 	return []byte("source -> filter\n"), nil
+}
+
+func (f *fakeQueries) Rows(name string, of output.Log, offset log.Offset, limit int, _ memory.Meter) (results.Rows, error) {
+	switch of {
+	case output.Late:
+		return f.Late(name, offset, limit)
+	case output.Dead:
+		return f.DeadLetters(name, offset, limit)
+	}
+	return f.Results(name, offset, limit)
 }
 
 func (f *fakeQueries) Results(name string, offset log.Offset, limit int) (results.Rows, error) {

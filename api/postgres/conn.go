@@ -18,6 +18,7 @@ import (
 	"leat/api/postgres/session"
 	"leat/internal/arrival"
 	"leat/internal/fault"
+	"leat/queries/adhoc/statements"
 	"leat/queries/sql/settings"
 	"leat/queries/sql/sqlstate"
 )
@@ -66,7 +67,7 @@ type conn struct {
 	received   gate.Part    // for the current message
 	copied     gate.Part    // for the data of a COPY
 	trees      gate.Part    // for the statements that are being executed
-	unread     gate.Account // for the messages that are being written
+	unread     gate.Account // for the messages that are being written, and the changes of a subscription
 	hangup     *gate.Hangup
 	arrivals   gate.Arrivals
 	arrived    time.Time      // of the current message
@@ -228,6 +229,14 @@ func (c *conn) reserve(part *gate.Part, bytes int) error {
 	return nil
 }
 
+// changesMeter returns the meter for the changes of subscriptions.
+func (c *conn) changesMeter() *gate.Meter {
+	return &gate.Meter{
+		Account: &c.unread, Copies: statements.ChangeCopies, Context: c.life, Timeout: statements.DefaultTimeout,
+		Work: "this subscription",
+	}
+}
+
 // send adds a message to those that Flush writes.
 func (c *conn) send(message pgproto3.BackendMessage) {
 	if out, err := message.Encode(c.out); err != nil {
@@ -250,8 +259,9 @@ func (c *conn) Flush() error {
 	c.out = out[:0]
 	if cap(out) > gate.FreeBytes {
 		c.out = nil
-		defer c.unread.Set(0)
-		c.broken = c.broken || c.reserve(&gate.Part{Account: &c.unread}, len(out)) != nil
+		part := gate.Part{Account: &c.unread}
+		defer part.Set(0)
+		c.broken = c.broken || c.reserve(&part, len(out)) != nil
 	}
 	for timeout := c.config.Limits.Timeout; len(out) > 0 && !c.broken; {
 		if time.Until(c.writeUntil) < timeout { // moving it for every answer would cost too much

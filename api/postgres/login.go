@@ -68,6 +68,7 @@ func (c *conn) start(keepSlot func() bool) error {
 		return err
 	}
 	c.session = session.New(c.life, session.Config{
+		Changes:  c.changesMeter(),
 		Executor: c.config.Executor, Client: c, Settings: values, Memory: c.memory,
 		Pool: c.config.Memory, Interrupt: func() { _ = c.socket.SetWriteDeadline(time.Unix(1, 0)) },
 		Guard: queries.SessionGuard(c.grants, func(details ...any) { c.audit(nil, details...) }),

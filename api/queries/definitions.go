@@ -93,7 +93,8 @@ func (h *Definitions) Apply(req *transport.Request) (a AppliedDefinitions, _ err
 		return a, err
 	}
 	r.Wait = time.Duration(waitMs) * time.Millisecond
-	a.Result, err = h.definer.Apply(req.WhileConnected(req.Timeout(definitionTime+r.Wait)), r)
+	ctx := req.WhileConnected(req.Timeout(definitionTime + r.Wait))
+	a.Result, err = h.definer.Apply(withSamples(ctx, req), r)
 	return a, err
 }
 

@@ -14,9 +14,11 @@ import (
 	"leat/api/node"
 	"leat/api/transport"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/monitor"
 	"leat/queries/results"
+	"leat/queries/results/output"
 	"leat/queries/status"
 )
 
@@ -51,6 +53,7 @@ type resultStream struct {
 	audience  *status.Audience
 	freshness *node.Freshness
 	page      page
+	meter     memory.Meter
 	rows      results.Rows    // to be written next
 	began     string          // Rows.Run of the first rows
 	sent      bool            // a row has been sent
@@ -74,32 +77,52 @@ func (h *Handler) follow(req *transport.Request) error {
 	}
 	p.offset = log.Offset(offset)
 	f := &resultStream{queries: h.queries, audience: h.audience(req), page: p, warnings: h.newWarnings(req, p.query)}
-	if err := f.read(); err != nil {
+	var ended bool
+	if f.began, ended, err = h.probe(req, p); err != nil {
 		return err
 	}
-	if again && (p.limit == 0 || f.rows.Complete && len(f.rows.Rows) == 0) {
+	if again && (p.limit == 0 || ended) {
 		return req.SendStatus(http.StatusNoContent) // only then does a browser stop connecting again
 	}
-	f.began = f.rows.Run
 	req.SetHeader(runHeader, f.began)
 	f.freshness = h.node.NewFreshness(req, func() *monitor.Stale { return h.queries.Outage(p.query) })
 	return req.Stream(access.Query, h.covers(p.query), func(s *transport.Stream) {
-		f.Stream, s.Status = s, f.freshness
+		f.Stream, f.meter, s.Status = s, s.Meter(), f.freshness
 		f.run()
 	})
 }
 
-// read reads the next rows.
-func (f *resultStream) read() (err error) {
-	f.rows, err = f.queries.Results(f.page.query, f.page.offset, min(f.page.limit, followPage))
-	return err
+// probe reads the first row of a stream, which has no memory before the handler returns. ended means that there is
+// none, and that the query is complete.
+func (h *Handler) probe(req *transport.Request, p page) (run string, ended bool, err error) {
+	meter := req.AnswerMeter(1)
+	defer meter.Release()
+	rows, err := h.queries.Rows(p.query, output.Results, p.offset, min(p.limit, 1), meter)
+	return rows.Run, rows.Complete && len(rows.Rows) == 0, err
+}
+
+// read reads the next rows. It returns false if the stream has ended with an error.
+func (f *resultStream) read() bool {
+	var err error
+	f.rows = results.Rows{}
+	f.meter.Release() // readers that wait for memory get their turn
+	f.rows, err = f.queries.Rows(f.page.query, output.Results, f.page.offset, min(f.page.limit, followPage), f.meter)
+	if err == nil && f.rows.Run != f.began {
+		f.ForgetID() // after the restart, another row has this ID
+		err = fault.New(fault.Conflict, "query_restarted", "query %q was restarted: its rows begin at offset 0 again",
+			f.page.query)
+	}
+	if err != nil {
+		f.Fail(err)
+	}
+	return err == nil
 }
 
 // run writes the stream. It ends when the client disconnects or reads nothing for the write timeout.
 func (f *resultStream) run() {
 	meta := fmt.Appendf(nil, `{"query":%q,"next_offset":%d,"run":%q`, f.page.query, f.page.offset, f.began)
 	f.Event("meta", append(appendWarnings(f.freshness.Append(meta), f.warnings()), '}'))
-	for {
+	for f.read() {
 		f.appendRows()
 		switch {
 		case f.rows.Complete:
@@ -121,16 +144,6 @@ func (f *resultStream) run() {
 			return
 		}
 		if len(f.rows.Rows) == 0 && !f.waitForRows() {
-			return
-		}
-		if err := f.read(); err != nil {
-			f.Fail(err)
-			return
-		}
-		if f.rows.Run != f.began {
-			f.ForgetID() // after the restart, another row has this ID
-			f.Fail(fault.New(fault.Conflict, "query_restarted", "query %q was restarted: its rows begin at offset 0 again",
-				f.page.query))
 			return
 		}
 	}

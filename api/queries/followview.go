@@ -85,6 +85,7 @@ func (h *Handler) followView(req *transport.Request, r viewRequest) error {
 	}
 	return req.Stream(ViewScopes, h.coversWith(r.query, ViewScopes), func(s *transport.Stream) {
 		defer subscription.Close()
+		subscription.SetMeter(s.Meter())
 		stream.Stream, s.Status = s, stream.freshness
 		stream.run(base, r.query)
 	})

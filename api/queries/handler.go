@@ -18,6 +18,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/change"
 	"leat/queries/engine/checkpoint"
+	"leat/queries/plan/sample"
 	"leat/queries/preview"
 	"leat/queries/spec"
 	"leat/queries/status"
@@ -142,7 +143,9 @@ func (h *Handler) createSpec(req *transport.Request, action string, written, pla
 	var a Created
 	var existing bool
 	err := h.retryUnknown(req, func() (err error) {
-		a.Name, a.Warnings, existing, err = create(onNode(withLimits(req.Deadline(), req), req), written)
+		ctx := withSamples(withLimits(req.Deadline(), req), req)
+		defer sample.Release(ctx)
+		a.Name, a.Warnings, existing, err = create(onNode(ctx, req), written)
 		return err
 	})
 	if action != "create" || !existing {
@@ -190,7 +193,7 @@ func (h *Handler) Validate(req *transport.Request) (a Valid, err error) {
 		return a, err
 	}
 	err = h.retryUnknown(req, func() (err error) {
-		a.Warnings, err = h.queries.Validate(withLimits(req.Deadline(), req), spec)
+		a.Warnings, err = h.queries.Validate(withSamples(withLimits(req.Deadline(), req), req), spec)
 		return err
 	})
 	a.Warnings = transport.NotNil(h.audience(req).Texts(a.Warnings))
@@ -278,7 +281,7 @@ func (h *Handler) Get(req *transport.Request) (status.Status, error) {
 	if err != nil {
 		return status.Status{}, err
 	}
-	s, err := h.queries.Get(req.Deadline(), name)
+	s, err := h.queries.Get(withSamples(req.Deadline(), req), name)
 	return h.audience(req).Status(s), err
 }
 
@@ -369,7 +372,7 @@ func (h *Handler) Plan(req *transport.Request) error {
 	if err != nil {
 		return err
 	}
-	text, err := h.queries.Plan(req.Deadline(), name, format)
+	text, err := h.queries.Plan(withSamples(req.Deadline(), req), name, format)
 	if err != nil {
 		return err
 	}

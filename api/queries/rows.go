@@ -11,6 +11,7 @@ import (
 	"leat/log"
 	"leat/queries/monitor"
 	"leat/queries/results"
+	"leat/queries/results/output"
 )
 
 // page has the parameters of a request for rows.
@@ -49,7 +50,7 @@ func (h *Handler) Results(req *transport.Request) error {
 	case follow:
 		return h.follow(req)
 	}
-	a, rows, err := h.rows(req, h.queries.Results)
+	a, rows, err := h.rows(req, output.Results)
 	if err != nil {
 		return err
 	}
@@ -84,24 +85,26 @@ type Rows struct {
 
 // Late answers GET /queries/{name}/late.
 func (h *Handler) Late(req *transport.Request) (Rows, error) {
-	a, _, err := h.rows(req, h.queries.Late)
+	a, _, err := h.rows(req, output.Late)
 	return a, err
 }
 
 // DeadLetters answers GET /queries/{name}/dead-letters.
 func (h *Handler) DeadLetters(req *transport.Request) (Rows, error) {
-	a, _, err := h.rows(req, h.queries.DeadLetters)
+	a, _, err := h.rows(req, output.Dead)
 	return a, err
 }
 
-type readRows func(name string, offset log.Offset, limit int) (results.Rows, error)
+// pageCopies is how many times the rows of a page are in memory: as they were read, twice in the growing buffer of
+// package json, and in the response.
+const pageCopies = 4
 
-func (h *Handler) rows(req *transport.Request, read readRows) (a Rows, rows results.Rows, err error) {
+func (h *Handler) rows(req *transport.Request, of output.Log) (a Rows, rows results.Rows, err error) {
 	p, err := h.page(req, node.DefaultPage, node.MaxPage)
 	if err != nil {
 		return a, rows, err
 	}
 	stale := node.MarkStale(req, h.queries.Outage(p.query))
-	rows, err = read(p.query, p.offset, p.limit)
+	rows, err = h.queries.Rows(p.query, of, p.offset, p.limit, req.AnswerMeter(pageCopies))
 	return Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped, Stale: stale}, rows, err
 }

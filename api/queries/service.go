@@ -4,12 +4,14 @@ import (
 	"context"
 	"encoding/json"
 
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/adhoc/browse"
 	"leat/queries/authz"
 	"leat/queries/monitor"
 	"leat/queries/preview"
 	"leat/queries/results"
+	"leat/queries/results/output"
 	"leat/queries/results/view"
 	"leat/queries/sink"
 	"leat/queries/spec"
@@ -60,9 +62,9 @@ type Service interface {
 	History(name string) ([]status.Sample, error)
 	// Plan returns the query plan in the format json, text or mermaid, or the type of its rows for "types".
 	Plan(ctx context.Context, name, format string) ([]byte, error)
-	// Results returns at most limit rows from offset on, fewer if the rows are large, none if offset is at or past the
-	// end.
-	Results(name string, offset log.Offset, limit int) (results.Rows, error)
+	// Rows returns at most limit results, late rows or dead letters from offset on, and none if offset is at or past the
+	// end. It returns fewer if the rows are large, or if meter has no memory to spare.
+	Rows(name string, of output.Log, offset log.Offset, limit int, meter memory.Meter) (results.Rows, error)
 	// WhyNoRows explains why the results have no next row; nil if there is nothing to say.
 	WhyNoRows(ctx context.Context, name string) *monitor.Wait
 	// WaitResults returns a channel that is closed once there is a row with an offset of at least after, or the query
@@ -90,8 +92,6 @@ type Service interface {
 	// OpenWindows returns at most limit rows of windows that are not closed yet. Errors: Unprocessable "not_grouped" if
 	// the query has no groups, and "state_too_large".
 	OpenWindows(ctx context.Context, name string, limit int) (preview.OpenRows, error)
-	Late(name string, offset log.Offset, limit int) (results.Rows, error)
-	DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error)
 }
 
 // Browser returns decoded records of a topic. Errors are faults.

@@ -17,7 +17,9 @@ import (
 	"leat/api/transport"
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/queries/monitor"
+	"leat/queries/results/output"
 	"leat/queries/results/view"
 )
 
@@ -84,10 +86,11 @@ func (h *Handler) View(req *transport.Request) error {
 	a := Viewed{Stale: node.MarkStale(req, h.stale(req, r.query))}
 	ctx := req.Deadline()
 	if r.lists == "" {
-		a.Row, err = h.queries.View(ctx, r.query, req.Params.List, r.order.WindowStart)
+		a.Row, err = h.viewRow(ctx, req, r)
 	}
 	if r.lists != "" || errors.Is(err, view.ErrNoKey) {
 		r.order.Limit = min(cmp.Or(r.order.Limit, node.DefaultPage), node.MaxPage)
+		r.order.Meter = req.AnswerMeter(pageCopies)
 		var page view.Page
 		page, err = h.queries.ViewInOrder(ctx, r.query, r.order)
 		a.ViewedPage = &ViewedPage{Rows: transport.NotNil(page.Rows), Next: transport.OrNull(page.Next)}
@@ -115,13 +118,26 @@ func (h *Handler) View(req *transport.Request) error {
 	return req.SendValue(http.StatusOK, transport.TypeJSON, a)
 }
 
+// viewRow returns the row of one group. If memory is short, it waits without the row, and then reads it again.
+func (h *Handler) viewRow(ctx context.Context, req *transport.Request, r viewRequest) (json.RawMessage, error) {
+	row, err := h.queries.View(ctx, r.query, req.Params.List, r.order.WindowStart)
+	size := int64(pageCopies * len(row))
+	if err != nil || req.AnswerMemory().Take(size) {
+		return row, err
+	}
+	if err := req.ReserveAnswer(int(size)); err != nil {
+		return nil, err
+	}
+	return h.queries.View(req.Deadline(), r.query, req.Params.List, r.order.WindowStart)
+}
+
 // whyEmpty says why a query has written no row. It returns nil if it has written one, or if the token may read only
 // the view, because the reason may quote records.
 func (h *Handler) whyEmpty(ctx context.Context, req *transport.Request, query string) *monitor.Wait {
 	if !h.mayExplain(req, query) {
 		return nil
 	}
-	if first, err := h.queries.Results(query, 0, 1); err != nil || first.Next > 0 {
+	if first, err := h.queries.Rows(query, output.Results, 0, 1, memory.Unmetered); err != nil || first.Next > 0 {
 		return nil
 	}
 	return h.audience(req).Wait(h.queries.WhyNoRows(ctx, query))
@@ -179,6 +195,7 @@ func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 	if err != nil {
 		return err
 	}
+	rows.SetMeter(req.AnswerMeter(pageCopies))
 	out, err := rows.AppendPrometheus(ctx, req.Out())
 	setWarnings(req, slices.Concat(rows.Warnings(), h.warnings(req, r.query)))
 	node.MarkStale(req, stale)
@@ -188,6 +205,9 @@ func (h *Handler) scrapeView(req *transport.Request, r viewRequest) error {
 	}
 	return req.Send(http.StatusOK, typePrometheus, out)
 }
+
+// downloadCopies is how many times a row is in memory during a download: as it was read, in cells, and as a line.
+const downloadCopies = 3
 
 // downloadView answers with all rows as CSV or NDJSON.
 func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
@@ -209,7 +229,10 @@ func (h *Handler) downloadView(req *transport.Request, r viewRequest) error {
 		return cmp.Or(rows.Close(), req.Send(http.StatusOK, contentType, req.Out()))
 	}
 	ctx := req.WhileReceiving()
+	meter := req.AnswerMeter(downloadCopies)
 	req.DownloadAs(contentType, ViewScopes, h.coversWith(r.query, ViewScopes), func(w io.Writer) error {
+		defer meter.Release()
+		rows.SetMeter(meter)
 		err := write(ctx, w)
 		if err = cmp.Or(rows.Close(), err); err != nil { // the client reads the reason at the end of the incomplete file
 			_, _ = w.Write(httperror.Append(nil, httperror.Classify(err)))

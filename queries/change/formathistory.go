@@ -22,11 +22,11 @@ func (h formatHistory) Newest(ctx context.Context, topic string) [][]byte {
 	ctx, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
 	_ = h.topics.Barrier(ctx, bus.MetaShard, topic) // best effort: an unavailable partition must not block Create
-	return sample.Reader{Topics: h.topics, Records: h.topics}.Newest(topic, sample.MaxRecords)
+	return sample.NewReader(ctx, h.topics, h.topics).Newest(topic, sample.MaxRecords)
 }
 
-func (h formatHistory) Outer(topic string) []log.Record {
-	return sample.Reader{Topics: h.topics, Records: h.topics}.Outer(topic)
+func (h formatHistory) Outer(ctx context.Context, topic string) []log.Record {
+	return sample.NewReader(ctx, h.topics, h.topics).Outer(topic)
 }
 
 func (h formatHistory) Pin(query, topic string) (pin string, found bool) {

@@ -23,7 +23,7 @@ func (n Names) CompileSQL(ctx context.Context, tables *sqltable.Catalog, bound *
 	})
 	p, _, problems := n.compileParsed(ctx, q, problems)
 	if len(problems) == 0 {
-		p.Notices = append(p.Notices, n.guidNotices(p)...)
+		p.Notices = append(p.Notices, n.guidNotices(ctx, p)...)
 		return p, nil
 	}
 	if fallback := bound.Fallback(); fallback != nil {
@@ -44,11 +44,11 @@ func (n Names) fallbackFor(q *Query) (_ Names, ok bool) {
 func (p *Plan) SQLPins() *sqltable.Pins { return p.query.SQLPins() }
 
 // guidNotices returns sample.NoticeGUIDs for the tables of a statement that have a schema.
-func (n Names) guidNotices(p *Plan) (notices []string) {
+func (n Names) guidNotices(ctx context.Context, p *Plan) (notices []string) {
 	for i := range p.Sources {
 		s := &p.Sources[i]
 		if d := s.SQLTable; n.History != nil && d != nil && d.HasSchema {
-			notices = append(notices, sample.NoticeGUIDs(s.Topic, n.History.Outer(s.Topic))...)
+			notices = append(notices, sample.NoticeGUIDs(s.Topic, n.History.Outer(ctx, s.Topic))...)
 		}
 	}
 	return notices

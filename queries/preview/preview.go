@@ -130,7 +130,7 @@ func (pv *Previewer) preview(ctx context.Context, draft spec.Draft, records, lim
 	var gaps []string
 	for i := range bounded.Sources {
 		s := &bounded.Sources[i]
-		gap, err := startAtLast(s, topics, int64(min(records, MaxRecords)/len(bounded.Sources)))
+		gap, err := startAtLast(ctx, s, topics, int64(min(records, MaxRecords)/len(bounded.Sources)))
 		if err != nil {
 			return Result{}, err
 		}
@@ -183,6 +183,7 @@ func (pv *Previewer) withMemoryLimits(ctx context.Context, c engine.Config) engi
 
 // specWarnings returns warnings about likely errors in a spec, some of which it finds by sampling the input records.
 func (pv *Previewer) specWarnings(ctx context.Context, names plan.Names, compiled *plan.Plan) spec.Warnings {
+	defer sample.Release(ctx)
 	names.Records = pv.topics
 	return slices.Concat(compiled.Notices, names.NoticeMistakes(ctx, compiled))
 }
@@ -229,8 +230,8 @@ func (pv *Previewer) SampleOf(ctx context.Context, draft spec.Draft) (rows [][]b
 
 // startAtLast sets the start offsets of input s so that only its newest records are read, at most the given number.
 // notice tells the user about the skipped records. It is "" if none are skipped.
-func startAtLast(s *plan.Source, topics engine.Topics, records int64) (notice string, err error) {
-	start, err := sample.Reader{Topics: topics, Records: topics}.LastRecords(s.Topic, records)
+func startAtLast(ctx context.Context, s *plan.Source, topics engine.Topics, records int64) (notice string, err error) {
+	start, err := sample.NewReader(ctx, topics, topics).LastRecords(s.Topic, records)
 	if err != nil {
 		return "", err
 	}

@@ -4,9 +4,11 @@ package results
 
 import (
 	"encoding/json"
+	"fmt"
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/results/output"
@@ -36,14 +38,6 @@ type Rows struct {
 	Stopped error
 }
 
-// add copies records to the rows.
-func (r *Rows) add(_ log.Offset, values, keys [][]byte) {
-	for i, key := range keys {
-		both := slices.Concat(key, output.Readable(values[i]))
-		r.Keys, r.Rows = append(r.Keys, both[:len(key):len(key)]), append(r.Rows, both[len(key):])
-	}
-}
-
 // Mark adds the members _op, _offset and _key to the rows, if they are changes.
 func (r *Rows) Mark() {
 	for i := 0; r.Changes && i < len(r.Rows); i++ {
@@ -57,6 +51,9 @@ const (
 	maxRowsBytes = 16 << 20
 )
 
+// rowOverhead is the memory of a row besides its key and value, in bytes.
+const rowOverhead = 64
+
 // Topics is the replicated log. Errors are faults.
 type Topics interface {
 	Topic(name string) (bus.Topic, bool)
@@ -64,19 +61,84 @@ type Topics interface {
 	Read(topic string, p int32, from log.Offset, maxBytes int, buf []byte) (log.Frames, error)
 }
 
-// ReadLog reads up to limit rows from a log of the query, or fewer if they take more than 16 MiB.
-// A log that does not exist yet is empty. If rows at from have been trimmed, it begins with the
-// first row that exists.
-func ReadLog(topics Topics, topic string, from log.Offset, limit int) (Rows, error) {
+// reader reads the rows of one call, from one or several logs.
+type reader struct {
+	topics Topics
+	meter  memory.Meter
+	buf    []byte
+
+	valueBytes int
+	bytes      int  // memory of the rows so far
+	full       bool // no further rows may be added
+}
+
+// scan adds the records up to an offset to rows, and advances rows.Next.
+func (r *reader) scan(topic string, to log.Offset, rows *Rows) error {
+	for more := true; more && rows.Next < to && !r.full; {
+		from := rows.Next
+		lacks, err := r.readOnce(topic, to, rows)
+		if err != nil {
+			return fmt.Errorf("read %s from offset %d: %w", topic, rows.Next, err)
+		}
+		if lacks > 0 { // the row is read again, so that it is not in memory during the wait
+			r.buf = nil
+			if err := r.meter.Reserve(lacks); err != nil {
+				return err
+			}
+		}
+		more = lacks > 0 || rows.Next > from
+	}
+	return nil
+}
+
+// readOnce is scan for one read of the log. If there is no memory for the first row, lacks is its size.
+func (r *reader) readOnce(topic string, to log.Offset, rows *Rows) (lacks int, _ error) {
+	defer r.meter.BeginRead()()
+	frames, err := r.topics.Read(topic, 0, rows.Next, output.ReadBytes, r.buf)
+	if err != nil {
+		return 0, err
+	}
+	r.buf = frames.Bytes()
+	cursor := frames.Records(rows.Next)
+	for rows.Next < to && !r.full {
+		record, ok := cursor.Next()
+		if !ok {
+			break
+		}
+		size := rowOverhead + len(record.Key) + len(record.Value)
+		if r.bytes == 0 && !r.meter.TryReserve(size) {
+			return size, nil
+		}
+		if r.bytes > 0 && !r.meter.ReserveSpare(r.bytes+size) {
+			r.full = true
+			break
+		}
+		both, n := slices.Concat(record.Key, output.Readable(record.Value)), len(record.Key)
+		rows.Keys, rows.Rows = append(rows.Keys, both[:n:n]), append(rows.Rows, both[n:])
+		rows.Next = record.Offset + 1
+		r.bytes += size
+		r.valueBytes += len(record.Value)
+		r.full = r.valueBytes >= maxRowsBytes
+	}
+	return 0, cursor.Err()
+}
+
+// ReadLog reads up to limit rows from a log of the query, or fewer if they take more than 16 MiB. It waits for the
+// memory of the first row, and ends where meter has none to spare.
+//
+// A log that does not exist yet is empty. If rows at from have been trimmed, it begins with the first row that exists.
+func ReadLog(topics Topics, topic string, from log.Offset, limit int, meter memory.Meter) (Rows, error) {
+	return (&reader{topics: topics, meter: meter}).readLog(topic, from, limit)
+}
+
+func (r *reader) readLog(topic string, from log.Offset, limit int) (Rows, error) {
 	rows := Rows{From: from, Next: from}
-	if _, ok := topics.Topic(topic); !ok {
+	if _, ok := r.topics.Topic(topic); !ok {
 		return rows, nil
 	}
 	to := from + log.Offset(max(0, limit))
-	var buf []byte
 	for {
-		next, err := output.Scan(topics, topic, rows.Next, to, maxRowsBytes, &buf, rows.add)
-		rows.Next = next
+		err := r.scan(topic, to, &rows)
 		f := fault.As(err)
 		switch {
 		case f != nil && f.Code == spec.CodeUnknownTopic && len(rows.Rows) == 0:
@@ -86,7 +148,7 @@ func ReadLog(topics Topics, topic string, from log.Offset, limit int) (Rows, err
 		case len(rows.Rows) > 0:
 			return rows, nil // the next call reports the error
 		}
-		p, err := topics.Partition(topic, 0)
+		p, err := r.topics.Partition(topic, 0)
 		if err != nil {
 			return rows, nil // the log has just been deleted
 		}
@@ -98,8 +160,8 @@ func ReadLog(topics Topics, topic string, from log.Offset, limit int) (Rows, err
 }
 
 // Read is like ReadLog, but reads across the logs of all versions. It returns at most 1,000 rows.
-func Read(topics Topics, parts Parts, offset log.Offset, limit int) (Rows, error) {
-	rows := Rows{From: offset, Next: offset}
+func Read(topics Topics, parts Parts, offset log.Offset, limit int, meter memory.Meter) (Rows, error) {
+	rows, r := Rows{From: offset, Next: offset}, reader{topics: topics, meter: meter}
 	if offset < 0 {
 		return rows, fault.New(fault.Invalid, "invalid_offset", "offset %d is negative", offset)
 	}
@@ -110,7 +172,7 @@ func Read(topics Topics, parts Parts, offset log.Offset, limit int) (Rows, error
 			continue
 		}
 		left := min(log.Offset(limit-len(rows.Rows)), p.rows-at)
-		more, err := ReadLog(topics, p.Topic, at, int(left))
+		more, err := r.readLog(p.Topic, at, int(left))
 		if err != nil || len(rows.Rows) > 0 && more.Skipped > 0 { // the next call reports the gap
 			return rows, err
 		}

@@ -6,10 +6,24 @@ import (
 	"testing"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/querytest/fakebus"
 )
+
+// busyMeter makes a reader wait for the memory that it needs.
+type busyMeter struct {
+	memory.Uncounted
+	reserved int
+}
+
+func (m *busyMeter) TryReserve(bytes int) bool { return bytes <= m.reserved }
+
+func (m *busyMeter) Reserve(bytes int) error {
+	m.reserved = bytes
+	return nil
+}
 
 // TestRead reads a log of three versions. The first has 3 rows, of which 2 are trimmed. The second has none, and its
 // topic was never created. The third has 2.
@@ -44,12 +58,21 @@ func TestRead(t *testing.T) {
 		{5, 10, "[] from 5 to 5, 0 skipped"},
 		{3, 0, "[] from 3 to 3, 0 skipped"},
 	} {
-		rows, err := Read(b, parts, c.offset, c.limit)
+		rows, err := Read(b, parts, c.offset, c.limit, memory.Unmetered)
 		if got := fmt.Sprintf("%s from %d to %d, %d skipped", rows.Rows, rows.From, rows.Next, rows.Skipped); err != nil || got != c.want {
 			t.Errorf("%d rows from %d: got %s, %v, want %s", c.limit, c.offset, got, err, c.want)
 		}
 	}
-	if _, err := Read(b, parts, -1, 1); fault.KindOf(err) != fault.Invalid {
+	for spare, want := range map[memory.Uncounted]string{
+		0: "[2] to 3", 2 * (rowOverhead + 1): "[2 3] to 4", 3 * (rowOverhead + 1): "[2 3 4] to 5",
+	} {
+		m := &busyMeter{Uncounted: spare}
+		rows, err := Read(b, parts, 0, 10, m)
+		if got := fmt.Sprintf("%s to %d", rows.Rows, rows.Next); err != nil || got != want || m.reserved != rowOverhead+1 {
+			t.Errorf("%d spare bytes: got %s, %v after a wait for %d, want %s", spare, got, err, m.reserved, want)
+		}
+	}
+	if _, err := Read(b, parts, -1, 1, memory.Unmetered); fault.KindOf(err) != fault.Invalid {
 		t.Errorf("a negative offset: %v", err)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"leat/dataflow"
+	"leat/internal/memory"
 	"leat/internal/readscope"
 	"leat/queries/catalogue"
 	"leat/queries/monitor"
@@ -121,7 +122,7 @@ func sourcePartitions(compiled *plan.Plan, all []PartitionStatus) (list []monito
 // firstFailure returns the error message in q's first dead letter, or "" if there is none or it cannot be read.
 func (sr *Reader) firstFailure(q *catalogue.Query) string {
 	var letter output.Reject
-	dead, err := results.ReadLog(sr.topics, output.Dead.Topic(q.ID), 0, 1)
+	dead, err := results.ReadLog(sr.topics, output.Dead.Topic(q.ID), 0, 1, memory.Unmetered)
 	if err != nil || len(dead.Rows) == 0 || json.Unmarshal(dead.Rows[0], &letter) != nil {
 		return ""
 	}

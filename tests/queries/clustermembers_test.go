@@ -16,6 +16,7 @@ import (
 	"leat/cluster/retention"
 	"leat/connectors"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -315,7 +316,7 @@ func (c *testCluster) wantSums(s *clusterNode, what, topic string) {
 func (c *testCluster) wantRows(s *clusterNode, what, topic string, want []string) {
 	c.t.Helper()
 	c.eventually(fmt.Sprintf("%s on %s", what, s.id), func() error {
-		rows, err := results.ReadLog(s.own.Topics, topic, 0, 1000)
+		rows, err := results.ReadLog(s.own.Topics, topic, 0, 1000, memory.Unmetered)
 		if err != nil {
 			return err
 		}

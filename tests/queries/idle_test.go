@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -199,7 +200,7 @@ func TestSemantics01MarkerInBetween(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- engine.NewJob(config).Run(ctx) }()
 		synctest.Wait()
-		rows, err := results.ReadLog(b, output.Results.Topic("q1"), 0, 10)
+		rows, err := results.ReadLog(b, output.Results.Topic("q1"), 0, 10, memory.Unmetered)
 		if err != nil {
 			t.Fatal(err)
 		}

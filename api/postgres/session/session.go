@@ -44,8 +44,9 @@ type Config struct {
 	Memory *gate.Budget
 	// Pool includes Memory. Sessions keep less while it is short. It may be nil.
 	Pool *memory.Pool
-	// Interrupt is statements.Request.Interrupt.
+	// Interrupt and Changes are those of statements.Request.
 	Interrupt func()
+	Changes   memory.Meter
 }
 
 const (
@@ -112,7 +113,8 @@ func (s *Session) keep(bytes int64) error {
 
 func (s *Session) request(params []*scalar.Expr) statements.Request {
 	return statements.Request{
-		Params: params, Guard: s.config.Guard, Settings: s.Settings(), AwaitSources: s.Settings().AwaitsSources(),
+		Changes: s.config.Changes,
+		Params:  params, Guard: s.config.Guard, Settings: s.Settings(), AwaitSources: s.Settings().AwaitsSources(),
 		Timeout: min(cmp.Or(s.Settings().Timeout(), maxTimeout), maxTimeout), ListCursors: s.listCursors,
 		Interrupt: s.config.Interrupt,
 	}

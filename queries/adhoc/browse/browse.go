@@ -175,7 +175,7 @@ type scan struct {
 }
 
 // hints lets a filter name the fields of any Protobuf message that the newest records have.
-func (m *Browser) hints(b Request) *codecs.MessageHints {
+func (m *Browser) hints(ctx context.Context, b Request) *codecs.MessageHints {
 	return &codecs.MessageHints{
 		Previous: func() string { return "" },
 		Named: func() []codecs.Path {
@@ -184,7 +184,7 @@ func (m *Browser) hints(b Request) *codecs.MessageHints {
 			return untyped.Paths
 		},
 		Records: func() [][]byte {
-			return sample.Reader{Topics: m.Topics, Records: m.Topics}.Newest(b.Topic, sample.MaxRecords)
+			return sample.NewReader(ctx, m.Topics, m.Topics).Newest(b.Topic, sample.MaxRecords)
 		},
 	}
 }
@@ -195,7 +195,9 @@ func (m *Browser) newScan(ctx context.Context, b Request) (*scan, error) {
 	s.task, s.account = workload.From(ctx), workload.NewAccount(ctx)
 	fields := &expr.Fields{WithMeta: true, DecodesKeys: true}
 	if topic, _ := m.Topics.Topic(b.Topic); m.Formats != nil && !topic.Owned { // a source writes JSON
-		format, err := m.Formats.Source(ctx, codecs.FormatSpec{Topic: b.Topic, SchemasOf: b.SchemasOf, Hints: m.hints(b)})
+		wanted := codecs.FormatSpec{Topic: b.Topic, SchemasOf: b.SchemasOf, Hints: m.hints(ctx, b)}
+		format, err := m.Formats.Source(ctx, wanted)
+		sample.Release(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("find the format of %s: %w", b.Topic, err)
 		}

@@ -45,7 +45,7 @@ type part struct {
 func (x *Executor) Open(ctx context.Context, r Request, p *Prepared) *Cursor {
 	ctx, cancel := context.WithCancelCause(ctx)
 	c := &Cursor{parts: make(chan part, 1), cancel: func() { cancel(nil) }, endless: p.subscribes()}
-	r.endless, r.Interrupt = true, nil
+	r.endless, r.Interrupt, r.Changes = true, nil, nil
 	go func() { // Close waits for it
 		defer close(c.parts)
 		to := &handover{parts: c.parts}

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/queries"
 	"leat/queries/adhoc/snapshot"
 	"leat/queries/adhoc/tablewrite"
 	"leat/queries/change"
+	"leat/queries/plan/sample"
 	"leat/queries/sql"
 	"leat/queries/sql/pgcatalog"
 	"leat/queries/sql/scalar"
@@ -102,6 +104,9 @@ type Request struct {
 	// Interrupt makes a blocked call of the Receiver fail. Another goroutine calls it to abort the statement when its
 	// memory is needed. It must not block, and may be nil.
 	Interrupt func()
+	// Changes counts the changes that a subscription has read and not yet passed on. If it is nil, they count as memory
+	// of the statement.
+	Changes memory.Meter
 
 	endless bool // Timeout applies only to steps of the request
 }
@@ -179,7 +184,7 @@ func (x *Executor) do(
 	if err := e.holdTrees(len(e.SQL)); err != nil {
 		return err
 	}
-	return step(ctx, e)
+	return step(sample.WithMeter(ctx, e.task.NewMeter(sample.Copies)), e)
 }
 
 func (e *execution) beginStatement(ctx context.Context, text string) error {
@@ -187,6 +192,7 @@ func (e *execution) beginStatement(ctx context.Context, text string) error {
 	e.now, e.statement, e.system, e.writes, e.target = e.config.Clock(), text, nil, false, nil
 	e.current, e.sought = nil, nil
 	e.systemRows.Release()
+	sample.Release(ctx)
 	return err
 }
 

@@ -14,6 +14,7 @@ import (
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/adhoc/snapshot"
+	"leat/queries/plan/sample"
 	"leat/queries/sql"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqlstate"
@@ -65,6 +66,7 @@ func (e *execution) bindNow(ctx context.Context, s *sql.Select, o sql.Options) (
 	o.Params, o.Describe, o.Path, o.Target = e.Params, e.described, sql.PathOf(e.Settings), e.target
 	o.Settings, o.Subscribes = e.Settings, e.Settings != nil && o.Assign == nil && o.Written == nil
 	q, err := sql.Bind(s, o)
+	sample.Release(ctx)
 	if err == nil {
 		q.Warnings = append(q.Warnings, catalog.Warnings()...)
 	}
@@ -341,6 +343,12 @@ func newProjection(ctx context.Context, s *sql.Simple) *projection {
 		p.outputs = append(p.outputs, scalar.Compile(e, number).Value())
 	}
 	return p
+}
+
+// forget drops the references to the last record.
+func (p *projection) forget() {
+	p.decoder, p.batch.Columns = nil, codecs.Columns{}
+	clear(p.cells)
 }
 
 func (p *projection) addRecords(table *sqltable.Definition, rows snapshot.Found, out *output) error {

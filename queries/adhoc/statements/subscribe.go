@@ -23,6 +23,12 @@ import (
 // heartbeat is the time without changes after which a subscription repeats its offset.
 const heartbeat = 15 * time.Second
 
+// ChangeCopies is how many times a subscription holds a change: as it was read, as a record, and as a row.
+const ChangeCopies = 3
+
+// maxKeptText is the largest buffer that a subscription keeps between two rows, where it does not count.
+const maxKeptText = 64 << 10
+
 // subscriber turns the changes of a view into the rows of subscribe(). It holds one row at a time.
 type subscriber struct {
 	table   *sqltable.Definition
@@ -54,6 +60,7 @@ func (e *execution) subscribe(ctx context.Context, statement *sql.Select, q boun
 		return 0, err
 	}
 	defer changes.Close()
+	changes.SetMeter(cmp.Or(e.Changes, e.task.NewMeter(ChangeCopies)))
 	s := &subscriber{
 		table: table, project: newProjection(ctx, q.Simple()), out: newOutput(q.Query, to.Row, heldRows{}), pending: true,
 	}
@@ -189,5 +196,10 @@ func (s *subscriber) add(change, column, text string, members []byte) error {
 		s.text = append(append(s.text, ','), members...)
 	}
 	s.text = append(s.text, '}')
-	return s.project.addRecord(s.table, s.text, s.out)
+	err := s.project.addRecord(s.table, s.text, s.out)
+	if cap(s.text) > maxKeptText {
+		s.text = nil
+		s.project.forget()
+	}
+	return err
 }

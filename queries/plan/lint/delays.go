@@ -24,7 +24,7 @@ func (l *Linter) delays(ctx context.Context, s *Source) (delays []int64) {
 	if l.Records == nil {
 		return nil
 	}
-	records := slices.DeleteFunc(l.reader().Outer(s.Topic), s.maySkip)
+	records := slices.DeleteFunc(l.reader(ctx).Outer(s.Topic), s.maySkip)
 	for i := 0; i < len(records); i += 1 + len(records)/sample.MaxRecords {
 		for _, t := range s.EventTimes(ctx, records[i:i+1]) {
 			delays = append(delays, records[i].TimeMs-int64(t))

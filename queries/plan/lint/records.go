@@ -12,7 +12,9 @@ import (
 	"leat/queries/spec/lower"
 )
 
-func (l *Linter) reader() sample.Reader { return sample.Reader{Topics: l.Topics, Records: l.Records} }
+func (l *Linter) reader(ctx context.Context) sample.Reader {
+	return sample.NewReader(ctx, l.Topics, l.Records)
+}
 
 // sampled returns the i-th source of stage q as a sample.Source, which can check sample records against the query. It
 // returns nil if the source reads other stages instead of a topic.
@@ -70,16 +72,16 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 		}
 		var changes spec.Warnings
 		for _, topic := range l.sampledTopics(q) {
-			warnings = append(warnings, topic.Mistakes(ctx, l.reader())...)
-			changes = append(changes, topic.Changes(ctx, l.reader(), true)...)
+			warnings = append(warnings, topic.Mistakes(ctx, l.reader(ctx))...)
+			changes = append(changes, topic.Changes(ctx, l.reader(ctx), true)...)
 		}
 		warnings = append(warnings, changes...)
 	}
 	if l.Records == nil {
 		return warnings
 	}
-	values, _ := l.checkValueKinds(ctx, l.reader().Last, true)
-	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader().Outer, true)))
+	values, _ := l.checkValueKinds(ctx, l.reader(ctx).Last, true)
+	return slices.Concat(warnings, values, gapWarnings(l.tableGaps(ctx, l.reader(ctx).Outer, true)))
 }
 
 // CheckRunningQuery returns the warnings that can appear or disappear as records arrive. It warns about stream-table
@@ -88,7 +90,7 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings) {
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
-			warnings = append(warnings, topic.Changes(ctx, l.reader(), false)...)
+			warnings = append(warnings, topic.Changes(ctx, l.reader(ctx), false)...)
 		}
 	}
 	return append(warnings, gapWarnings(l.TableGaps(ctx))...)
@@ -127,7 +129,7 @@ func (l *Linter) ExpectsKinds() bool {
 // the query expects. settled is true if later records cannot lead to further warnings. l.Topics and l.Records must be
 // set.
 func (l *Linter) CheckValueKinds(ctx context.Context) (warnings spec.Warnings, settled bool) {
-	return l.checkValueKinds(ctx, l.reader().Last, false)
+	return l.checkValueKinds(ctx, l.reader(ctx).Last, false)
 }
 
 // checkValueKinds warns if values in the given records do not have the types that the query expects. If isNew is set,

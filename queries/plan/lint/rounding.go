@@ -38,7 +38,7 @@ func (l *Linter) CheckRounding(ctx context.Context, added int64) (warnings spec.
 			continue
 		}
 		topic, _ := l.Topics.Topic(s.Topic)
-		records := l.reader().Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
+		records := l.reader(ctx).Newest(s.Topic, int(min(added*int64(topic.Partitions), sqltable.SampleRows)))
 		raw := *s.Source // without SQLTable, the decoder does not convert numbers to floats
 		raw.SQLTable = nil
 		columns := raw.Decode(ctx, paths, records)

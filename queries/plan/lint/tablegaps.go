@@ -13,7 +13,7 @@ import (
 // TableGaps checks the stream-table joins of a running query. It reports each join in which the stream's event times
 // lie outside the validity period of the table's rows. l.Topics and l.Records must be set.
 func (l *Linter) TableGaps(ctx context.Context) []sample.TableGap {
-	return l.tableGaps(ctx, l.reader().Outer, false)
+	return l.tableGaps(ctx, l.reader(ctx).Outer, false)
 }
 
 // gapWarnings converts gaps to warnings, without duplicates.

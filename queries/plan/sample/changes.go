@@ -31,7 +31,7 @@ type changes struct {
 // newestChanges returns some of the newest changes of a source. It looks further back if the last records are all
 // deletions or heartbeats.
 func (s *Source) newestChanges(ctx context.Context, r Reader, paths []codecs.Path) (found changes) {
-	for records := log.Offset(4); r.Records != nil && records <= 1024 && len(found.rows) == 0; records *= 16 {
+	for records := log.Offset(4); r.records != nil && records <= 1024 && len(found.rows) == 0; records *= 16 {
 		values, all := r.newestValues(s.Topic, records)
 		found = s.decodeChanges(ctx, paths, values)
 		if all {

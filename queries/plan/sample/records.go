@@ -1,12 +1,12 @@
 package sample
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/results/output"
@@ -21,8 +21,9 @@ type Topics interface {
 
 // Reader reads samples from topics.
 type Reader struct {
-	Topics  Topics
-	Records output.Reader // nil if there are none
+	topics  Topics
+	records output.Reader // nil if there are none
+	memory  memory.Meter
 }
 
 // Limits of the sample of one source.
@@ -31,36 +32,34 @@ const (
 	maxBytes   = 256 << 10 // maximum bytes read from one partition
 )
 
-// Last returns the last records of a topic, without those that cannot be read.
-func (n Reader) Last(topic string) (values [][]byte) {
+// Last returns the last records of a topic, without those that cannot be read. It returns fewer if they are large,
+// or if memory is short.
+func (n Reader) Last(topic string) [][]byte {
 	start, err := n.LastRecords(topic, MaxRecords)
 	if err != nil {
 		return nil
 	}
+	c := collection{Reader: n, topic: topic}
 	for p, from := range start {
-		frames, err := n.Records.Read(topic, p, from, maxBytes, nil)
-		if err != nil {
-			continue
+		if c.full || len(c.taken) == MaxRecords {
+			break
 		}
-		cursor := frames.Records(from)
-		for r, ok := cursor.Next(); ok && len(values) < MaxRecords; r, ok = cursor.Next() {
-			values = append(values, r.Value)
-		}
+		c.read(p, from, maxBytes, MaxRecords-len(c.taken))
 	}
-	return values
+	return c.values()
 }
 
 // LastRecords returns the offsets from which to read the last records of a topic, the same number from each partition
 // if possible.
 func (n Reader) LastRecords(name string, records int64) (map[int32]log.Offset, error) {
-	topic, ok := n.Topics.Topic(name)
+	topic, ok := n.topics.Topic(name)
 	if !ok {
 		return nil, fault.New(fault.NotFound, spec.CodeUnknownTopic, "source topic %q does not exist", name)
 	}
 	partitions := make([]bus.Partition, topic.Partitions)
 	for i := range partitions {
 		var err error
-		if partitions[i], err = n.Topics.Partition(name, int32(i)); err != nil {
+		if partitions[i], err = n.topics.Partition(name, int32(i)); err != nil {
 			return nil, fmt.Errorf("look at %s/%d: %w", name, i, err)
 		}
 	}
@@ -70,7 +69,7 @@ func (n Reader) LastRecords(name string, records int64) (map[int32]log.Offset, e
 	for i, p := range partitions { // partitions with few records leave their share to the others
 		take := min(held(p), records/int64(len(partitions)-i))
 		records -= take
-		from, err := output.StartOfLast(n.Records, name, p, p.Next, take)
+		from, err := output.StartOfLast(n.records, name, p, p.Next, take)
 		if err != nil {
 			return nil, fmt.Errorf("read %s/%d: %w", name, p.Partition, err)
 		}
@@ -85,7 +84,7 @@ func (n Reader) LastRecords(name string, records int64) (map[int32]log.Offset, e
 // Newest returns about so many of the last records of a topic, the same number from each partition. It returns fewer if
 // they are large.
 func (n Reader) Newest(name string, records int) [][]byte {
-	topic, _ := n.Topics.Topic(name)
+	topic, _ := n.topics.Topic(name)
 	values, _ := n.newestValues(name, log.Offset(max(records/int(max(topic.Partitions, 1)), 10)))
 	return values
 }
@@ -93,65 +92,46 @@ func (n Reader) Newest(name string, records int) [][]byte {
 // newestValues returns up to so many of the last records of each partition, in the order of their append times. all
 // means that there are no others, or that no more can be read.
 func (n Reader) newestValues(name string, each log.Offset) (values [][]byte, all bool) {
-	const mostBytes = 8 << 20
-	topic, _ := n.Topics.Topic(name)
-	var records []log.Record
-	size, all := 0, true
-	for p := int32(0); p < topic.Partitions && size < mostBytes; p++ {
-		part, err := n.Topics.Partition(name, p)
+	topic, _ := n.topics.Topic(name)
+	c := collection{Reader: n, topic: name, expected: max(1, int(each)*int(topic.Partitions))}
+	all = true
+	for p := int32(0); p < topic.Partitions && !c.full; p++ {
+		part, err := n.topics.Partition(name, p)
 		if err != nil {
 			continue
 		}
-		from, err := output.StartOfLast(n.Records, name, part, part.Next, int64(each))
+		from, err := output.StartOfLast(n.records, name, part, part.Next, int64(each))
 		if err != nil {
 			continue
 		}
 		all = all && from == part.First
-		for before := log.Offset(-1); before < from && from < part.Next && size < mostBytes; {
-			frames, err := n.Records.Read(name, p, from, maxBytes, nil)
-			before = from
-			if err != nil {
-				break
-			}
-			cursor := frames.Records(from)
-			for r, ok := cursor.Next(); ok; r, ok = cursor.Next() {
-				records = append(records, log.Record{TimeMs: r.TimeMs, Value: bytes.Clone(r.Value)})
-				from, size = r.Offset+1, size+len(r.Value)
-			}
+		for before := log.Offset(-1); before < from && from < part.Next && !c.full; {
+			before, from = from, c.read(p, from, maxBytes, maxSampleRecords)
 		}
 	}
-	slices.SortStableFunc(records, func(a, b log.Record) int { return cmp.Compare(a.TimeMs, b.TimeMs) })
-	for i := range records {
-		values = append(values, records[i].Value)
-	}
-	return values, all || size >= mostBytes
+	slices.SortStableFunc(c.taken, func(a, b log.Record) int { return cmp.Compare(a.TimeMs, b.TimeMs) })
+	return c.values(), all || c.full
 }
 
-// Outer returns some of the first records and the last one of each partition, without those that cannot be read.
-func (n Reader) Outer(name string) (records []log.Record) {
+// Outer returns some of the first records and the last one of each partition, without those that cannot be read. It
+// leaves out partitions if the records are large, or if memory is short.
+func (n Reader) Outer(name string) []log.Record {
 	const first = 8
-	topic, _ := n.Topics.Topic(name)
-	for p := range topic.Partitions {
-		part, err := n.Topics.Partition(name, p)
+	topic, _ := n.topics.Topic(name)
+	c := collection{Reader: n, topic: name}
+	for p := int32(0); p < topic.Partitions && !c.full; p++ {
+		part, err := n.topics.Partition(name, p)
 		if err != nil || part.Next == part.First {
 			continue
 		}
-		last, err := output.StartOfLast(n.Records, name, part, part.Next, 1)
+		last, err := output.StartOfLast(n.records, name, part, part.Next, 1)
 		if err != nil {
 			continue
 		}
-		for _, from := range []log.Offset{part.First, last} {
-			frames, err := n.Records.Read(name, p, from, 1, nil)
-			if err != nil {
-				continue
-			}
-			cursor, most := frames.Records(from), len(records)+first
-			for r, ok := cursor.Next(); ok && len(records) < most; r, ok = cursor.Next() {
-				records = append(records, r)
-			}
-		}
+		c.read(p, part.First, 1, first)
+		c.read(p, last, 1, first)
 	}
-	return records
+	return c.taken
 }
 
 // Kept are the records that a partition still has.

@@ -24,7 +24,7 @@ func TestLastRecordsAreSpread(t *testing.T) {
 		t.Fatal(err)
 	}
 	for records, want := range map[int64][]log.Offset{0: {6, 0, 1, 5}, 1: {6, 0, 1, 4}, 5: {4, 0, 0, 3}, 100: {1, 0, 0, 0}} {
-		start, err := Reader{b, b}.LastRecords("in", records)
+		start, err := NewReader(t.Context(), b, b).LastRecords("in", records)
 		if err != nil {
 			t.Fatal(err)
 		}

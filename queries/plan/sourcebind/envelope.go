@@ -47,7 +47,7 @@ func (b *Binding) bindEnvelope(s *topicSource, inLastStage bool) {
 	if b.withoutRowTypes && inLastStage {
 		fields.Row = nil
 	} else if b.PresentTypes && s.Info.Name != "" {
-		fields.Row = cmp.Or(s.Sampled().RowType(b.ctx, sample.Reader{Topics: b.Topics, Records: b.Records}), fields.Row)
+		fields.Row = cmp.Or(s.Sampled().RowType(b.ctx, sample.NewReader(b.ctx, b.Topics, b.Records)), fields.Row)
 	}
 	b.hasRowTypes = b.hasRowTypes || inLastStage && fields.Row != nil
 	s.FormatID += " " + s.Options.String()

@@ -17,7 +17,7 @@ type History interface {
 	// Newest returns the values of the last records of a topic, oldest first.
 	Newest(ctx context.Context, topic string) [][]byte
 	// Outer returns a sample of records from the beginning and the end of a topic.
-	Outer(topic string) []log.Record
+	Outer(ctx context.Context, topic string) []log.Record
 	// Pin returns the identifier (see codecs.Format.Pin) of the record format that an existing query has stored for a
 	// topic that it reads or writes. Pin ignores inputs of the query that name their Protobuf message type explicitly.
 	Pin(query, topic string) (pin string, found bool)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/results"
@@ -28,7 +29,7 @@ func (f *Fetcher) NewestRejects(
 		return fmt.Errorf("find the end of the %s log of query %q: %w", kind, q.Name, err)
 	}
 	for at := max(p.First, p.Next-log.Offset(limit)); at < p.Next; {
-		rows, err := results.ReadLog(f.config.Topics, topic, at, int(p.Next-at))
+		rows, err := results.ReadLog(f.config.Topics, topic, at, int(p.Next-at), memory.Uncounted(output.ReadBytes))
 		if err != nil {
 			return fmt.Errorf("read the %s log of query %q: %w", kind, q.Name, err)
 		}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/queries/catalogue"
 	"leat/queries/engine/checkpoint"
@@ -40,22 +41,25 @@ type Fetcher struct{ config Config }
 // New returns a Fetcher.
 func New(c Config) *Fetcher { return &Fetcher{config: c} }
 
-// Results returns rows of a query's result log.
+// Results returns rows of a query's result log, whose memory does not count.
 func (f *Fetcher) Results(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return f.rows(name, output.Results, offset, limit)
+	return f.Rows(name, output.Results, offset, limit, memory.Unmetered)
 }
 
-// Late returns rows of a query's late-row log, which holds the input rows that arrived too late.
+// Late is like Results for the late-row log, which holds the input rows that arrived too late.
 func (f *Fetcher) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return f.rows(name, output.Late, offset, limit)
+	return f.Rows(name, output.Late, offset, limit, memory.Unmetered)
 }
 
-// DeadLetters returns rows of a query's dead-letter log.
+// DeadLetters is like Results for the dead-letter log.
 func (f *Fetcher) DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return f.rows(name, output.Dead, offset, limit)
+	return f.Rows(name, output.Dead, offset, limit, memory.Unmetered)
 }
 
-func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int) (results.Rows, error) {
+// Rows returns rows of a query's results, late rows or dead letters. They count in meter, see results.ReadLog.
+func (f *Fetcher) Rows(
+	name string, of output.Log, offset log.Offset, limit int, meter memory.Meter,
+) (results.Rows, error) {
 	q, err := f.config.Catalogue.Find(name)
 	if err != nil {
 		return results.Rows{}, err
@@ -70,7 +74,7 @@ func (f *Fetcher) rows(name string, of output.Log, offset log.Offset, limit int)
 	if err != nil {
 		return results.Rows{}, err
 	}
-	rows, err := results.Read(f.config.Topics, parts, offset, limit)
+	rows, err := results.Read(f.config.Topics, parts, offset, limit, meter)
 	if err != nil {
 		return rows, err
 	}

@@ -62,6 +62,13 @@ func (f *filter) holds(row []byte) bool {
 	return err == nil && v.Bool()
 }
 
+// forget drops the references to the last row, which may be part of a large buffer.
+func (f *filter) forget() {
+	if f != nil {
+		f.texts[0], f.batch.Columns = nil, codecs.Columns{}
+	}
+}
+
 // warnings says why the filter may not select the rows that were meant, judging by the rows so far.
 func (f *filter) warnings() []string {
 	switch {

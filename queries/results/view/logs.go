@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -74,6 +75,7 @@ type logs struct {
 	window *int64 // if it is set, only the rows of this window count
 	zones  *Rows  // says where they may be
 	buf    []byte
+	meter  memory.Meter // counts buf; nil if it does not count
 }
 
 // decodedDocs has what every request needs of documents.
@@ -156,7 +158,7 @@ func (l *logs) read(from, to log.Offset, visit func(at log.Offset, key, row []by
 	if from < l.copy.Results {
 		topic, shift, to = output.View.Topic(l.query.ID), l.copy.End-l.copy.Results, min(to, l.copy.Results)
 	}
-	frames, err := l.topics.Read(topic, 0, from+shift, output.ReadBytes, l.buf)
+	frames, err := l.readFrames(topic, from+shift)
 	if err != nil {
 		return from, fmt.Errorf("read %s from offset %d: %w", topic, from+shift, err)
 	}
@@ -170,6 +172,33 @@ func (l *logs) read(from, to log.Offset, visit func(at log.Offset, key, row []by
 		visit(r.Offset-shift, r.Key, r.Value)
 	}
 	return min(to, frames.Next()-shift), records.Err()
+}
+
+// shortRead is the size of the first read with a meter, and of all while memory is short.
+const shortRead = 16 << 10
+
+// readFrames reads into buf. With a meter, it waits for the memory of the frames, behind the readers that wait already.
+func (l *logs) readFrames(topic string, from log.Offset) (log.Frames, error) {
+	if l.meter == nil {
+		return l.topics.Read(topic, 0, from, output.ReadBytes, l.buf)
+	}
+	size := output.ReadBytes
+	l.meter.Release()
+	if l.buf == nil || !l.meter.ReserveSpare(max(size, cap(l.buf))) {
+		size, l.buf = shortRead, nil
+	}
+	end := l.meter.BeginRead()
+	frames, err := l.topics.Read(topic, 0, from, size, l.buf)
+	end()
+	need := cap(frames.Bytes())
+	if err != nil || l.meter.TryReserve(need) {
+		return frames, err
+	}
+	l.buf = nil // the frames are read again, so that they are not in memory during the wait
+	if err := l.meter.Reserve(need); err != nil {
+		return log.Frames{}, err
+	}
+	return l.topics.Read(topic, 0, from, size, nil)
 }
 
 // scan calls visit for the records that count, between two positions. It stops early if ctx ends or if visit has

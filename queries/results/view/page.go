@@ -8,6 +8,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/queries/catalogue"
 	"leat/queries/results/output"
 )
@@ -21,6 +22,8 @@ type Order struct {
 	Limit       int    // for a page at least 1 and at most MaxRows; otherwise 0 for all rows
 	After       string // Page.Next of the previous page; empty for the first page
 	WindowStart *int64 // only the rows of this window
+	// Meter counts the rows of a page, which ends where it has no memory to spare. It may be nil.
+	Meter memory.Meter
 }
 
 // MaxRows is the maximum number of rows in a page.
@@ -55,6 +58,7 @@ func (v *Views) ViewInOrder(ctx context.Context, name string, order Order) (page
 		if err != nil {
 			return err
 		}
+		rows.SetMeter(order.Meter)
 		page = rows.page(ctx, order.Limit)
 		page.Warnings = rows.filter.warnings()
 		return rows.Close()
@@ -134,7 +138,7 @@ func (rows *Rows) page(ctx context.Context, limit int) (page Page) {
 			page.Next = rows.index.placeText(rows.cursor.Key()[prefixLen:], r.group)
 			break
 		}
-		if len(page.Rows) == limit || size >= maxPageBytes {
+		if len(page.Rows) == limit || size >= maxPageBytes || size > 0 && !rows.reserveSpare(size+len(r.encoded)) {
 			page.Next = rows.index.placeText(key, group)
 			break
 		}

@@ -58,6 +58,9 @@ func (rows *Rows) AppendPrometheus(ctx context.Context, dst []byte) ([]byte, err
 			return dst, errTooLarge("the view of query %q has more than %d series or %d MiB: narrow it with filter, or with "+
 				"order and limit", rows.query.Name, maxSeries, maxScrapeBytes>>20)
 		}
+		if !rows.reserve(s.bytes) {
+			return dst, rows.stopped
+		}
 	}
 	for _, warning := range rows.filter.warnings() {
 		dst = fmt.Appendf(dst, "# warning: %q\n", warning)

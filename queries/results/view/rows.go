@@ -10,6 +10,7 @@ import (
 	"math"
 
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/internal/readscope"
 	"leat/log"
 	"leat/queries/catalogue"
@@ -38,7 +39,25 @@ type Rows struct {
 	limit int
 	mark  mark
 
+	meter    memory.Meter // nil if the rows do not count
+	reserved int          // bytes
+
 	stopped error // why selected has not returned all rows
+}
+
+// SetMeter makes the reader of the rows wait for their memory. The caller releases it.
+func (rows *Rows) SetMeter(m memory.Meter) { rows.meter = m }
+
+// reserve waits for memory. If it returns false, Close returns the error.
+func (rows *Rows) reserve(bytes int) bool {
+	if rows.meter != nil && bytes > rows.reserved && rows.stopped == nil {
+		rows.reserved, rows.stopped = bytes, rows.meter.Reserve(bytes)
+	}
+	return rows.stopped == nil
+}
+
+func (rows *Rows) reserveSpare(bytes int) bool {
+	return rows.meter == nil || rows.meter.ReserveSpare(bytes)
 }
 
 // Resume returns the offset with which FollowView gives the changes of the rows.
@@ -100,7 +119,17 @@ func (rows *Rows) selected(ctx context.Context) iter.Seq[record] {
 
 func (rows *Rows) records() iter.Seq[record] {
 	return func(yield func(record) bool) {
+		// A cursor on disk holds its entry, so its memory is reserved before it is known which one that is.
+		if rows.table.name.Disk && !rows.reserve(int(rows.table.largest.Load())) {
+			return
+		}
 		for r := range scanPrefix(rows.cursor, rows.table.prefix(rows.index.Space), rows.from) {
+			if rows.meter != nil && len(r.encoded) > rows.reserved {
+				rows.table.noteEntry(len(r.encoded))
+				if !rows.reserve(len(r.encoded)) {
+					return
+				}
+			}
 			if !rows.copy.hasDropped(r.at) && !yield(r) {
 				return
 			}

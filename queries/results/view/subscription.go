@@ -9,6 +9,7 @@ import (
 
 	"leat/codecs"
 	"leat/internal/fault"
+	"leat/internal/memory"
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
@@ -32,6 +33,7 @@ type Subscription struct {
 	present *Rows // nil once they have been delivered, and if the subscription was resumed
 	at      mark
 	columns promisedColumns
+	meter   memory.Meter
 
 	// shown has the hashes of the keys whose rows pass the filter, so that changes of other rows are left out. It is nil
 	// if they are not known or too many. Then every row that does not pass is withdrawn.
@@ -93,7 +95,7 @@ const (
 //
 // Errors are those of ViewInOrder, and OutOfRange "changes_gone".
 func (v *Views) FollowView(ctx context.Context, name string, order Order, offset string) (s *Subscription, err error) {
-	s = &Subscription{views: v, window: order.WindowStart, seed: maphash.MakeSeed()}
+	s = &Subscription{views: v, window: order.WindowStart, seed: maphash.MakeSeed(), meter: memory.Unmetered}
 	if offset == "" {
 		if s.present, err = v.OpenView(ctx, name, order); err != nil {
 			return nil, err
@@ -134,6 +136,20 @@ func (s *Subscription) checkResumed(ctx context.Context) error {
 	return s.checkResumedColumns(ctx, l)
 }
 
+// SetMeter makes Next wait for the memory of what it reads. Next releases that before it returns.
+func (s *Subscription) SetMeter(m memory.Meter) { s.meter = filterMeter{m, s.filter} }
+
+// filterMeter makes a filter forget its last row when the memory of that row is released.
+type filterMeter struct {
+	memory.Meter
+	filter *filter
+}
+
+func (m filterMeter) Release() {
+	m.filter.forget()
+	m.Meter.Release()
+}
+
 // Resumed reports whether the subscription lacks the present rows. It may only be called before Next.
 func (s *Subscription) Resumed() bool { return s.present == nil }
 
@@ -160,6 +176,7 @@ func (s *Subscription) Close() {
 // After all of them, the rows are those of the view at one moment. A change is valid during the call. After an error,
 // which may be that of take, the subscription cannot continue.
 func (s *Subscription) Next(ctx context.Context, take func(Change) error) error {
+	defer s.meter.Release()
 	config := &s.views.config
 	confirmed := false // all changes of this call precede the confirmation
 	checked := func(c Change) error {
@@ -201,6 +218,7 @@ func (s *Subscription) Next(ctx context.Context, take func(Change) error) error 
 
 // deliver passes rows to take, finds out which keys are shown, and closes the rows.
 func (s *Subscription) deliver(ctx context.Context, rows *Rows, take func(Change) error) (err error) {
+	rows.SetMeter(s.meter)
 	s.unknown = false
 	if s.filter != nil {
 		s.shown = map[uint64]struct{}{}
@@ -248,6 +266,7 @@ func (s *Subscription) readChanges(
 	if s.at.offset < max(l.results.First, l.copy.Results) { // the positions before are those of the copy
 		return errGone(s.query.Name, becauseTrimmed)
 	}
+	l.meter = s.meter
 	end, err := l.scan(ctx, s.at.offset, to, func(r record) bool {
 		if failed != nil || s.window != nil && r.start != *s.window {
 			return failed == nil

@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"hash/maphash"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -57,6 +58,8 @@ type table struct {
 	number uint32
 	store  store
 	used   time.Time // guarded by tables.mu
+	// largest is the size of the largest entry that has been written or read since the node started.
+	largest atomic.Int64
 
 	lock     *semaphore.Weighted // guards the fields below, and writes to the store
 	header   header              // as stored
@@ -67,6 +70,12 @@ type table struct {
 	pending []log.Offset
 	horizon log.Offset
 	purging purgeProgress
+}
+
+func (t *table) noteEntry(bytes int) {
+	for old := t.largest.Load(); int64(bytes) > old && !t.largest.CompareAndSwap(old, int64(bytes)); {
+		old = t.largest.Load()
+	}
 }
 
 // prefix returns the beginning of the keys of a space, with room for a short key.
@@ -153,6 +162,7 @@ func (t *table) advance(ctx context.Context, l *logs, now time.Time, most batchS
 					value := encodeRecord(at, key, row)
 					batch, pending = append(batch, decodeRecord(value)), pending[1:]
 					size += len(value) + rowOverhead
+					t.noteEntry(len(value))
 				}
 			})
 		}

@@ -90,8 +90,8 @@ func (c *Catalog) rows(t bus.Topic) (n int64) {
 }
 
 // newest returns the sample of a topic.
-func (c *Catalog) newest(topic string) [][]byte {
-	return sample.Reader{Topics: c.config.Topics, Records: c.config.Topics}.Newest(topic, sqltable.SampleRows)
+func (l *lookup) newest(topic string) [][]byte {
+	return sample.NewReader(l.ctx, l.config.Topics, l.config.Topics).Newest(topic, sqltable.SampleRows)
 }
 
 // first returns the oldest record of the first partition that has one, or nil. Unlike the newest record, it does not
