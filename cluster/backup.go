@@ -64,6 +64,12 @@ func (a *Admin) Backup(ctx context.Context, since string) (size int64, write fun
 	for _, s := range cut {
 		size += s.SizeBytes()
 	}
+	for _, s := range a.Shards() { // a cut counts only its records
+		if s.AtLeader != nil {
+			s.DocBytes = s.AtLeader.DocBytes
+		}
+		size += s.DocBytes
+	}
 	abandoned := time.AfterFunc(maxDownloadWait, end)
 	return size, func(to io.Writer) error {
 		if !abandoned.Stop() {

@@ -198,10 +198,11 @@ func (s *Schedule) save(ctx context.Context, series string) error {
 	}
 	name := prefix + began.UTC().Format(timeLayout) + ".backup"
 	err := s.Store.Put(ctx, name, func(to io.Writer) error {
-		_, write, err := s.Backup(ctx, "")
+		size, write, err := s.Backup(ctx, "")
 		if err != nil {
 			return err
 		}
+		objectstore.Expect(to, size)
 		return write(to)
 	})
 	if err == nil {

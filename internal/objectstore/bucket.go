@@ -9,10 +9,10 @@ import (
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 )
 
@@ -25,10 +25,11 @@ const (
 
 // bucket keeps files in a bucket of S3.
 type bucket struct {
-	client      *minio.Core
-	credentials *credentials.Credentials
-	name        string
-	prefix      string // "", or it ends with a slash
+	name     string
+	prefix   string // "", or it ends with a slash
+	endpoint *url.URL
+	options  minio.Options                  // without the region
+	client   atomic.Pointer[regionalClient] // use it through call
 }
 
 // newBucket returns the bucket for BUCKET or BUCKET/PREFIX.
@@ -61,11 +62,13 @@ func newBucket(address string, getenv func(string) string) (*bucket, error) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s has no certificate in PEM", s.caBundle)
 		}
 	}
-	b.credentials = s.credentials
-	b.client, err = minio.NewCore(s.endpoint.Host, &minio.Options{
-		Creds: s.credentials, Secure: secure, Region: s.region, BucketLookup: s.addressing,
+	b.endpoint = &url.URL{Scheme: s.endpoint.Scheme, Host: s.endpoint.Host}
+	b.options = minio.Options{
+		Creds: s.credentials, Secure: secure, BucketLookup: s.addressing,
 		Transport: wholeAnswers{transport}, MaxRetries: attempts,
-	})
+	}
+	client, err := b.clientFor(s.region)
+	b.client.Store(client)
 	return b, err
 }
 
@@ -76,50 +79,68 @@ func (b *bucket) explain(err error) error {
 	}
 	if failed, ok := errors.AsType[*url.Error](err); ok && !errors.Is(err, context.Canceled) {
 		// The cause is not wrapped, because it may be io.EOF, which would mean that a file has ended.
-		return fmt.Errorf("no answer from %s: %v", b.client.EndpointURL(), failed.Err)
+		return fmt.Errorf("no answer from %s: %v", b.endpoint, failed.Err)
 	}
 	switch minio.ToErrorResponse(err).Code {
 	case minio.NoSuchKey:
 		return fs.ErrNotExist
 	case minio.NoSuchBucket:
-		return fmt.Errorf("%s has no bucket %q: create it", b.client.EndpointURL(), b.name)
+		return fmt.Errorf("%s has no bucket %q: create it", b.endpoint, b.name)
 	case minio.AccessDenied, minio.InvalidAccessKeyID, minio.SignatureDoesNotMatch, "ExpiredToken":
-		b.credentials.Expire() // their file may have changed
+		b.options.Creds.Expire() // their file may have changed
 		return fmt.Errorf("%w: check the credentials for %s and their rights (%w)",
-			fs.ErrPermission, b.client.EndpointURL(), err)
+			fs.ErrPermission, b.endpoint, err)
 	}
 	return err
 }
 
 func (b *bucket) list(ctx context.Context, prefix string, deep bool) (all []Entry, err error) {
 	options := minio.ListObjectsOptions{Prefix: b.prefix + prefix, Recursive: deep}
-	for object := range b.client.ListObjectsIter(ctx, b.name, options) {
-		if object.Err != nil {
-			return nil, b.explain(object.Err)
+	err = b.call(ctx, func(c *minio.Core) error {
+		all = nil
+		for object := range c.ListObjectsIter(ctx, b.name, options) {
+			if object.Err != nil {
+				return object.Err
+			}
+			if name := strings.TrimPrefix(object.Key, b.prefix); validName(name) { // others stand for folders
+				all = append(all, Entry{Name: name, Size: object.Size, Modified: object.LastModified})
+			}
 		}
-		if name := strings.TrimPrefix(object.Key, b.prefix); validName(name) { // others stand for folders
-			all = append(all, Entry{Name: name, Size: object.Size, Modified: object.LastModified})
-		}
+		return nil
+	})
+	if err != nil {
+		return nil, b.explain(err)
 	}
 	return all, context.Cause(ctx)
 }
 
+func (b *bucket) stat(ctx context.Context, key string) (info minio.ObjectInfo, err error) {
+	err = b.call(ctx, func(c *minio.Core) (err error) {
+		info, err = c.StatObject(ctx, b.name, key, minio.StatObjectOptions{})
+		return err
+	})
+	return info, err
+}
+
 func (b *bucket) delete(ctx context.Context, name string) error {
-	return b.explain(b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	return b.explain(b.call(ctx, func(c *minio.Core) error {
+		return c.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{})
+	}))
 }
 
 func (b *bucket) deleteUnfinished(ctx context.Context, prefix string, before time.Time) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var failed error
-	for upload := range b.client.ListIncompleteUploads(ctx, b.name, b.prefix+prefix, true) {
-		err := upload.Err
-		if err == nil && !upload.Initiated.After(before) {
-			err = b.client.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+	return b.explain(b.call(ctx, func(c *minio.Core) (failed error) {
+		for upload := range c.ListIncompleteUploads(ctx, b.name, b.prefix+prefix, true) {
+			err := upload.Err
+			if err == nil && !upload.Initiated.After(before) {
+				err = c.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+			}
+			if failed == nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
+				failed = err
+			}
 		}
-		if failed == nil && minio.ToErrorResponse(err).Code != minio.NoSuchUpload {
-			failed = b.explain(err)
-		}
-	}
-	return failed
+		return failed
+	}))
 }

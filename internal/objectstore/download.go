@@ -22,7 +22,7 @@ type download struct {
 }
 
 func (b *bucket) open(ctx context.Context, name string) (File, error) {
-	info, err := b.client.StatObject(ctx, b.name, b.prefix+name, minio.StatObjectOptions{})
+	info, err := b.stat(ctx, b.prefix+name)
 	if err != nil {
 		return nil, b.explain(err)
 	}
@@ -71,7 +71,11 @@ func (d *download) request() error {
 		_ = options.SetMatchETag(d.etag) // it only fails for ""
 	}
 	ctx, cancel := context.WithCancel(d.ctx)
-	body, _, _, err := d.client.GetObject(ctx, d.name, d.key, options)
+	var body io.ReadCloser
+	err := d.call(ctx, func(c *minio.Core) (err error) {
+		body, _, _, err = c.GetObject(ctx, d.name, d.key, options)
+		return err
+	})
 	if err != nil {
 		cancel()
 		if minio.ToErrorResponse(err).Code == minio.PreconditionFailed {

@@ -66,7 +66,7 @@ func wantNames(t *testing.T, all []Entry, err error, want string) {
 
 // tryStore tests what both kinds of stores have to do.
 func tryStore(t *testing.T, s *Store, o Options) {
-	ctx, large, failure := t.Context(), random(firstPartBytes+1000), errors.New("no")
+	ctx, large, failure := t.Context(), random(minPartBytes+1000), errors.New("no")
 	files := map[string][]byte{"empty": {}, "a/day=%2F x+ä/1": []byte("one"), "a/large": large}
 	for name, content := range files {
 		check(t, s.Put(ctx, name, writing(content, nil)))
@@ -133,7 +133,7 @@ func TestS3(t *testing.T) {
 	_, err = io.ReadFull(f, first)
 	check(t, err)
 	f.(*download).cancel() // like a connection that breaks
-	if rest, err := io.ReadAll(f); err != nil || !bytes.Equal(append(first, rest...), random(firstPartBytes+1000)) {
+	if rest, err := io.ReadAll(f); err != nil || !bytes.Equal(append(first, rest...), random(minPartBytes+1000)) {
 		t.Fatalf("the download continues with %d bytes: %v", len(rest), err)
 	}
 

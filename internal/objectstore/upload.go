@@ -14,10 +14,14 @@ import (
 )
 
 const (
-	// firstPartBytes is the size of the first parts of an upload. It doubles after each partsOfOneSize parts, because S3
-	// accepts at most 10,000 parts and the size of a file is not known in advance.
-	firstPartBytes = 8 << 20
-	partsOfOneSize = 1000
+	// minPartBytes is the size of the parts of an upload, unless Expect announces a large file. All parts but the last
+	// have one size, because Cloudflare R2 refuses an upload otherwise.
+	minPartBytes = 8 << 20
+	// maxPartBytes and maxParts are limits of S3.
+	maxPartBytes = 5 << 30
+	maxParts     = 10_000
+	// expectedParts is the most parts that a file of the announced size has. The file may be four times as large.
+	expectedParts = maxParts / 4
 	// abortTime limits the attempt to free the parts of an upload that has failed.
 	abortTime = 2 * time.Second
 )
@@ -25,17 +29,32 @@ const (
 // upload writes one object. A small one takes a single request, and a large one is sent in parts.
 type upload struct {
 	*bucket
-	ctx    context.Context
-	key    string
-	buffer []byte
-	id     string // "" before the first part
-	parts  []minio.CompletePart
-	size   int64 // of the parts
-	err    error
+	ctx       context.Context
+	key       string
+	partBytes int
+	buffer    []byte
+	id        string // "" before the first part
+	parts     []minio.CompletePart
+	size      int64 // of the parts
+	err       error
+}
+
+// Expect announces the approximate size of the file that is written to a writer of Store.Put. It has no effect on other
+// writers, or once 8 MiB have been written.
+func Expect(to io.Writer, size int64) {
+	if u, ok := to.(*upload); ok && len(u.parts) == 0 {
+		u.partBytes = max(u.partBytes, partBytesFor(size))
+	}
+}
+
+// partBytesFor returns the size of the parts of a file that has about size bytes, in whole mebibytes.
+func partBytesFor(size int64) int {
+	const unit = 1 << 20
+	return int(min(max((size/expectedParts+unit-1)/unit*unit, minPartBytes), maxPartBytes))
 }
 
 func (b *bucket) put(ctx context.Context, name string, write func(io.Writer) error) error {
-	u := &upload{bucket: b, ctx: ctx, key: b.prefix + name}
+	u := &upload{bucket: b, ctx: ctx, key: b.prefix + name, partBytes: minPartBytes}
 	err := write(u)
 	if u.err != nil { // write may have wrapped or dropped it
 		err = u.err
@@ -46,14 +65,15 @@ func (b *bucket) put(ctx context.Context, name string, write func(io.Writer) err
 	if err != nil && u.id != "" {
 		aborting, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortTime)
 		defer cancel()
-		_ = b.client.AbortMultipartUpload(aborting, b.name, u.key, u.id) // otherwise DeleteUnfinished frees the parts
+		// If this fails, DeleteUnfinished frees the parts.
+		_ = b.call(aborting, func(c *minio.Core) error { return c.AbortMultipartUpload(aborting, b.name, u.key, u.id) })
 	}
 	return err
 }
 
 func (u *upload) Write(p []byte) (written int, _ error) {
 	for u.err == nil && written < len(p) {
-		room := firstPartBytes<<(len(u.parts)/partsOfOneSize) - len(u.buffer)
+		room := u.partBytes - len(u.buffer)
 		if room == 0 {
 			u.err = u.explain(u.sendPart())
 			continue
@@ -67,21 +87,32 @@ func (u *upload) Write(p []byte) (written int, _ error) {
 // request returns the context for sending the buffer, and the checksum with which the store tests it.
 func (u *upload) request() (_ context.Context, _ context.CancelFunc, checksum string) {
 	sum := md5.Sum(u.buffer)
-	ctx, cancel := context.WithTimeout(u.ctx, patience*time.Duration(1+len(u.buffer)/firstPartBytes))
+	ctx, cancel := context.WithTimeout(u.ctx, patience*time.Duration(1+len(u.buffer)/minPartBytes))
 	return ctx, cancel, base64.StdEncoding.EncodeToString(sum[:])
 }
 
-func (u *upload) sendPart() (err error) {
+func (u *upload) sendPart() error {
+	if len(u.parts) == maxParts {
+		return fmt.Errorf("the file needs more than %d parts of %d MiB", maxParts, u.partBytes>>20)
+	}
 	ctx, cancel, checksum := u.request()
 	defer cancel()
 	if u.id == "" {
-		if u.id, err = u.client.NewMultipartUpload(ctx, u.name, u.key, minio.PutObjectOptions{}); err != nil {
+		err := u.call(ctx, func(c *minio.Core) (err error) {
+			u.id, err = c.NewMultipartUpload(ctx, u.name, u.key, minio.PutObjectOptions{})
+			return err
+		})
+		if err != nil {
 			return err
 		}
 	}
 	number := len(u.parts) + 1
-	part, err := u.client.PutObjectPart(ctx, u.name, u.key, u.id, number, bytes.NewReader(u.buffer), int64(len(u.buffer)),
-		minio.PutObjectPartOptions{Md5Base64: checksum, DisableContentSha256: true})
+	var part minio.ObjectPart
+	err := u.call(ctx, func(c *minio.Core) (err error) {
+		part, err = c.PutObjectPart(ctx, u.name, u.key, u.id, number, bytes.NewReader(u.buffer), int64(len(u.buffer)),
+			minio.PutObjectPartOptions{Md5Base64: checksum, DisableContentSha256: true})
+		return err
+	})
 	u.size += int64(len(u.buffer))
 	u.parts, u.buffer = append(u.parts, minio.CompletePart{PartNumber: number, ETag: part.ETag}), u.buffer[:0]
 	return err
@@ -91,18 +122,23 @@ func (u *upload) finish() error {
 	if u.id == "" {
 		ctx, cancel, checksum := u.request()
 		defer cancel()
-		_, err := u.client.PutObject(ctx, u.name, u.key, bytes.NewReader(u.buffer), int64(len(u.buffer)), checksum, "",
-			minio.PutObjectOptions{DisableContentSha256: true})
-		return err
+		return u.call(ctx, func(c *minio.Core) error {
+			_, err := c.PutObject(ctx, u.name, u.key, bytes.NewReader(u.buffer), int64(len(u.buffer)), checksum, "",
+				minio.PutObjectOptions{DisableContentSha256: true})
+			return err
+		})
 	}
 	if err := u.sendPart(); err != nil { // Write has left at least one byte
 		return err
 	}
 	// A store may take many minutes to join the parts of a very large object.
-	ctx, cancel := context.WithTimeout(u.ctx, patience*time.Duration(1+len(u.parts)/100))
+	ctx, cancel := context.WithTimeout(u.ctx, patience*time.Duration(1+u.size/(100*minPartBytes)))
 	defer cancel()
 	before, known := u.present(ctx)
-	_, err := u.client.CompleteMultipartUpload(ctx, u.name, u.key, u.id, u.parts, minio.PutObjectOptions{})
+	err := u.call(ctx, func(c *minio.Core) error {
+		_, err := c.CompleteMultipartUpload(ctx, u.name, u.key, u.id, u.parts, minio.PutObjectOptions{})
+		return err
+	})
 	if err == nil {
 		return nil
 	}
@@ -118,7 +154,7 @@ func (u *upload) finish() error {
 // present describes the object that has the key now, and is zero if there is none. known is false if the store does
 // not tell.
 func (u *upload) present(ctx context.Context) (_ minio.ObjectInfo, known bool) {
-	info, err := u.client.StatObject(ctx, u.name, u.key, minio.StatObjectOptions{})
+	info, err := u.stat(ctx, u.key)
 	if err != nil {
 		return minio.ObjectInfo{}, minio.ToErrorResponse(err).Code == minio.NoSuchKey
 	}

@@ -62,6 +62,7 @@ func backUp(ctx context.Context, s *cli.Session, c *client.Client, name, since s
 		defer func() { bar.Finish() }()
 		return c.Backup(ctx, to, since, func(written, total int64) {
 			if bar == nil {
+				objectstore.Expect(to, total)
 				bar = output.NewProgress(s.Err, total, "MiB")
 			}
 			bar.Update(written, written>>20)

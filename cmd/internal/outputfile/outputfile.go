@@ -85,7 +85,12 @@ func (f *File) Commit(ctx context.Context) error {
 		return err
 	}
 	defer complete.Close()
+	info, err := complete.Stat()
+	if err != nil {
+		return err
+	}
 	return f.store.Put(ctx, f.object, func(to io.Writer) error {
+		objectstore.Expect(to, info.Size())
 		_, err := io.Copy(to, complete)
 		return err
 	})
