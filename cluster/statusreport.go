@@ -33,7 +33,7 @@ func (a *Admin) describeMember(m *membership.Member) bus.Member {
 		ReplicaID: m.ReplicaID, ID: m.ID, URL: a.peers.URL(m.ReplicaID),
 		RaftAddress: m.RaftAddress, Priority: m.Priority, State: m.State, Lag: make(map[uint64]int64),
 	}
-	_, out.Full, _ = a.admitter.DiskOf(a.peers.Members(), m.ReplicaID)
+	out.Full = a.admitter.ReportsFull(m.ReplicaID)
 	other := a.peers.Members().Others[m.ReplicaID]
 	if other == nil {
 		out.Reachable, out.Disk, out.Services, out.Obstacles = true, a.disk.State(), a.services, a.obstacles.List()
@@ -72,6 +72,7 @@ func (s *rpcService) Stand(_ int, status *members.Status) error {
 	status.SetClocks(s.node.Clock.Report())
 	status.Memory.Refusing = s.node.intake.LacksMemory()
 	status.Unserved = shards.Health.Unserved()
+	status.FullPeers = s.node.admitter.FullPeers()
 	status.Numbers, status.Sizes = make(map[uint64]uint64), make(map[uint64]int64)
 	status.Leads, status.Settled = make(map[uint64]uint64), make(map[uint64]uint64)
 	status.Progress = make(map[uint64]membership.Progress)

@@ -245,7 +245,7 @@ func (n *Node) MemberWith(all []bus.Member, id uint64) (m bus.Member, ok bool) {
 	}
 	disk := n.Disk()
 	return bus.Member{
-		ReplicaID: id, ID: n.Name, URL: n.Server.URL(), Reachable: true, Disk: disk, Full: disk.Free < disk.Reserve,
+		ReplicaID: id, ID: n.Name, URL: n.Server.URL(), Reachable: true, Disk: disk, Full: disk.Full,
 	}, true
 }
 

@@ -4,7 +4,9 @@ package admission
 
 import (
 	"context"
+	"log/slog"
 	"math"
+	"sync"
 
 	"leat/cluster/disk"
 	"leat/cluster/fsm"
@@ -40,11 +42,16 @@ type Admitter struct {
 	shards ShardMemory
 	disk   *disk.Space
 	memory *memory.Budget
+	logger *slog.Logger
+
+	refusals sync.Map // a *disk.Refusal for the replica ID of each peer whose disk has caused one
 }
 
 // New returns the Admitter of a node with the given disk and memory budget.
-func New(peers *members.Peers, shards ShardMemory, space *disk.Space, budget *memory.Budget) *Admitter {
-	return &Admitter{peers: peers, shards: shards, disk: space, memory: budget}
+func New(
+	peers *members.Peers, shards ShardMemory, space *disk.Space, budget *memory.Budget, logger *slog.Logger,
+) *Admitter {
+	return &Admitter{peers: peers, shards: shards, disk: space, memory: budget, logger: logger}
 }
 
 // CheckDisk returns a DiskFull error if a write of size bytes does not fit on the disk of this node or of another
@@ -59,7 +66,7 @@ func (a *Admitter) CheckDisk(ctx context.Context, shard uint64, size int) error 
 			if stuck++; stuck <= len(others)/2 { // the other replicas still form a majority
 				continue
 			}
-			return errNodeFull(other.ID, shard, status.Disk.Free)
+			return a.refuseFor(other, status, shard)
 		}
 		if err := a.checkPeerDisk(ctx, other, shard, disk.Cost(size)); err != nil {
 			return err
@@ -93,7 +100,7 @@ func (a *Admitter) checkPeerDisk(ctx context.Context, other *members.Remote, sha
 			return nil
 		}
 	}
-	return errNodeFull(other.ID, shard, status.Disk.Free)
+	return a.refuseFor(other, status, shard)
 }
 
 func errNodeFull(node string, shard uint64, freeBytes int64) error {

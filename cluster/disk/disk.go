@@ -57,6 +57,7 @@ type Space struct {
 	admitted atomic.Int64 // bytes admitted since the last one
 	received atomic.Int64 // bytes of other nodes' entries accepted since the last one
 	pending  atomic.Int64 // those accepted just before it, which may not have been written then
+	refusal  Refusal
 }
 
 // Full reports whether writes that add data are refused.
@@ -77,10 +78,18 @@ func (d *Space) Admit(size int) error {
 		}
 		d.refund(Cost(size))
 		d.full.Store(true) // until the next measurement
+		d.NoteRefusal()
 	}
 	return fault.New(fault.DiskFull, "disk_full",
 		"The disk has %d MiB left, which the node keeps in reserve; reads go on, and writes will once there is space",
 		d.free.Load()>>20)
+}
+
+// NoteRefusal makes State report the disk as full for a while, because something did not fit on it.
+func (d *Space) NoteRefusal() {
+	if !d.short.Load() { // otherwise the report ends as soon as writes are accepted again
+		d.refusal.Note(d.State())
+	}
 }
 
 // refund undoes the counting of a write that was refused. A measurement may have reset the count meanwhile.
@@ -95,6 +104,7 @@ func (d *Space) refund(bytes int64) {
 func (d *Space) AdmitCopy(size int) error {
 	margin := Reserve(d.total.Load()) / 2
 	if d.measured.Load() && (d.full.Load() || d.unmeasured()+int64(size) > d.quota.Load()-margin) {
+		d.NoteRefusal()
 		return fault.New(fault.DiskFull, "disk_full", "the disk has %d MiB left, which the node keeps for its log",
 			d.free.Load()>>20)
 	}
@@ -180,10 +190,12 @@ func (d *Space) Set(free, total int64) {
 	d.short.Store(free < keep)
 }
 
-// State returns the last measurement.
+// State returns the last measurement, and whether the node refuses writes. All reports of a full disk derive from it.
 func (d *Space) State() bus.Disk {
 	total := d.total.Load()
-	return bus.Disk{Free: d.free.Load(), Total: total, Reserve: Reserve(total)}
+	state := bus.Disk{Free: d.free.Load(), Total: total, Reserve: Reserve(total)}
+	state.Full = d.short.Load() || d.refusal.Holds(state)
+	return state
 }
 
 // HasSpaceForImage reports whether there is enough free space for an image of this size.

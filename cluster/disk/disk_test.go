@@ -6,6 +6,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"leat/internal/fault"
 	"leat/log"
@@ -125,4 +127,23 @@ func TestCopiesLeaveSpaceForTheLog(t *testing.T) {
 	if err := d.Admit(write); written != Reserve(total)/2 || err != nil {
 		t.Errorf("copies have taken %d bytes; then a write to the log: %v", written, err)
 	}
+}
+
+// TestRefusalExpires: one write that did not fit does not leave a disk reported as full for ever.
+func TestRefusalExpires(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const free, total = 2 * leastReserve, 64 << 20
+		var d Space
+		d.Set(free, total)
+		err := d.Admit(leastReserve)
+		d.Set(free, total)
+		if err == nil || !d.State().Full || d.Admit(1) != nil {
+			t.Errorf("after the refusal %v, the state is %+v", err, d.State())
+		}
+		time.Sleep(reportPeriod)
+		if d.State().Full {
+			t.Error("the report does not end")
+		}
+	})
 }

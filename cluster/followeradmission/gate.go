@@ -74,6 +74,7 @@ func isRecentRefusal(at *time.Time) bool { return at != nil && time.Since(*at) <
 // refuse records a refusal for lack of disk space, and returns its reason.
 func (i *Gate) refuse(task string, shard uint64) error {
 	i.diskRefused.Store(new(time.Now()))
+	i.disk.NoteRefusal()
 	err := fmt.Errorf("its disk has only %d MiB left, which is too little for what it lacks: give it a larger disk",
 		i.disk.State().Free>>20)
 	i.obstacles.Report(task, shard, err)

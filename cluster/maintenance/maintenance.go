@@ -48,6 +48,8 @@ type Tasks struct {
 	backlog *followeradmission.Backlog
 	raftLog *host.RaftLog
 	host    *dragonboat.NodeHost // the raft library's node host; nil until UseHost is called
+
+	loggedFull bool // the log last said that the disk is full; guarded by the mutex of backlog
 }
 
 // Config has the settings of the tasks. The fields of cluster.Config with the same names describe them.
@@ -336,9 +338,10 @@ func (m *Tasks) MeasureDisk(files disk.StatFS) error {
 
 // recordMeasurement stores the measured disk space, and logs when the node starts or stops refusing writes.
 func (m *Tasks) recordMeasurement(free, total int64) {
-	was := m.disk.Full()
 	m.disk.Set(free, total)
-	switch full := m.disk.Full(); {
+	was, full := m.loggedFull, m.disk.State().Full
+	m.loggedFull = full
+	switch {
 	case full && !was:
 		m.config.Logger.Warn("the disk is almost full: this node refuses writes until there is space",
 			"dir", m.config.Dir, "free_bytes", free, "reserve_bytes", disk.Reserve(total))

@@ -55,6 +55,9 @@ type Status struct {
 	// earlier send neither.
 	ClockAheadMs int64
 	ClockIsSet   bool
+	// FullPeers has the replica IDs of the other members for whose disks the node has recently refused writes as a
+	// leader. Nodes of release 0.7 and earlier leave it empty.
+	FullPeers []uint64
 
 	localApplied map[uint64]uint64 // the polling node's applied raft index when the status arrived, by shard
 	asked        time.Duration     // the uptime of the polling node when it asked

@@ -369,3 +369,6 @@ func (s *Storage) AdmitCopy(bytes int) error { return s.config.Disk.AdmitCopy(by
 
 // Spare returns how many more bytes fit on this node's disk before the node starts deleting data to make room.
 func (s *Storage) Spare() int64 { return disk.Spare(s.config.Disk.State()) }
+
+// NoteDiskFull reports that a write of derived data has failed for lack of space, for example because of a quota.
+func (s *Storage) NoteDiskFull() { s.config.Disk.NoteRefusal() }

@@ -25,6 +25,7 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 	e.stores = localstore.NewFolder(localstore.Config{
 		Dir: filepath.Join(c.DataDir, localDir), MemoryBytes: most - sorting, Memory: e.memory, OpenFiles: e.storeFiles,
 		FS: c.Machine.FS, Watchdog: e.node.Watchdog(), Admit: namingNode(c.NodeID, own.Storage.AdmitCopy), Logger: logger,
+		OnFull: own.Storage.NoteDiskFull,
 	})
 	if e.crashes.inLocalStore {
 		e.stores.DeleteAll()
@@ -39,7 +40,7 @@ func (e *runningNode) wireLocalStores(c Settings, logger *slog.Logger) {
 }
 
 // namingNode adds the name of a node, if it has one, to the errors of admit. Every node shows them in the status of a
-// query, and nothing else says whose disk is meant, because that node does not count as full yet.
+// query.
 func namingNode(id string, admit func(bytes int) error) func(bytes int) error {
 	return func(bytes int) error {
 		err := admit(bytes)

@@ -388,7 +388,7 @@ type Member struct {
 	// Diverged lists the shards in which its state differed from that of the majority.
 	Diverged []uint64
 	Disk     Disk
-	Full     bool // the shards that it keeps refuse writes for lack of space on its disk
+	Full     bool // it or the leader of one of its shards refuses writes for lack of space on its disk
 	// Services has the addresses of further services of the node, HOST:PORT by name, as it last reported them.
 	Services  map[string]string
 	Obstacles []Obstacle
@@ -399,4 +399,9 @@ type Member struct {
 
 // Disk is the file system of a node's data directory, in bytes; zero if it is not known. With less than Reserve free,
 // the node refuses writes.
-type Disk struct{ Free, Total, Reserve int64 }
+type Disk struct {
+	Free, Total, Reserve int64
+	// Full is true while the node refuses writes for lack of space, and for a while after it has refused one although
+	// more than Reserve was free. Nodes of release 0.7 and earlier leave it false.
+	Full bool
+}

@@ -65,6 +65,9 @@ func (f *files) Create(name string, category vfs.DiskWriteCategory) (vfs.File, e
 func (f *files) writeFailed(err error) error {
 	if errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
 		err = fault.New(fault.DiskFull, "disk_full", "the disk is full: %w", err)
+		if report := f.store.folder.config.OnFull; report != nil {
+			report()
+		}
 	}
 	if fault.KindOf(err) == fault.DiskFull || f.store.Err() != nil {
 		f.store.pause()

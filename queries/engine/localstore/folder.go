@@ -45,6 +45,8 @@ type Config struct {
 	OpenFiles int
 	// Admit is called before bytes are written, and returns an error if the disk has no space for them. It may be nil.
 	Admit func(bytes int) error
+	// OnFull is called if a write that Admit has accepted fails for lack of space. It may be nil.
+	OnFull func()
 	// Logger may be nil.
 	Logger *slog.Logger
 
