@@ -13,6 +13,7 @@ import (
 	"leat/api/schemas"
 	"leat/api/sources"
 	"leat/codecs/formats"
+	"leat/codecs/recordfile"
 	"leat/internal/memory"
 	"leat/queries/adhoc/oneshot"
 	"leat/queries/workload"
@@ -51,6 +52,8 @@ type Config struct {
 	Backups func() BackupStatus
 	// Memory is the budget of the node; nil = no limit.
 	Memory *memory.Budget
+	// CreateTemp creates a temporary file for an upload; nil = in the system's temporary directory.
+	CreateTemp func() (recordfile.TempFile, error)
 	// AutoCreate makes a produce request create its topic if that does not exist.
 	AutoCreate bool
 	// OpenMetrics allows GET /metrics without a token.

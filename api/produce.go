@@ -19,6 +19,7 @@ import (
 	"leat/api/schemas"
 	"leat/api/transport"
 	"leat/codecs/formats"
+	"leat/codecs/recordfile"
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
@@ -34,6 +35,7 @@ type produceHandler struct {
 	now        func() time.Time
 	blocks     sync.Pool // of *log.Block
 	files      records.Turns
+	createTemp func() (recordfile.TempFile, error)
 	tables     declarations
 	formats    *formats.Library
 	binary     *schemas.BinaryTopics

@@ -41,6 +41,7 @@ func (h *produceHandler) readFile(req *transport.Request, p *produceOptions, f *
 	if err := req.Reserve(f.ReaderBytes()); err != nil {
 		return err
 	}
+	f.CreateTemp = h.createTemp
 	p.warnings, err = p.common.File(req.WhileConnected(req.UntilShutdown()), block, f,
 		batchShare*h.limits.BodyBytes, h.files, req.Reserve)
 	if err := cmp.Or(undeclared, err); err != nil {

@@ -64,7 +64,7 @@ func New(c Config) (*transport.Server, error) {
 		retention: &retentionHandler{node: n},
 		produce: &produceHandler{
 			node: n, limits: c.Limits, metrics: produceMetrics, now: c.Clock, files: records.NewTurns(), tables: c.Queries,
-			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere,
+			autoCreate: c.AutoCreate, async: c.Rocket, everywhere: c.Everywhere, createTemp: c.CreateTemp,
 			formats: library, binary: &schemas.BinaryTopics{Registry: c.Schemas, IsLocal: n.HasMetadata},
 		},
 		consume:     consume,

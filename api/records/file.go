@@ -35,6 +35,8 @@ type File struct {
 	Declared recordfile.Declared // may be nil
 	// LineTables is recordfile.Options.LineTables.
 	LineTables func() []recordfile.LineTable
+	// CreateTemp is recordfile.Options.CreateTemp. It and its files fail with faults of the kind DiskFull or Internal.
+	CreateTemp func() (recordfile.TempFile, error)
 	// IsAvro is set by Common.File for an Avro container file.
 	IsAvro bool
 }
@@ -166,6 +168,7 @@ func (c *Common) eachOfFile(
 			Name: file.Name, Hints: file.Hints, Declared: file.Declared, LineTables: file.LineTables,
 			MaxRecord: TextPerRecord * c.Limit,
 			MaxCopy:   max(TextPerRecord*int64(limit), int64(len(file.Bytes))),
+			Content:   file.Bytes, CreateTemp: file.CreateTemp,
 		}.For(codec))
 	if err == nil {
 		err = file.Hints.Check(in)
@@ -273,6 +276,9 @@ func (c *Common) unreadable(ctx context.Context, in *recordfile.Reader, err erro
 	}
 	if in != nil && errors.Is(err, recordfile.ErrTooLong) {
 		return c.TooLarge().With("line", in.Line())
+	}
+	if f, ok := errors.AsType[*fault.Error](err); ok && (f.Kind == fault.DiskFull || f.Kind == fault.Internal) {
+		return f // the temporary file has failed, not the upload
 	}
 	return fault.New(fault.Invalid, "unreadable_file", "The file cannot be read: %v", err)
 }

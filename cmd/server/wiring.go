@@ -115,6 +115,7 @@ func (e *runningNode) wire(c Settings, logger *slog.Logger) (err error) {
 		Statements: executor, Scheduler: scheduler, Definitions: definer, Memory: e.memory, SchemaCache: e.schemas,
 		Freezes:     e.node.Freezes,
 		Clock:       e.clock.Now,
+		CreateTemp:  newTempFiles(c.Machine.FS, c.DataDir, own.Storage).create,
 		Backups:     e.wireBackups(c.Backups, logger.With("component", "backups")),
 		OpenMetrics: c.OpenMetrics, Pprof: c.Pprof, Logger: logger.With("component", "api"),
 	})

@@ -9,11 +9,9 @@ package recordfile
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"path/filepath"
 	"slices"
 
@@ -40,6 +38,10 @@ type Options struct {
 	// MaxCopy limits the temporary copy of a Parquet file that is compressed as a whole or comes through a pipe, in
 	// bytes. 0 is no limit.
 	MaxCopy int64
+	// CreateTemp creates the file for that copy. nil means a file in the system's temporary directory.
+	CreateTemp func() (TempFile, error)
+	// Content has all bytes of the input if they are in memory. A Parquet file is then read in place.
+	Content []byte
 	// Rows is true if the records are rows. Then tables are also recognized by their content, and the elements of every
 	// JSON array are records. Otherwise each line of text is a record, and so is a JSON array on one line, unless the
 	// file contains nothing else.
@@ -136,7 +138,7 @@ func open(in io.Reader, o Options) (*Reader, error) {
 		if r != raw {
 			in = nil
 		}
-		return openParquet(in, r, cmp.Or(o.MaxCopy, math.MaxInt64-1))
+		return openParquet(in, r, &o)
 	}
 	if format := usertext.IdentifyReader(r); format != "" {
 		return nil, &usertext.BinaryError{Format: format}
