@@ -1,6 +1,6 @@
 # A cluster of three nodes, at http://leat.leat:1109 for the pods of the Kubernetes cluster. Before
 # "kubectl apply" it needs a namespace, a token and the certificates that the nodes show each other;
-# docs/operations/install.md has the commands.
+# docs/operations/install.md has the commands. It needs Kubernetes 1.30 or later.
 apiVersion: v1
 kind: Service
 metadata:
@@ -56,6 +56,7 @@ spec:
     spec:
       terminationGracePeriodSeconds: 30
       automountServiceAccountToken: false
+      enableServiceLinks: false # they would replace LEAT_PORT of the image
       # Each on a machine of its own, so that the loss of one leaves a majority. While a machine is drained, its pod waits.
       topologySpreadConstraints:
         - maxSkew: 1
@@ -73,6 +74,7 @@ spec:
       containers:
         - name: leat
           image: leat
+          imagePullPolicy: IfNotPresent # without a tag, the default would ignore an image that was loaded locally
           ports:
             - {name: http, containerPort: 1109}
             - {name: sql, containerPort: 5433}

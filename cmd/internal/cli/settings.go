@@ -195,13 +195,23 @@ func setText(f *pflag.Flag, value string) error {
 }
 
 // normalizeEnv wraps getenv. It removes the quotes and line ends that env files and shells leave around the values of
-// Leat's variables.
+// Leat's variables, and hides the service links of Kubernetes.
 func normalizeEnv(getenv func(string) string) func(string) string {
 	return func(name string) string {
 		value := getenv(name)
 		if strings.HasPrefix(name, "LEAT_") || strings.HasPrefix(name, "RF_") {
 			value = usertext.Setting(value)
 		}
+		if isServiceLink(name, value) {
+			return ""
+		}
 		return value
 	}
+}
+
+// isServiceLink reports whether a variable is one that Kubernetes sets for each Service in a pod's namespace. A Service
+// named leat or leat-sql gives LEAT_PORT or LEAT_SQL_PORT a value like tcp://10.96.0.7:1109.
+func isServiceLink(name, value string) bool {
+	protocol, _, isURL := strings.Cut(value, "://")
+	return isURL && strings.HasSuffix(name, "_PORT") && slices.Contains([]string{"tcp", "udp", "sctp"}, protocol)
 }
