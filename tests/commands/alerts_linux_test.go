@@ -32,7 +32,7 @@ func TestAlertRules(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	manual := readPage(t, "sources.md") + readPage(t, "existing-kafka.md")
+	manual := readPage(t, "sources.md") + readPage(t, "existing-kafka.md") + readPage(t, "operations/monitoring.md")
 	use := regexp.MustCompile(`((?:max|min) by \(cluster, (?:source|source, table|query, reason)\) \()?(leat_\w+)`)
 	for _, rule := range slices.Concat(alerts.Groups[0].Rules, alerts.Groups[1].Rules) {
 		for _, m := range use.FindAllStringSubmatch(rule.Expr, -1) {
@@ -40,6 +40,9 @@ func TestAlertRules(t *testing.T) {
 				t.Errorf("%s: %s is not a metric, or is not combined over the nodes", rule.Alert, m[2])
 			}
 		}
+	}
+	rules, _ := shippedRules(t)
+	for _, rule := range rules {
 		if !strings.Contains(manual, "`"+rule.Alert+"`") {
 			t.Errorf("the manual does not have %s", rule.Alert)
 		}
