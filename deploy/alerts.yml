@@ -237,7 +237,7 @@ groups:
   - name: leat-nodes
     rules:
       - alert: LeatNodeIsDown
-        expr: max by (cluster, instance) (up{job="leat"}) == 0
+        expr: up{job="leat"} == 0
         for: 1m
         labels: {severity: critical}
         annotations:
