@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -21,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"leat/client"
+	"leat/cmd/server"
 	"leat/internal/testenv"
 	"leat/tests/nodetest"
 )
@@ -33,6 +35,7 @@ var alertScenes = []alertScene{
 	{"a lone node", playLoneNode, []string{
 		"LeatBackupIsOld", "LeatRecordsAreDamaged", "LeatNodeIsDown", "LeatClusterIsGone",
 	}},
+	{"a wrong clock", playWrongClock, []string{"LeatClockIsWrong"}},
 	{"a hanging disk", playHangingDisk, []string{"LeatDiskHangs"}},
 	{"a full disk", playFullDisk, []string{"LeatDiskFillsUp", "LeatDiskIsFull", "LeatQueryIsStuck", "LeatQueryFallsBehind"}},
 	{"a full member", playFullMember, []string{"LeatDiskIsFull", "LeatReplicaFallsBehind", "LeatNodeStaysBehind"}},
@@ -163,6 +166,32 @@ func playLoneNode(s *alertStage) {
 	s.fires(nil, "LeatNodeIsDown"+instance(n.URL))
 	s.discover()
 	s.fires(nil, "LeatClusterIsGone")
+}
+
+// settableClock is the clock of the machine with an error.
+type settableClock struct {
+	server.WallClock
+	ahead atomic.Int64 // a time.Duration
+}
+
+func (c *settableClock) Now() time.Time {
+	return time.Now().Round(0).Add(time.Duration(c.ahead.Load()))
+}
+
+// playWrongClock runs its node in the test's process, because a process cannot be given a wall clock of its own.
+func playWrongClock(s *alertStage) {
+	clock := new(settableClock)
+	settings := server.Settings{Host: "127.0.0.1", DataDir: s.TempDir(), Machine: server.Machine{Clock: clock}}
+	listener, err := server.Listen(settings)
+	s.check(err)
+	n, err := server.Open(s.Context(), settings, listener, slog.New(slog.DiscardHandler), nil)
+	s.check(err)
+	ended := make(chan error, 1)
+	go func() { ended <- n.Run(s.Context(), func() error { return nil }) }()
+	s.Cleanup(func() { s.check(<-ended) })
+	s.watch(n.URL)
+	clock.ahead.Store(int64(time.Hour))
+	s.fires(nil, "LeatClockIsWrong"+instance(n.URL))
 }
 
 // playHangingDisk takes a lease on the file that a node writes to test an idle disk. Opening that file then blocks.
