@@ -27,6 +27,7 @@ type Account struct {
 	held      atomic.Int64  // including the free bytes; the counted part changes only under Budget.mu
 	expected  atomic.Int64  // see Expect
 	overdrawn atomic.Bool   // it has an overdraft; changes only under Budget.mu
+	metered   atomic.Bool   // a Meter has charged it since it was last empty
 	ticket    atomic.Uint64 // its place among the waiters, 0 = none
 }
 
@@ -58,6 +59,7 @@ func (a *Account) addFree(bytes int64) bool {
 func (a *Account) noteHeld(held int64) {
 	if held == 0 {
 		a.ticket.Store(0)
+		a.metered.Store(false)
 	}
 }
 

@@ -31,11 +31,12 @@ type Budget struct {
 	pool  *memory.Pool  // counts used, and lowers the limit; may be nil
 	reads chan struct{} // has an element for each read that BeginRead could not reserve
 
-	mu       sync.Mutex
-	used     int64
-	queue    queue
-	shortage context.Context    // see Shortage; nil if nobody has asked since the last one
-	announce context.CancelFunc // ends shortage
+	mu        sync.Mutex
+	used      int64
+	queue     queue
+	transfers map[*Account]time.Time // when each watchedTransfer began
+	shortage  context.Context        // see Shortage; nil if nobody has asked since the last one
+	announce  context.CancelFunc     // ends shortage
 }
 
 // NewBudget returns a budget of limit bytes.

@@ -23,6 +23,9 @@ type Meter struct {
 // missing returns what the account lacks for bytes of data. It rounds up, so that few calls lock the budget.
 func (m *Meter) missing(bytes int) int64 {
 	need, held := m.Base+int64(m.Copies)*int64(bytes), m.Account.Held()
+	if need > FreeBytes && !m.Account.metered.Load() {
+		m.Account.metered.Store(true)
+	}
 	if need <= held {
 		return 0
 	}

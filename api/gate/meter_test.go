@@ -1,7 +1,13 @@
 package gate
 
 import (
+	"errors"
+	"net"
+	"sync"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"leat/internal/memory"
 )
@@ -35,5 +41,46 @@ func TestMeter(t *testing.T) {
 		if pool.Used() != c.others {
 			t.Errorf("%s: %d bytes are left", name, pool.Used()-c.others)
 		}
+	}
+}
+
+func TestStalledReadersGiveWay(t *testing.T) {
+	t.Parallel()
+	for _, othersWait := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			const mib = 1 << 20
+			budget := NewPoolBudget(memory.NewBudget(128*mib).Pool(memory.Responses), 0)
+			newMeter := func(client Client) *Meter {
+				return &Meter{Account: &Account{Budget: budget, Client: client}, Copies: 1, Context: t.Context(), Timeout: time.Hour}
+			}
+			var readers sync.WaitGroup
+			var interrupted atomic.Int32
+			stall := func() {
+				conn, client := net.Pipe()
+				defer client.Close()
+				_ = conn.SetDeadline(time.Now().Add(time.Minute))
+				m := newMeter(conn)
+				defer m.Release()
+				if err := m.Reserve(mib); err != nil {
+					t.Error(err)
+				}
+				if _, err := m.Account.Write(conn, []byte("row")); errors.Is(err, ErrSlowClient) {
+					interrupted.Add(1)
+				}
+			}
+			for range map[bool]int{false: 10, true: 50}[othersWait] { // the pool has room for 17
+				readers.Go(stall)
+			}
+			synctest.Wait()
+			began, last := time.Now(), newMeter(nil)
+			if err := last.Reserve(mib); err != nil || time.Since(began) > 3*maxStall {
+				t.Errorf("the last reader has waited for %v: %v", time.Since(began), err)
+			}
+			last.Release()
+			readers.Wait()
+			if n := interrupted.Load(); n > 0 != othersWait {
+				t.Errorf("others wait: %t; %d clients were interrupted", othersWait, n)
+			}
+		})
 	}
 }

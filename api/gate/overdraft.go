@@ -73,6 +73,14 @@ func (b *Budget) reclaim(o *overdraft) {
 
 // transfer calls move, which waits for the client, with the beginning of p.
 func (a *Account) transfer(move func([]byte) (int, error), p []byte) (int, error) {
+	if a.Client != nil && a.metered.Load() && counted(a.Held()) > 0 {
+		return a.watchedTransfer(move, p)
+	}
+	return a.pacedTransfer(move, p)
+}
+
+// pacedTransfer is transfer with the minimum rate of an overdraft, if the account has one.
+func (a *Account) pacedTransfer(move func([]byte) (int, error), p []byte) (int, error) {
 	if a.Client == nil || !a.overdrawn.Load() {
 		return move(p)
 	}

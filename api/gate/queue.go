@@ -169,7 +169,7 @@ func (b *Budget) scheduleReview() {
 	}
 }
 
-// review serves waiters after the limit has risen, and reclaims the overdrafts that keep them waiting.
+// review serves waiters after the limit has risen, and reclaims the memory that keeps them waiting.
 func (b *Budget) review() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -180,6 +180,9 @@ func (b *Budget) review() {
 		}
 	}
 	b.admit()
+	if len(b.queue.waiters) > 0 {
+		b.interruptStalled()
+	}
 	b.queue.reviewing = false
 	b.scheduleReview()
 }

@@ -17,7 +17,7 @@ const (
 	// maxWriters is the maximum number of decoders that are kept from one batch to the next.
 	maxWriters = 64
 	// minWriterBytes is the memory for their schemas, if the cache of the library has less.
-	minWriterBytes = 8 << 20
+	minWriterBytes = 16 << 20
 )
 
 // decoder implements codecs.FramedDecoder. It has a decoder for each schema that a frame identifies, and one for
