@@ -21,6 +21,7 @@ type Replica struct {
 	Machine   *fsm.Machine
 	Disk      *crashfs.Disk // of the node
 	Unpacker  *log.Unpacker // for copies of the replica
+	Ledger    *Ledger       // of the cluster
 }
 
 // RaftDir returns the directory of a node's raft log.
@@ -64,7 +65,8 @@ func (r *Replica) CheckRecovery(crashed *crashfs.Disk, bootID string) (compared 
 	return true, nil
 }
 
-// recover opens the raft log and the state machine, and checks that each has what the other relies on.
+// recover opens the raft log and the state machine. It checks that each has what the other relies on, and that the
+// committed entries are those of the other replicas.
 func (r *Replica) recover(crashed *crashfs.Disk, bootID string) (*fsm.Machine, error) {
 	db, err := r.openRaftLog(crashed)
 	if err != nil {
@@ -72,6 +74,9 @@ func (r *Replica) recover(crashed *crashfs.Disk, bootID string) (*fsm.Machine, e
 	}
 	snapshot, err := db.GetSnapshot(r.Shard, r.ID)
 	if err != nil {
+		return nil, err
+	}
+	if err := r.Ledger.add(db, r.Shard, r.ID, snapshot.Index); err != nil {
 		return nil, err
 	}
 	m, err := r.openMachine(crashed, bootID)
@@ -97,7 +102,7 @@ func (r *Replica) replay(m *fsm.Machine, last uint64) (complete bool, err error)
 	if err != nil {
 		return false, err
 	}
-	entries, _, err := db.IterateEntries(nil, 0, r.Shard, r.ID, first, last+1, 1<<40)
+	entries, _, err := db.IterateEntries(nil, 0, r.Shard, r.ID, first, last+1, anySize)
 	if err != nil || uint64(len(entries)) != last+1-first {
 		return false, err
 	}

@@ -30,12 +30,13 @@ func (p *process) onReplica(shard, id uint64, dir string, m *fsm.Machine) {
 	// An earlier replica in that directory has been closed.
 	p.replicas.all = slices.DeleteFunc(p.replicas.all, func(r *replicatest.Replica) bool { return r.Dir == dir })
 	p.replicas.all = append(p.replicas.all, &replicatest.Replica{
-		Shard: shard, ID: id, Dir: dir, Machine: m, Disk: p.disk.Disk, Unpacker: recordbatch.NewUnpacker(crashfs.New(0), "/"),
+		Shard: shard, ID: id, Dir: dir, Machine: m, Disk: p.disk.Disk,
+		Unpacker: recordbatch.NewUnpacker(crashfs.New(0), "/"), Ledger: &p.node.cluster.ledger,
 	})
 }
 
-// open returns the replicas. Some may have been closed since.
-func (r *replicas) open() []*replicatest.Replica {
+// list returns the replicas, including those that have been closed.
+func (r *replicas) list() []*replicatest.Replica {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.all)
@@ -46,7 +47,7 @@ func (r *replicas) open() []*replicatest.Replica {
 func (n *Node) SaveImages() {
 	p := n.process
 	p.helpers.Go(func() {
-		for _, r := range p.replicas.open() {
+		for _, r := range p.replicas.list() {
 			saveImage(r)
 		}
 	})
@@ -61,7 +62,6 @@ func saveImage(r *replicatest.Replica) {
 
 // auditor tries out crashes of a process on copies of its disk, see replicatest.Replica.CheckRecovery.
 type auditor struct {
-	node    *Node
 	process *process
 	rand    *rand.Rand
 }
@@ -69,7 +69,7 @@ type auditor struct {
 // run audits random replicas until ctx ends.
 func (a *auditor) run(ctx context.Context) {
 	for tick.Sleep(ctx, time.Duration(a.rand.Int64N(int64(2*auditEvery)))) == nil {
-		if all := a.process.replicas.open(); len(all) > 0 && a.process.isChecked() {
+		if all := a.process.replicas.list(); len(all) > 0 && a.process.isChecked() {
 			a.audit(ctx, all[a.rand.IntN(len(all))])
 		}
 	}
@@ -88,10 +88,10 @@ func (a *auditor) audit(ctx context.Context, r *replicatest.Replica) {
 	}
 	compared, err := r.CheckRecovery(crashed, bootID)
 	if err != nil && p.isChecked() && !r.Machine.Store().Closed() {
-		fatalf("shard %d of %s would not survive a %s %s: %v", r.Shard, a.node, how, when, err)
+		fatalf("shard %d of %s would not survive a %s %s: %v", r.Shard, p.node, how, when, err)
 	}
 	if compared {
-		a.node.cluster.audits.Add(1)
+		p.node.cluster.audits.Add(1)
 	}
 }
 

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"leat/cluster/replicatest"
 	"leat/cmd/server"
 	"leat/internal/simnet"
 	"leat/internal/testenv"
@@ -40,6 +41,7 @@ type Cluster struct {
 	workers   workers
 	audited   bool         // nodes start with an auditor
 	audits    atomic.Int64 // those that have compared a replica with its copy
+	ledger    replicatest.Ledger
 
 	mu    sync.Mutex
 	nodes []*Node

@@ -175,7 +175,7 @@ func (p *process) operates(op crashfs.Op) {
 
 // applies is called before the replica in a directory completes the entries that it is applying.
 func (p *process) applies(dir string) {
-	for _, r := range p.replicas.open() {
+	for _, r := range p.replicas.list() {
 		if r.Dir == dir {
 			p.promises.check(replicatest.Promise{Shard: r.Shard, Replica: r.ID, Index: r.Machine.Store().Applying()})
 			p.aims.reach(Apply)

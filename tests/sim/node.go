@@ -63,10 +63,10 @@ type process struct {
 	mayEnd  atomic.Bool
 	crashed atomic.Bool
 
+	node     *Node
 	disk     *Disk
 	dataDir  string
 	bootID   string
-	damaged  *atomic.Bool // of the node
 	aims     aims
 	promises promises
 	replicas replicas
@@ -74,7 +74,7 @@ type process struct {
 }
 
 // isChecked reports whether the disk of the process has to be intact, and still counts.
-func (p *process) isChecked() bool { return !p.crashed.Load() && !p.damaged.Load() }
+func (p *process) isChecked() bool { return !p.crashed.Load() && !p.node.damaged.Load() }
 
 func newNode(c *Cluster, number int) *Node {
 	n := &Node{
@@ -136,12 +136,12 @@ func (n *Node) Start() {
 
 // watch lets a new process report its moments, and starts the checks of its disk.
 func (n *Node) watch(ctx context.Context, p *process, settings server.Settings) {
-	p.disk, p.dataDir, p.bootID, p.damaged = n.Disk, settings.DataDir, settings.Machine.BootID, &n.damaged
-	p.promises.node, p.promises.process = n, p
+	p.node, p.disk, p.dataDir, p.bootID = n, n.Disk, settings.DataDir, settings.Machine.BootID
+	p.promises.process = p
 	p.host.Tap(p.tap)
 	p.disk.user.Store(p)
 	if n.cluster.audited {
-		a := &auditor{node: n, process: p, rand: rand.New(rand.NewPCG(n.cluster.Rand.Uint64(), 0))}
+		a := &auditor{process: p, rand: rand.New(rand.NewPCG(n.cluster.Rand.Uint64(), 0))}
 		p.helpers.Go(func() { a.run(ctx) })
 	}
 }

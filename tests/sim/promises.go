@@ -9,14 +9,13 @@ import (
 const (
 	// commitRecordBytes is the size of a write of the commit index, which the raft log does not sync.
 	commitRecordBytes = 64
-	// checkEvery is the share of acknowledgements that is checked although the raft log seems to be synced.
+	// One in checkEvery promises of entries is checked although the raft log seems to be synced.
 	checkEvery = 64
 )
 
 // promises checks that a process has synced its raft log before it votes, acknowledges entries, or applies them. It
 // reads the log from a copy of the disk that has only the synced bytes.
 type promises struct {
-	node    *Node
 	process *process
 
 	mu        sync.Mutex
@@ -41,11 +40,11 @@ func (c *promises) check(p replicatest.Promise) {
 	c.unchecked = 0
 	synced, err := replicatest.ReadRaftLog(disk.Synced(), dir)
 	if err != nil {
-		fatalf("%s has promised %+v, but a power cut would damage its raft log: %v", c.node, p, err)
+		fatalf("%s has promised %+v, but a power cut would damage its raft log: %v", c.process.node, p, err)
 	}
 	c.synced = synced
 	// A replica that has been removed may still have had messages to send.
 	if saved, known := synced.Of(p); known && !saved.Covers(p) {
-		fatalf("%s has promised %+v, but has synced only %+v", c.node, p, saved)
+		fatalf("%s has promised %+v, but has synced only %+v", c.process.node, p, saved)
 	}
 }

@@ -34,6 +34,7 @@ func TestLostWritesAreFound(t *testing.T) {
 		c.AwaitProgress(sim.ProgressLimit)
 		restart := faults.Named("power-all")[0].Inject(c)
 		for i, n := range c.Nodes() {
+			n.AllowDamage() // an audit would notice the loss first
 			n.Disk.Disk = earlier[i]
 		}
 		return restart
