@@ -2,11 +2,13 @@ package faults
 
 import (
 	"fmt"
+	"net/http"
 	"slices"
+	"sync"
 	"time"
 
+	"leat/api"
 	"leat/internal/simnet"
-	"leat/log/bus"
 	"leat/tests/sim"
 )
 
@@ -16,6 +18,7 @@ func Aimed() []sim.Fault {
 		{Name: "aimed-crash", Inject: aimedCrash},
 		{Name: "aimed-power-all", Inject: aimedPowerAll, Outage: true},
 		{Name: "aimed-isolation", Inject: aimedIsolation},
+		{Name: "deposed-leader", Inject: deposeLeader},
 		{Name: "lost-answers", Inject: loseAnswers},
 		{Name: "start-from-images", Inject: startFromImages, Outage: true},
 		{Name: "uneven", Inject: uneven, Lasting: true},
@@ -32,23 +35,26 @@ func chooseMoment(c *sim.Cluster) (*sim.Node, sim.Moment) {
 	n, m := c.Shuffled()[0], moments[c.Rand.IntN(len(moments))]
 	switch m {
 	case sim.Vote:
-		n = beginElection(c)
+		_, followers := beginElection(c)
+		n = followers[c.Rand.IntN(len(followers))]
 	case sim.Image:
 		n.SaveImages()
 	}
 	return n, m
 }
 
-// beginElection asks for the transfer of a shard without waiting for it, and returns a replica that will vote.
-func beginElection(c *sim.Cluster) *sim.Node {
-	shard := bus.MetaShard + c.Rand.Uint64N(2) // every cluster has these two
-	leader, followers := c.Replicas(shard)
+// beginElection asks the leader of a random shard for a transfer to the first follower, and does not wait for that.
+func beginElection(c *sim.Cluster) (leader *sim.Node, followers []*sim.Node) {
+	var state api.ClusterState
+	c.Must(c.Admin.Retry("GET", "/cluster", "").Decode(&state))
+	shard := state.Shards[c.Rand.IntN(len(state.Shards))].Shard
+	leader, followers = c.Replicas(shard)
 	client := c.NewClient("election")
 	go func() {
 		defer client.HTTP.CloseIdleConnections()
 		client.CallAt(leader, "POST", "/cluster/transfer", fmt.Sprintf(`{"shard":%d,"to":%q}`, shard, followers[0].ID))
 	}()
-	return followers[c.Rand.IntN(len(followers))]
+	return leader, followers
 }
 
 // aimedCrash ends one node. Half of the time it is back before the others have reacted.
@@ -81,12 +87,39 @@ func othersThan(c *sim.Cluster, n *sim.Node) []*sim.Node {
 func aimedIsolation(c *sim.Cluster) func() {
 	n, m := chooseMoment(c)
 	others := othersThan(c, n)
-	n.At(m, func() {
-		for _, other := range others {
-			c.Net.SetLinks(n.IP, other.IP, simnet.Link{Cut: true})
-		}
-	})
+	n.At(m, func() { cutOff(c, n, others) })
 	return c.Net.Heal
+}
+
+func cutOff(c *sim.Cluster, n *sim.Node, others []*sim.Node) {
+	for _, other := range others {
+		c.Net.SetLinks(n.IP, other.IP, simnet.Link{Cut: true})
+	}
+}
+
+// deposeLeader cuts a leader off when its successor asks for votes. Until its election timeout, two nodes then
+// take themselves for the leader. The old one must not answer a read without the writes of the new one.
+func deposeLeader(c *sim.Cluster) func() {
+	const namespaces = 8 // so that one of them is probably in the shard
+	leader, followers := beginElection(c)
+	others, round := othersThan(c, leader), c.Rand.Uint64()
+	followers[0].At(sim.Vote, func() { cutOff(c, leader, others) })
+	var reading sync.WaitGroup
+	for i := range namespaces {
+		client, key := c.NewClient("deposed/reader"), fmt.Sprintf("/kv/deposed%d/%x", i, round)
+		reading.Go(func() {
+			defer client.HTTP.CloseIdleConnections()
+			time.Sleep(50 * time.Millisecond) // the election ends
+			written := client.CallAt(followers[0], "POST", key, "1").Failure() == nil
+			if written && client.CallAt(leader, "GET", key, "").Status == http.StatusNotFound {
+				c.Fatalf("%s answers that %s does not exist, after its write was acknowledged", leader, key)
+			}
+		})
+	}
+	return func() {
+		c.Net.Heal()
+		reading.Wait()
+	}
 }
 
 // loseAnswers breaks the connections of clients when their requests have taken effect, so that they repeat them.
