@@ -15,12 +15,17 @@ type origin struct {
 	committed     raftlog.Position
 }
 
-// isContradicted reports whether a Replicate message shows that its leader lacks the committed entry. Terms never fall
-// within a log, so a log with that entry has no later term before it. Only a leader of an earlier term may lack it.
+// isContradicted reports whether a Replicate message shows that its leader lacks the committed entry. Only a leader of
+// an earlier term may lack it.
 func (o origin) isContradicted(m *pb.Message) bool {
 	if m.To != o.replica || m.Term < o.term || m.LogIndex > o.committed.Index {
 		return false
 	}
-	conflicts := func(e pb.Entry) bool { return e.Term > o.committed.Term && e.Index <= o.committed.Index }
-	return m.LogTerm > o.committed.Term || slices.ContainsFunc(m.Entries, conflicts)
+	return o.conflicts(m.LogTerm, m.LogIndex) ||
+		slices.ContainsFunc(m.Entries, func(e pb.Entry) bool { return o.conflicts(e.Term, e.Index) })
+}
+
+// conflicts reports whether a log with the given entry cannot have the committed one. Terms never fall within a log.
+func (o origin) conflicts(term, index uint64) bool {
+	return index == o.committed.Index && term != o.committed.Term || index < o.committed.Index && term > o.committed.Term
 }

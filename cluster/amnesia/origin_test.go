@@ -16,6 +16,8 @@ func TestContradictingLeader(t *testing.T) {
 		"it replaces an uncommitted entry":    {pb.Message{Term: 5, LogTerm: 3, LogIndex: 8, Entries: entry(5, 9)}, false},
 		"it replaces a committed entry":       {pb.Message{Term: 5, LogTerm: 3, LogIndex: 7, Entries: entry(5, 8)}, true},
 		"it continues after a replaced entry": {pb.Message{Term: 5, LogTerm: 5, LogIndex: 8}, true},
+		"it sends an older entry instead":     {pb.Message{Term: 5, LogTerm: 2, LogIndex: 7, Entries: entry(2, 8)}, true},
+		"it continues after an older entry":   {pb.Message{Term: 5, LogTerm: 2, LogIndex: 8, Entries: entry(5, 9)}, true},
 	} {
 		if got := (origin{term: 4, committed: at(3, 8)}).isContradicted(&c.m); got != c.want {
 			t.Errorf("%s: %v", name, got)
