@@ -3,6 +3,7 @@ package transport
 import (
 	"bytes"
 	"context"
+	"time"
 
 	"leat/api/gate"
 	"leat/internal/memory"
@@ -21,13 +22,17 @@ func (s *Server) newMeter(account *gate.Account, copies int, work string) gate.M
 }
 
 // Meter returns a meter for data that the handler reads, and of which it holds so many copies. The memory counts in
-// the budget of requests until the handler returns, and is waited for until ctx ends. Request.Reserve must not be
-// called afterwards.
+// the budget of requests until the handler returns. Request.Reserve must not be called afterwards.
+//
+// If ctx has a deadline, the meter waits until ctx ends. So a handler cannot succeed with data that it gave up waiting
+// for.
 func (r *Request) Meter(ctx context.Context, copies int) memory.Meter {
 	m := r.server.newMeter(&r.memory, copies, thisRequest)
 	m.Base, m.Context = r.memory.Held(), ctx
 	if r.borrows { // see Reserve
 		m.Timeout = 0
+	} else if deadline, ok := ctx.Deadline(); ok {
+		m.Timeout += time.Until(deadline)
 	}
 	return &m
 }
