@@ -92,8 +92,8 @@ func (h *Handler) follow(req *transport.Request) error {
 	})
 }
 
-// probe reads the first row of a stream, which has no memory before the handler returns. ended means that there is
-// none, and that the query is complete.
+// probe returns the run of the rows, and whether the query is complete without a row at the offset. It keeps no rows,
+// because a stream can reserve memory only after its handler has returned.
 func (h *Handler) probe(req *transport.Request, p page) (run string, ended bool, err error) {
 	meter := req.AnswerMeter(1)
 	defer meter.Release()

@@ -15,8 +15,9 @@
 //     forgotten entries that only an unreachable replica has. So it votes only while all other replicas of the shard
 //     answer, and only for the most up-to-date log. This rule has no time limit.
 //
-// A replica with amnesia catches up like any follower. That fails only under the leader to which it acknowledged the
-// lost entries, because raft never sends acknowledged entries again. The node then ends, and has to rejoin.
+// A replica with amnesia catches up like any follower. That fails under the leader to which it acknowledged the lost
+// entries, because raft never sends acknowledged entries again. The node then ends, and has to rejoin. So does a node
+// whose progress a member has seen since that member's start: membership.Admission refuses it before raft starts.
 //
 // Refusing every node with amnesia would be simpler. But if all disks are put back from snapshots that were taken
 // seconds apart, the newest one knows better than the others, and the cluster would have no majority left.

@@ -13,7 +13,7 @@ const saveLedgerEvery = 2 * time.Second
 // SaveLedger saves the ledger periodically, and once more when ctx ends.
 func (p *Peers) SaveLedger(ctx context.Context) {
 	save := func() {
-		// The previous file stays valid. The watch of the disk reports one that is full or failing.
+		// The previous file stays valid. A full or failing disk is reported by package maintenance.
 		if err := p.Ledger.Save(&p.Members().List); err != nil {
 			p.config.Logger.Debug("the progress of the members was not saved", "error", err)
 		}

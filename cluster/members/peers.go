@@ -120,7 +120,7 @@ func (p *Peers) Connect(
 		return err
 	}
 	if p.Ledger, err = membership.OpenLedger(c.Settings); err != nil {
-		c.Logger.Warn("a damaged file is written anew: check the disk", "error", err)
+		c.Logger.Warn("the saved progress of the members is unreadable, and will be replaced: check the disk", "error", err)
 	}
 	p.Use(p.Identity.Members(c.Settings.Nodes), 0)
 	hello := peer.Hello{

@@ -19,7 +19,7 @@ type StoredTable struct {
 // key, especially if an enum has many labels. The zero value is ready for use. It is safe for concurrent use.
 type TableCache struct{ tables decoded.Cache[StoredTable] }
 
-// CountIn is memory.Cache.CountIn.
+// CountIn is like decoded.Cache.CountIn.
 func (c *TableCache) CountIn(pool *memory.Pool) { c.tables.CountIn(pool) }
 
 // Load returns the table of a topic that a source owns, or the zero value if none has been stored. shard is that of its

@@ -26,7 +26,7 @@ func (s *Service) planWithRenames(ctx context.Context, request Request, cluster 
 	if !request.Prune {
 		return first, cmp.Or(refused, first.checkResends(orphans, created))
 	}
-	// Two queries that compute different rows are one only if the client asks for an edit, or if replacing one fails.
+	// Queries that compute different rows are paired only with FromNow, or if dropping and creating them is refused.
 	renames := pair(slices.DeleteFunc(slices.Clone(orphans), func(c *candidate) bool {
 		return cluster.queries.IsReproducible(c.Query)
 	}), created, request.FromNow || refused != nil)

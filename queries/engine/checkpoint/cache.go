@@ -10,7 +10,7 @@ import (
 // use. It is safe for concurrent use.
 type Cache struct{ byID memory.Cache[string, *Stored] }
 
-// CountIn is memory.Cache.CountIn.
+// CountIn makes the cache count in a pool, of which it takes up to an eighth. See memory.Cache.CountIn.
 func (s *Cache) CountIn(pool *memory.Pool) { s.byID.CountIn(pool, 8) }
 
 // Stored is a checkpoint with the place and the time of its document.

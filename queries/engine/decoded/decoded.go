@@ -16,7 +16,7 @@ type Cache[T any] struct {
 	byKey memory.Cache[string, entry[T]]
 }
 
-// CountIn is memory.Cache.CountIn.
+// CountIn makes the cache count in a pool, of which it takes up to 1/32. See memory.Cache.CountIn.
 func (c *Cache[T]) CountIn(pool *memory.Pool) { c.byKey.CountIn(pool, 32) }
 
 type entry[T any] struct {

@@ -26,7 +26,8 @@ const (
 
 type meterKey struct{}
 
-// leasedMeter is a meter that may be used until a context ends. Plans keep the values of their contexts for longer.
+// leasedMeter is a meter that may be used only until a context ends, because a plan can outlive its request and still
+// has the values of that context.
 type leasedMeter struct {
 	memory.Meter
 	until context.Context
