@@ -89,13 +89,13 @@ func (g *amnesiaTrial) wantAll() {
 	}
 }
 
-// wantNoLeader checks that the data shard stays without a leader, for longer than any rule with a time limit applies.
-func (g *amnesiaTrial) wantNoLeader() {
+// wantNoLeader checks that a shard stays without a leader, for longer than any rule with a time limit applies.
+func (g *amnesiaTrial) wantNoLeader(shard uint64) {
 	g.t.Helper()
 	for range 30 {
 		time.Sleep(time.Second)
 		for i, n := range g.nodes {
-			if n != nil && n.shards.Get(firstDataShard).Leads() {
+			if n != nil && n.shards.Get(shard).Leads() {
 				g.t.Fatalf("node %d leads", i)
 			}
 		}
@@ -166,7 +166,7 @@ func testOldCopyAwaitsAllReplicas(t *testing.T) {
 
 	g.open(nodeC)
 	g.open(nodeA)
-	g.wantNoLeader()
+	g.wantNoLeader(firstDataShard)
 	explains := func(o bus.Obstacle) bool {
 		return o.Shard == firstDataShard && strings.Contains(o.Reason, "old copy") && strings.Contains(o.Reason, "start b")
 	}
@@ -178,7 +178,7 @@ func testOldCopyAwaitsAllReplicas(t *testing.T) {
 	must(t, os.Remove(filepath.Join(g.configs[nodeA].Dir, "progress.json")))
 	g.open(nodeC)
 	g.open(nodeA)
-	g.wantNoLeader()
+	g.wantNoLeader(firstDataShard)
 
 	g.open(nodeB)
 	g.wantAll()
@@ -253,4 +253,30 @@ func testOnlyCopyIsKept(t *testing.T) {
 	g.stop(nodeC)
 	g.open(nodeA)
 	g.wantValues(nodeA, "orders", 0, g.acknowledged)
+}
+
+// TestOldCopyInAllShards: b knows only of the data shard that c once had more. That keeps c from voting in the metadata
+// shard too, whose last topic only a has.
+func TestOldCopyInAllShards(t *testing.T) { virtual(t, testOldCopyInAllShards) }
+func testOldCopyInAllShards(t *testing.T) {
+	g := startAmnesiaTrial(t)
+	putBack := g.snapshot(nodeC)
+	g.write(10)
+	time.Sleep(ledgerDelay)
+	g.stop(nodeB)
+	g.createTopic("other", 1)
+	g.kill(nodeA, nodeC)
+	putBack()
+	for range 2 { // c still knows it after a restart, without b's help
+		g.open(nodeB)
+		g.open(nodeC)
+		g.wantNoLeader(bus.MetaShard)
+		g.kill(nodeB, nodeC)
+		must(t, os.RemoveAll(filepath.Join(g.configs[nodeB].Dir, "progress.json")))
+	}
+	for _, i := range []int{nodeA, nodeB, nodeC} {
+		g.open(i)
+	}
+	g.wantAll()
+	g.append("other", 0, "the topic exists")
 }

@@ -11,9 +11,9 @@
 //  2. It waits for each reachable member to answer, and votes for no candidate whose log is behind a member's. That log
 //     may end with entries that were committed just before a crash. It may also belong to a member that cannot win, so
 //     this rule ends when no further member has become reachable for ten seconds.
-//  3. If a member knows that the replica once had more than it started with, the replica has amnesia. It may also have
-//     forgotten entries that only an unreachable replica has. So it votes only while all other replicas of the shard
-//     answer, and only for the most up-to-date log. This rule has no time limit.
+//  3. If a member knows that any replica of the node once had more than it started with, all of them have amnesia.
+//     Each may have forgotten entries that only an unreachable replica has. So it votes only while all other replicas
+//     of its shard answer, and only for the most up-to-date log. This rule has no time limit, and outlasts a restart.
 //
 // A replica with amnesia catches up like any follower. That fails under the leader to which it acknowledged the lost
 // entries, because raft never sends acknowledged entries again. The node then ends, and has to rejoin. So does a node

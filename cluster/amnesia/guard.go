@@ -88,6 +88,16 @@ func (g *Guard) onProbation(shard uint64) *probation {
 	return nil
 }
 
+// noteOldCopy records that all replicas on probation have amnesia, because they share the data directory. It needs mu.
+func (g *Guard) noteOldCopy() {
+	for shard := range g.probations {
+		if p := g.onProbation(shard); p != nil {
+			p.remember(p.started)
+			g.config.Peers.Ledger.Note(g.config.Peers.Identity.ReplicaID, shard, p.forgotten)
+		}
+	}
+}
+
 // MaySend implements peer.Screen.
 func (g *Guard) MaySend(m *pb.Message) bool { return !requestsVote(m) || g.mayVote(m) }
 

@@ -92,13 +92,13 @@ func (g *Guard) review() (waiting []uint64) {
 
 // inquire asks a member about some shards, and passes the result to their probations.
 func (g *Guard) inquire(ctx context.Context, other *members.Remote, waiting []uint64) {
-	self := g.config.Peers.Identity.ReplicaID
-	result, report := g.ask(ctx, other.ID, &Inquiry{Member: self, Shards: waiting})
+	result, report := g.ask(ctx, other.ID, &Inquiry{Member: g.config.Peers.Identity.ReplicaID, Shards: waiting})
 	if ctx.Err() != nil {
 		return
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	isOldCopy := false
 	for _, shard := range waiting {
 		// A replica reports its progress only after its probation, so report.Seen is from before its start.
 		p := g.onProbation(shard)
@@ -107,12 +107,15 @@ func (g *Guard) inquire(ctx context.Context, other *members.Remote, waiting []ui
 		}
 		known := p.hasAmnesia()
 		p.hear(other.ReplicaID, result, report, time.Now())
-		g.config.Peers.Ledger.Note(self, shard, p.forgotten)
 		if p.hasAmnesia() && !known {
+			isOldCopy = true
 			g.config.Logger.Warn("the data directory is an old copy; the replica has to catch up before it votes freely",
 				"shard", shard, "term", p.started.Term, "last_entry", p.started.Index,
 				"known_term", p.forgotten.Term, "known_entry", p.forgotten.Index, "known_by", other.ID)
 		}
+	}
+	if isOldCopy {
+		g.noteOldCopy()
 	}
 }
 
