@@ -280,3 +280,40 @@ func testOldCopyInAllShards(t *testing.T) {
 	g.wantAll()
 	g.append("other", 0, "the topic exists")
 }
+
+// TestRefusedOldCopyStaysOne: a running node has refused c. A supervisor starts c again when that node is down, and c
+// does not vote for b, which lacks the same records.
+func TestRefusedOldCopyStaysOne(t *testing.T) {
+	t.Parallel()
+	refusals := map[string]func(*amnesiaTrial, func()){
+		"at the start": func(g *amnesiaTrial, putBack func()) {
+			g.write(10)
+			time.Sleep(ledgerDelay)
+			g.kill(nodeC)
+			putBack()
+			_, err := Open(g.t.Context(), listening(g.t, g.configs[nodeC]))
+			wantFault(g.t, err, fault.Conflict, "log_truncated")
+		},
+		"by a heartbeat": func(g *amnesiaTrial, putBack func()) {
+			g.nodes[nodeC].life.stopping.Store(true) // it answers no polls
+			g.write(10)
+			g.kill(nodeC)
+			putBack()
+			g.open(nodeC)
+			g.wantEnd(nodeC, "log_truncated")
+		},
+	}
+	for name, refuse := range refusals {
+		runVirtual(t, name, func(t *testing.T) {
+			g := startAmnesiaTrial(t)
+			g.stop(nodeB)
+			refuse(g, g.snapshot(nodeC))
+			g.kill(nodeA)
+			g.open(nodeB)
+			g.open(nodeC)
+			g.wantNoLeader(firstDataShard)
+			g.open(nodeA)
+			g.wantAll()
+		})
+	}
+}

@@ -380,7 +380,13 @@ func (n *Node) checkEndsWithPeers(ctx context.Context) error {
 	for _, s := range n.shards.Locals() {
 		ends[s.ID] = db.DurableIndex(s.ID, s.ReplicaID)
 	}
-	return n.peers.Probe(ctx, endsProbeTimeout, ends)
+	err := n.peers.Probe(ctx, endsProbeTimeout, ends)
+	if fault.CodeOf(err) == "log_truncated" {
+		if err := n.guard.SaveRefusal(); err != nil {
+			n.config.Logger.Warn("the data directory could not be marked as an old copy", "error", err)
+		}
+	}
+	return err
 }
 
 // startShard starts raft in a shard. added are the shards that were added to the running cluster.

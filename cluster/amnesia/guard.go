@@ -98,6 +98,16 @@ func (g *Guard) noteOldCopy() {
 	}
 }
 
+// SaveRefusal records durably that a member has refused the data directory as an old copy. That member may be
+// unreachable at the next start. Call it instead of BeginProbation.
+func (g *Guard) SaveRefusal() error {
+	peers := g.config.Peers
+	for _, s := range g.config.Shards.Locals() {
+		peers.Ledger.Note(s.Self, s.ID, membership.Progress{Replica: s.ReplicaID})
+	}
+	return peers.Ledger.Save(&peers.Members().List)
+}
+
 // MaySend implements peer.Screen.
 func (g *Guard) MaySend(m *pb.Message) bool { return !requestsVote(m) || g.mayVote(m) }
 
@@ -150,7 +160,7 @@ func (g *Guard) checkLeader(m *pb.Message) error {
 // commit index in a heartbeat is never beyond what the receiver has acknowledged in that term. Dragonboat would panic,
 // or commit entries of an earlier term that the replica had replaced.
 //
-// It does not depend on probation, because a virtual machine can be put back with its memory.
+// It does not depend on probation, because a virtual machine can be put back with its memory. It needs mu.
 func (g *Guard) checkAcknowledged(m *pb.Message) error {
 	db := g.config.RaftLog.DB()
 	term, last := db.DurableTerm(m.ShardID, m.To), db.DurableIndex(m.ShardID, m.To)
@@ -161,6 +171,7 @@ func (g *Guard) checkAcknowledged(m *pb.Message) error {
 	if s := g.config.Shards.FindLocal(m.ShardID); s == nil || s.ReplicaID != m.To {
 		return nil
 	}
+	g.noteOldCopy()
 	return fault.New(fault.Corrupt, "log_truncated",
 		"the raft log of shard %d ends at entry %d in term %d, and this node had acknowledged entry %d in term %d: "+
 			"its data directory is an old copy", m.ShardID, last, term, m.Commit, m.Term)
