@@ -317,3 +317,27 @@ func TestRefusedOldCopyStaysOne(t *testing.T) {
 		})
 	}
 }
+
+// TestCutOffCopyIsKept is like TestOnlyCopyIsKept, but a keeps running and is cut off.
+func TestCutOffCopyIsKept(t *testing.T) { virtual(t, testCutOffCopyIsKept) }
+func testCutOffCopyIsKept(t *testing.T) {
+	g := startAmnesiaTrial(t)
+	g.stop(nodeB)
+	putBack := g.snapshot(nodeC)
+	g.write(10)
+	g.stop(nodeC)
+	putBack()
+	for _, other := range g.configs[nodeB:] {
+		g.net.SetLinks(hostOf(g.configs[nodeA]).IP(), hostOf(other).IP(), simnet.Link{Cut: true})
+	}
+	g.open(nodeB)
+	g.restart(nodeC)
+	g.net.Heal()
+	g.wantEnd(nodeA, "diverged")
+	g.append("orders", 0, "the others continue")
+
+	g.stop(nodeB)
+	g.stop(nodeC)
+	g.open(nodeA)
+	g.wantValues(nodeA, "orders", 0, g.acknowledged)
+}

@@ -22,6 +22,6 @@
 // Refusing every node with amnesia would be simpler. But if all disks are put back from snapshots that were taken
 // seconds apart, the newest one knows better than the others, and the cluster would have no majority left.
 //
-// Nothing detects amnesia while every member that knows better is unreachable. If such a member starts later and finds
-// a leader without its committed entries, it ends, so that its data directory keeps them.
+// Nothing detects amnesia while every member that knows better is unreachable. If such a member returns and finds a
+// leader without its committed entries, it ends, so that its data directory keeps them.
 package amnesia

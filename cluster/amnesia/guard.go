@@ -116,6 +116,9 @@ func (g *Guard) MayReceive(m *pb.Message) bool {
 	if m.Type != pb.Heartbeat && m.Type != pb.Replicate {
 		return !requestsVote(m) || g.mayVote(m)
 	}
+	if m.Type == pb.Replicate {
+		g.renewOrigin(m)
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.checkLeader(m); err != nil {
@@ -139,6 +142,28 @@ func (g *Guard) mayVote(m *pb.Message) bool {
 	}
 	return p.mayVote(raftlog.Position{Term: m.LogTerm, Index: m.LogIndex}, list.OtherList, list.OthersIn(m.ShardID),
 		time.Now())
+}
+
+// renewOrigin records what the replica has committed so far, if the message is the first of a new leader.
+func (g *Guard) renewOrigin(m *pb.Message) {
+	g.mu.Lock()
+	o := g.origins[m.ShardID]
+	g.mu.Unlock()
+	if o.replica == m.To && m.Term <= o.term {
+		return
+	}
+	db := g.config.RaftLog.DB()
+	log, err := db.Extent(m.ShardID, m.To)
+	if err != nil { // the entry has just been compacted; the next message tries again
+		return
+	}
+	// The term is read second, so that it is not before the one in which the entry was committed.
+	next := origin{m.To, max(m.Term, db.DurableTerm(m.ShardID, m.To)), log.Committed}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.origins[m.ShardID] == o {
+		g.origins[m.ShardID] = next
+	}
 }
 
 // checkLeader returns an error if a message of a leader shows that the replica cannot follow it. It needs mu.

@@ -8,8 +8,8 @@ import (
 	"leat/cluster/raftlog"
 )
 
-// origin is what a replica knew at its start. It outlasts the probation, which a leader with a shorter log can end
-// before it has sent any entry.
+// origin is what a replica knew at its start, or when its latest leader sent the first entries. It outlasts the
+// probation, which a leader with a shorter log can end before it has sent any entry.
 type origin struct {
 	replica, term uint64
 	committed     raftlog.Position
