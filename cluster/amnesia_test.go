@@ -341,3 +341,35 @@ func testCutOffCopyIsKept(t *testing.T) {
 	g.open(nodeA)
 	g.wantValues(nodeA, "orders", 0, g.acknowledged)
 }
+
+// TestOnlyCopyWithLaterTermIsKept is like TestOnlyCopyIsKept, but a has a later term than the leader of b and c. So a
+// could win an election, and no leader would send it entries.
+func TestOnlyCopyWithLaterTermIsKept(t *testing.T) {
+	t.Parallel()
+	for _, records := range []int{8, 40} { // the log of b and c is shorter or longer than that of a
+		runVirtual(t, fmt.Sprint(records), func(t *testing.T) {
+			testenv.Slow(t)
+			g := startAmnesiaTrial(t)
+			g.stop(nodeB)
+			putBack := g.snapshot(nodeC)
+			for range 4 {
+				g.kill(nodeA, nodeC)
+				g.open(nodeC)
+				g.restart(nodeA)
+			}
+			g.write(20)
+			g.stop(nodeC)
+			g.stop(nodeA)
+			putBack()
+			g.acknowledged = g.acknowledged[:3]
+			g.open(nodeB)
+			g.restart(nodeC)
+			g.write(records)
+			g.open(nodeA)
+			g.wantEnd(nodeA, "diverged")
+			g.write(1)
+			g.wantValues(nodeB, "orders", 0, g.acknowledged)
+			g.wantValues(nodeC, "orders", 0, g.acknowledged)
+		})
+	}
+}

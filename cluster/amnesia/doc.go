@@ -23,5 +23,6 @@
 // seconds apart, the newest one knows better than the others, and the cluster would have no majority left.
 //
 // Nothing detects amnesia while every member that knows better is unreachable. If such a member returns and finds a
-// leader without its committed entries, it ends, so that its data directory keeps them.
+// leader without its committed entries, or a majority that has committed others, it ends, so that its data directory
+// keeps them.
 package amnesia

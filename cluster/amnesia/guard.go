@@ -122,12 +122,17 @@ func (g *Guard) MayReceive(m *pb.Message) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.checkLeader(m); err != nil {
-		g.failed = true
-		g.config.Fail(err)
+		g.fail(err)
 		return false
 	}
 	p := g.onProbation(m.ShardID)
 	return p == nil || !p.isDeposed(m.Term)
+}
+
+// fail ends the node. It needs mu.
+func (g *Guard) fail(reason error) {
+	g.failed = true
+	g.config.Fail(reason)
 }
 
 func requestsVote(m *pb.Message) bool { return m.Type == pb.RequestPreVote || m.Type == pb.RequestVote }
@@ -175,10 +180,14 @@ func (g *Guard) checkLeader(m *pb.Message) error {
 	if !o.isContradicted(m) {
 		return nil
 	}
+	return errDiverged(m.ShardID, o)
+}
+
+func errDiverged(shard uint64, o origin) error {
 	return fault.New(fault.Corrupt, "diverged",
-		"the leader of shard %d lacks entries that this node has committed, up to entry %d: the other nodes have lost "+
+		"shard %d continues without entries that this node has committed, up to entry %d: other nodes have lost "+
 			"data, for example because a disk was put back from a snapshot. Only this data directory may have the lost "+
-			"writes, so keep a copy of it", m.ShardID, o.committed.Index)
+			"writes, so keep a copy of it", shard, o.committed.Index)
 }
 
 // checkAcknowledged returns an error if the replica lacks what it has acknowledged to the sender of a heartbeat. The

@@ -96,6 +96,13 @@ func (g *Guard) inquire(ctx context.Context, other *members.Remote, waiting []ui
 	if ctx.Err() != nil {
 		return
 	}
+	results := make(map[uint64]contact)
+	for _, shard := range waiting {
+		results[shard] = result
+		if result == answered && g.conflictsWith(shard, report.Logs[shard].Committed) {
+			results[shard] = conflicting
+		}
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	isOldCopy := false
@@ -106,7 +113,10 @@ func (g *Guard) inquire(ctx context.Context, other *members.Remote, waiting []ui
 			continue
 		}
 		known := p.hasAmnesia()
-		p.hear(other.ReplicaID, result, report, time.Now())
+		p.hear(other.ReplicaID, results[shard], report, time.Now())
+		if p.isOutvoted(g.config.Peers.Members().OthersIn(shard)) {
+			g.fail(errDiverged(shard, g.origins[shard]))
+		}
 		if p.hasAmnesia() && !known {
 			isOldCopy = true
 			g.config.Logger.Warn("the data directory is an old copy; the replica has to catch up before it votes freely",
@@ -117,6 +127,16 @@ func (g *Guard) inquire(ctx context.Context, other *members.Remote, waiting []ui
 	if isOldCopy {
 		g.noteOldCopy()
 	}
+}
+
+// conflictsWith reports whether the committed entries of a shard's replica rule out one that a member has committed.
+func (g *Guard) conflictsWith(shard uint64, committed raftlog.Position) bool {
+	g.mu.Lock()
+	o := g.origins[shard]
+	g.mu.Unlock()
+	// An error means that the entry has just been compacted. The next inquiry compares the snapshot instead.
+	own, err := g.config.RaftLog.DB().Position(shard, o.replica, min(committed.Index, o.committed.Index))
+	return err == nil && inConflict(own, committed)
 }
 
 // ask calls a member. The report is nil unless the member has answered.

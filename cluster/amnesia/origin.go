@@ -29,3 +29,8 @@ func (o origin) isContradicted(m *pb.Message) bool {
 func (o origin) conflicts(term, index uint64) bool {
 	return index == o.committed.Index && term != o.committed.Term || index < o.committed.Index && term > o.committed.Term
 }
+
+// inConflict reports whether no log can have both entries.
+func inConflict(a, b raftlog.Position) bool {
+	return a.Index <= b.Index && a.Term > b.Term || b.Index <= a.Index && b.Term > a.Term
+}

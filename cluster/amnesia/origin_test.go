@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	pb "github.com/lni/dragonboat/v4/raftpb"
+
+	"leat/cluster/raftlog"
 )
 
 func TestContradictingLeader(t *testing.T) {
@@ -27,5 +29,23 @@ func TestContradictingLeader(t *testing.T) {
 	o := origin{term: 4, committed: at(1, 8)}
 	if o.isContradicted(&pb.Message{Term: 2, LogTerm: 1, LogIndex: 7, Entries: entry(2, 8)}) {
 		t.Error("a delayed message of an earlier leader counts")
+	}
+}
+
+func TestConflictingEntries(t *testing.T) {
+	for name, c := range map[string]struct {
+		a, b raftlog.Position
+		want bool
+	}{
+		"the same entry":                {at(3, 8), at(3, 8), false},
+		"an empty log":                  {at(3, 8), at(0, 0), false},
+		"a later entry of the term":     {at(3, 8), at(3, 9), false},
+		"a later entry of a later term": {at(3, 8), at(4, 9), false},
+		"two terms at one index":        {at(3, 8), at(4, 8), true},
+		"the term falls":                {at(3, 8), at(2, 9), true},
+	} {
+		if inConflict(c.a, c.b) != c.want || inConflict(c.b, c.a) != c.want {
+			t.Errorf("%s: want %v", name, c.want)
+		}
 	}
 }

@@ -22,9 +22,10 @@ type Report struct {
 type contact uint8
 
 const (
-	awaited  contact = iota // it has not been asked yet, or is starting and cannot answer
-	answered                // it has sent a Report
-	absent                  // it is unreachable, or runs a release that sends no Report
+	awaited     contact = iota // it has not been asked yet, or is starting and cannot answer
+	answered                   // it has sent a Report
+	absent                     // it is unreachable, or runs a release that sends no Report
+	conflicting                // it has committed other entries than the replica, so its Report does not count
 )
 
 // witness is what a replica on probation has last heard of a member.
@@ -95,6 +96,17 @@ func (p *probation) silent(others []*members.Remote) (names []string) {
 		}
 	}
 	return names
+}
+
+// isOutvoted reports whether a majority of the shard's replicas have committed other entries than this one.
+func (p *probation) isOutvoted(replicas []*members.Remote) bool {
+	count := 0
+	for _, other := range replicas {
+		if p.witnesses[other.ReplicaID].contact == conflicting {
+			count++
+		}
+	}
+	return count > (len(replicas)+1)/2
 }
 
 // isDeposed reports whether the leader of a term is known to have a successor. A replica that has forgotten the later

@@ -22,15 +22,15 @@ func (db *DB) Extent(shardID, replicaID uint64) (e Extent, err error) {
 	// Read the commit index first: entries that are replaced afterwards lie behind it.
 	commit := db.index.metadata(shardID, replicaID).state.Commit
 	last := db.DurableIndex(shardID, replicaID)
-	if e.Committed, err = db.position(shardID, replicaID, min(commit, last)); err != nil {
+	if e.Committed, err = db.Position(shardID, replicaID, min(commit, last)); err != nil {
 		return e, err
 	}
-	e.Last, err = db.position(shardID, replicaID, last)
+	e.Last, err = db.Position(shardID, replicaID, last)
 	return e, err
 }
 
-// position returns the position of an entry, or that of the snapshot if the snapshot includes the entry.
-func (db *DB) position(shardID, replicaID, index uint64) (Position, error) {
+// Position returns the position of an entry, or that of the snapshot if the snapshot includes the entry.
+func (db *DB) Position(shardID, replicaID, index uint64) (Position, error) {
 	if saved := db.index.metadata(shardID, replicaID); index <= saved.snapIndex {
 		return Position{saved.snapTerm, saved.snapIndex}, nil
 	}
