@@ -21,7 +21,7 @@ const (
 	// askTimeout limits a call, and the connection attempt after a failed call.
 	askTimeout = time.Second
 	// taskVote names the obstacle of a replica with amnesia.
-	taskVote = "vote"
+	taskVote = "elect the leader"
 )
 
 // Inquiry is the request for a Report. The names of its fields are part of the protocol.
