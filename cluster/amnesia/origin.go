@@ -25,12 +25,12 @@ func (o origin) isContradicted(m *pb.Message) bool {
 		slices.ContainsFunc(m.Entries, func(e pb.Entry) bool { return o.conflicts(e.Term, e.Index) })
 }
 
-// conflicts reports whether a log with the given entry cannot have the committed one. Terms never fall within a log.
+// conflicts reports whether a log with the given entry cannot have the committed one. It ignores later entries.
 func (o origin) conflicts(term, index uint64) bool {
-	return index == o.committed.Index && term != o.committed.Term || index < o.committed.Index && term > o.committed.Term
+	return index <= o.committed.Index && inConflict(raftlog.Position{Term: term, Index: index}, o.committed)
 }
 
-// inConflict reports whether no log can have both entries.
+// inConflict reports whether no log can have both entries. Terms never fall within a log.
 func inConflict(a, b raftlog.Position) bool {
 	return a.Index <= b.Index && a.Term > b.Term || b.Index <= a.Index && b.Term > a.Term
 }
