@@ -141,13 +141,17 @@ func startFromImages(c *sim.Cluster) func() {
 	return func() { startStopped(c) }
 }
 
-// uneven gives each disk and each link between nodes its own delay. Writes then arrive during syncs, and some replicas
-// learn of a commit long after its client.
+// uneven gives each disk and each link between nodes its own delay. Writes then arrive during syncs, and one node
+// learns of commits long after their clients.
 func uneven(c *sim.Cluster) func() {
+	late := c.Shuffled()[0]
 	for _, n := range c.Nodes() {
 		n.Disk.SetSyncDelay(randomDelay(c, 40*time.Millisecond))
 		for _, other := range othersThan(c, n) {
-			delay := randomDelay(c, 80*time.Millisecond)
+			delay := randomDelay(c, 40*time.Millisecond)
+			if other == late {
+				delay += 80 * time.Millisecond
+			}
 			c.Net.SetLink(n.IP, other.IP, simnet.Link{Delay: delay, Jitter: delay / 2})
 		}
 	}

@@ -32,7 +32,7 @@ func start(c *sim.Cluster, late time.Duration) (check func()) {
 		c.GoRecorder("keys/client", pause, registers.Step)
 	}
 	c.GoRecorder("keys/expiry", pause, expirer(registers))
-	c.Go("keys/overlap", 2*pause, overlapper(c, registers))
+	c.Go("keys/overlap", pause/2, overlapper(c, registers))
 	w := &watcher{cluster: c}
 	c.Go("keys/watcher", pause/5, w.step)
 	return func() {
@@ -84,29 +84,30 @@ func expirer(registers *history.Registers) history.Step {
 	}
 }
 
-// overlapper returns a step that reads its own writes at a node, while earlier reads are in progress there. Reads share
-// their confirmation by the leader, and must not share one that is older than the write.
+// overlapper returns a step that writes a key at one node, and reads it at another while an earlier read is in progress
+// there. Reads share their confirmation by the leader, and must not share one that is older than the write.
 func overlapper(c *sim.Cluster, registers *history.Registers) func(*sim.Client) error {
-	const rounds = 2
-	other, steps := c.NewClient("keys/overlap"), 0
-	return func(client *sim.Client) (err error) {
-		defer client.FailOver()
+	const maxReadTime = 300 * time.Millisecond
+	reader, writer, steps := c.NewClient("keys/overlap"), c.NewClient("keys/overlap"), 0
+	writer.HTTP.Timeout = time.Second
+	return func(client *sim.Client) error {
 		steps++
-		n, key := client.Node(), fmt.Sprintf("keys_%c/overlap%d", 'a'+steps%2, steps/4)
+		n, key := client.Node(), fmt.Sprintf("keys_%c/overlap%d", 'a'+steps%2, steps/8)
+		client.FailOver()
+		began := time.Now()
+		if _, err := registers.Version(client.RecorderAt(n), key); err != nil {
+			return err
+		}
+		readTime := min(time.Since(began), maxReadTime)
 		var reading sync.WaitGroup
 		defer reading.Wait()
-		reading.Go(func() {
-			for range rounds {
-				if _, err := registers.Version(other.RecorderAt(n), key); err != nil {
-					return
-				}
-			}
-		})
-		for i := 0; i < rounds && err == nil; i++ {
-			if _, err = registers.Put(client.RecorderAt(n), key, 0); err == nil {
-				_, err = registers.Version(client.RecorderAt(n), key)
-			}
+		reading.Go(func() { _, _ = registers.Version(reader.RecorderAt(n), key) }) // the history has its outcome
+		// The write has to reach the leader after that read's request for a confirmation.
+		time.Sleep(time.Duration(client.Rand.Float64() * 0.7 * float64(readTime)))
+		if _, err := registers.Put(writer.RecorderAt(client.Node()), key, 0); err != nil {
+			return nil // the first read is progress, because no two adjacent nodes need to be up
 		}
+		_, err := registers.Version(client.RecorderAt(n), key)
 		return err
 	}
 }
