@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -15,11 +16,23 @@ import (
 const checkTime = 30 * time.Second
 
 // clock gives the times of a history, in nanoseconds.
-type clock struct{ began time.Time }
+type clock struct {
+	began time.Time
+	last  *atomic.Int64
+}
 
-func newClock() clock { return clock{time.Now()} }
+func newClock() clock { return clock{time.Now(), new(atomic.Int64)} }
 
-func (c clock) now() int64 { return int64(time.Since(c.began)) + 1 } // 0 stands for no time
+// now is above 0, which stands for no time, and above all earlier results. In virtual time, a client's next operation
+// begins at the instant at which its last one has returned, and the two would otherwise count as concurrent.
+func (c clock) now() int64 {
+	for {
+		last := c.last.Load()
+		if next := max(int64(time.Since(c.began)), last) + 1; c.last.CompareAndSwap(last, next) {
+			return next
+		}
+	}
+}
 
 // Linearizable returns an error unless the model could have executed the operations in some order.
 func Linearizable(m porcupine.Model, history []porcupine.Operation) error {
