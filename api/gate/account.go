@@ -106,16 +106,37 @@ func (a *Account) TakeSpare(bytes int64) int64 {
 	b := a.Budget
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	spare := max(0, large.share(b.limit())-b.used-a.Held()) / 2
-	if len(b.queue.waiters) > 0 {
-		spare = 0
-	}
-	if spare < bytes {
+	if spare := b.spare(a); spare < bytes {
 		bytes = spare
 		b.announceShortage()
 	}
 	a.add(bytes)
 	return bytes
+}
+
+// spare returns the most that TakeSpare may charge to an account. The caller holds mu.
+func (b *Budget) spare(a *Account) int64 {
+	if len(b.queue.waiters) > 0 {
+		return 0
+	}
+	return max(0, large.share(b.limit())-b.used-a.Held()) / 2
+}
+
+// takeUnlessShort is like TakeSpare, but charges all bytes or none. It uses the overdraft of a budget that others leave
+// mostly free, so that the size of the budget alone does not shorten a response.
+func (a *Account) takeUnlessShort(bytes int64) bool {
+	if bytes == 0 || a.addFree(bytes) {
+		return true
+	}
+	possible, b := a.possible(bytes), a.Budget
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if bytes > b.spare(a) && !(possible && b.overdrawIdle(a, bytes)) {
+		b.announceShortage()
+		return false
+	}
+	a.add(bytes)
+	return true
 }
 
 // Wait is like Take, but waits for the memory until ctx ends. The error is ErrOverBudget if waiting cannot help. The

@@ -13,6 +13,8 @@ type Meter struct {
 	// ReserveSpare may use the slack of the budget for up to MinSpare bytes of data. It fails for more than MaxSpare,
 	// unless that is 0.
 	MinSpare, MaxSpare int
+	// Whole lets ReserveSpare exceed the limit of an idle budget, for data whose reader expects all of it.
+	Whole bool
 
 	// Reserve waits until Context ends, and at most for Timeout.
 	Context context.Context
@@ -56,6 +58,9 @@ func (m *Meter) ReserveSpare(bytes int) bool {
 	missing := m.missing(bytes)
 	if missing > 0 && bytes <= m.MinSpare {
 		return m.Account.TrySet(m.Account.Held() + missing)
+	}
+	if m.Whole {
+		return m.Account.takeUnlessShort(missing)
 	}
 	return m.Account.TakeSpare(missing) == missing
 }

@@ -44,6 +44,47 @@ func TestMeter(t *testing.T) {
 	}
 }
 
+func TestPagesAreWholeUnlessMemoryIsShort(t *testing.T) {
+	t.Parallel()
+	const mib, page = 1 << 20, 17 << 20
+	// read returns the meter of a page, and how much of the page it has got.
+	read := func(budget *Budget) (m *Meter, bytes int) {
+		m = &Meter{Account: &Account{Budget: budget}, Copies: 4, MinSpare: mib, Whole: true}
+		for bytes < page && m.ReserveSpare(bytes+mib/4) {
+			bytes += mib / 4
+		}
+		return m, bytes
+	}
+	for name, c := range map[string]struct {
+		total, responses, keys int64
+		whole                  bool
+	}{
+		"idle and small":           {96 * mib, 0, 0, true},
+		"idle":                     {400 * mib, 0, 0, true},
+		"some responses":           {128 * mib, 4 * mib, 0, true},
+		"large and busy":           {8000 * mib, 550 * mib, 0, true},
+		"many responses":           {128 * mib, 12 * mib, 0, false},
+		"other uses take the rest": {128 * mib, 0, 85 * mib, false},
+	} {
+		node := memory.NewBudget(c.total)
+		node.Pool(memory.Keys).Add(c.keys)
+		budget := NewPoolBudget(node.Pool(memory.Responses), 0)
+		(&Account{Budget: budget}).Set(c.responses)
+		for range 2 { // the first page leaves nothing behind
+			m, bytes := read(budget)
+			if bytes < mib || bytes == page != c.whole {
+				t.Errorf("%s: the page has %d bytes", name, bytes)
+			}
+			second, bytes := read(budget)
+			if bytes > mib && c.total < 1000*mib {
+				t.Errorf("%s: a page beside the first has %d bytes", name, bytes)
+			}
+			second.Release()
+			m.Release()
+		}
+	}
+}
+
 func TestStalledReadersGiveWay(t *testing.T) {
 	t.Parallel()
 	for _, othersWait := range []bool{false, true} {

@@ -13,6 +13,9 @@ const (
 	minRate = 256 << 10
 	// transferBytes is the most that an account with an overdraft transfers before it notes its progress.
 	transferBytes = 64 << 10
+	// maxIdleOverdraft is how many times the limit an account may hold through overdrawIdle. The limit of responses is
+	// an eighth of the node's budget, and less if other uses need the memory.
+	maxIdleOverdraft = 6
 )
 
 // ErrSlowClient is the error of a read or write that was interrupted because other requests need its memory.
@@ -37,6 +40,21 @@ func (q *queue) overdraw(a *Account, c class) {
 	}
 	q.overdrafts[c] = overdraft{account: a, since: time.Now()}
 	a.overdrawn.Store(true)
+}
+
+// overdrawIdle reports whether an account may grow by bytes in the large overdraft. It gets a free one if others use at
+// most half of the limit and nobody waits. The caller holds mu.
+func (b *Budget) overdrawIdle(a *Account, bytes int64) bool {
+	q, limit := &b.queue, b.limit()
+	if a.Held()+bytes > maxIdleOverdraft*limit {
+		return false
+	}
+	holder, others := q.overdrafts[large].account, b.used-counted(a.Held())
+	if holder == nil && len(q.waiters) == 0 && others <= limit/2 {
+		q.overdraw(a, large)
+		return true
+	}
+	return holder == a && len(q.waiters) == 0
 }
 
 func (q *queue) overdraftOf(a *Account) *overdraft {

@@ -75,6 +75,8 @@ type Rows struct {
 	Skipped  int64             `json:"skipped,omitempty"`  // rows before the first one that have been deleted
 	Complete *bool             `json:"complete,omitempty"` // results only: a bounded run has ended
 	Changes  bool              `json:"changes,omitempty"`  // results only: rows may replace or withdraw earlier ones
+	// Truncated is true if the page has fewer rows than the limit, although more follow at next_offset.
+	Truncated bool `json:"truncated,omitempty"`
 	// Warnings say which rows the results lack, because they were late or had errors.
 	Warnings []string `json:"warnings,omitempty"`
 	// NoRows says why a page of results is empty, and what helps.
@@ -106,5 +108,7 @@ func (h *Handler) rows(req *transport.Request, of output.Log) (a Rows, rows resu
 	}
 	stale := node.MarkStale(req, h.queries.Outage(p.query))
 	rows, err = h.queries.Rows(p.query, of, p.offset, p.limit, req.AnswerMeter(pageCopies))
-	return Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped, Stale: stale}, rows, err
+	a = Rows{Rows: transport.NotNil(rows.Rows), Next: rows.Next, Skipped: rows.Skipped, Stale: stale}
+	a.Truncated = rows.Truncated
+	return a, rows, err
 }

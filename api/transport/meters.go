@@ -46,7 +46,7 @@ func (r *Request) AnswerMeter(copies int) memory.Meter {
 		r.AtEnd(func() { account.Set(0) })
 	}
 	m := r.server.newMeter(account, copies, thisResponse)
-	m.MinSpare = wholePageBytes
+	m.MinSpare, m.Whole = wholePageBytes, true
 	return &m
 }
 

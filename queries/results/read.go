@@ -27,6 +27,8 @@ type Rows struct {
 	Next    log.Offset // offset for the next call
 	// Skipped counts the requested rows before From that have been trimmed.
 	Skipped int64
+	// Truncated is true if there are fewer rows than were requested, although more follow at Next.
+	Truncated bool
 	// Complete is true if the query has ended and there are no rows after Next.
 	Complete bool
 	// Watermark is the watermark of the query in epoch ms; nil if there is none yet.
@@ -67,14 +69,13 @@ type reader struct {
 	meter  memory.Meter
 	buf    []byte
 
-	valueBytes int
-	bytes      int  // memory of the rows so far
-	full       bool // no further rows may be added
+	valueBytes int // of the rows of the current log
+	bytes      int // memory of all rows so far
 }
 
 // scan adds the records up to an offset to rows, and advances rows.Next.
 func (r *reader) scan(topic string, to log.Offset, rows *Rows) error {
-	for more := true; more && rows.Next < to && !r.full; {
+	for more := true; more && rows.Next < to && !rows.Truncated; {
 		from := rows.Next
 		lacks, err := r.readOnce(topic, to, rows)
 		if err != nil {
@@ -100,7 +101,7 @@ func (r *reader) readOnce(topic string, to log.Offset, rows *Rows) (lacks int, _
 	}
 	r.buf = frames.Bytes()
 	cursor := frames.Records(rows.Next)
-	for rows.Next < to && !r.full {
+	for rows.Next < to {
 		record, ok := cursor.Next()
 		if !ok {
 			break
@@ -109,8 +110,8 @@ func (r *reader) readOnce(topic string, to log.Offset, rows *Rows) (lacks int, _
 		if r.bytes == 0 && !r.meter.TryReserve(size) {
 			return size, nil
 		}
-		if r.bytes > 0 && !r.meter.ReserveSpare(r.bytes+size) {
-			r.full = true
+		if r.valueBytes >= maxRowsBytes || r.bytes > 0 && !r.meter.ReserveSpare(r.bytes+size) {
+			rows.Truncated = true
 			break
 		}
 		both, n := slices.Concat(record.Key, output.Readable(record.Value)), len(record.Key)
@@ -118,7 +119,6 @@ func (r *reader) readOnce(topic string, to log.Offset, rows *Rows) (lacks int, _
 		rows.Next = record.Offset + 1
 		r.bytes += size
 		r.valueBytes += len(record.Value)
-		r.full = r.valueBytes >= maxRowsBytes
 	}
 	return 0, cursor.Err()
 }
@@ -136,6 +136,7 @@ func (r *reader) readLog(topic string, from log.Offset, limit int) (Rows, error)
 	if _, ok := r.topics.Topic(topic); !ok {
 		return rows, nil
 	}
+	r.valueBytes = 0
 	to := from + log.Offset(max(0, limit))
 	for {
 		err := r.scan(topic, to, &rows)
@@ -146,6 +147,7 @@ func (r *reader) readLog(topic string, from log.Offset, limit int) (Rows, error)
 		case fault.KindOf(err) != fault.OutOfRange:
 			return rows, err
 		case len(rows.Rows) > 0:
+			rows.Truncated = true
 			return rows, nil // the next call reports the error
 		}
 		p, err := r.topics.Partition(topic, 0)
@@ -174,6 +176,7 @@ func Read(topics Topics, parts Parts, offset log.Offset, limit int, meter memory
 		left := min(log.Offset(limit-len(rows.Rows)), p.rows-at)
 		more, err := r.readLog(p.Topic, at, int(left))
 		if err != nil || len(rows.Rows) > 0 && more.Skipped > 0 { // the next call reports the gap
+			rows.Truncated = err == nil
 			return rows, err
 		}
 		if len(rows.Rows) == 0 {
@@ -181,7 +184,7 @@ func Read(topics Topics, parts Parts, offset log.Offset, limit int, meter memory
 			rows.Skipped = int64(rows.From - offset)
 		}
 		rows.Rows, rows.Next = append(rows.Rows, more.Rows...), p.Base+more.Next
-		rows.Keys = append(rows.Keys, more.Keys...)
+		rows.Keys, rows.Truncated = append(rows.Keys, more.Keys...), more.Truncated
 		if len(rows.Rows) >= limit || more.Next < p.rows {
 			break
 		}

@@ -59,16 +59,21 @@ func TestRead(t *testing.T) {
 		{3, 0, "[] from 3 to 3, 0 skipped"},
 	} {
 		rows, err := Read(b, parts, c.offset, c.limit, memory.Unmetered)
+		if rows.Truncated {
+			t.Errorf("%d rows from %d are truncated", c.limit, c.offset)
+		}
 		if got := fmt.Sprintf("%s from %d to %d, %d skipped", rows.Rows, rows.From, rows.Next, rows.Skipped); err != nil || got != c.want {
 			t.Errorf("%d rows from %d: got %s, %v, want %s", c.limit, c.offset, got, err, c.want)
 		}
 	}
 	for spare, want := range map[memory.Uncounted]string{
-		0: "[2] to 3", 2 * (rowOverhead + 1): "[2 3] to 4", 3 * (rowOverhead + 1): "[2 3 4] to 5",
+		0:                     "[2] to 3, truncated: true",
+		2 * (rowOverhead + 1): "[2 3] to 4, truncated: true",
+		3 * (rowOverhead + 1): "[2 3 4] to 5, truncated: false",
 	} {
 		m := &busyMeter{Uncounted: spare}
 		rows, err := Read(b, parts, 0, 10, m)
-		if got := fmt.Sprintf("%s to %d", rows.Rows, rows.Next); err != nil || got != want || m.reserved != rowOverhead+1 {
+		if got := fmt.Sprintf("%s to %d, truncated: %t", rows.Rows, rows.Next, rows.Truncated); err != nil || got != want || m.reserved != rowOverhead+1 {
 			t.Errorf("%d spare bytes: got %s, %v after a wait for %d, want %s", spare, got, err, m.reserved, want)
 		}
 	}
