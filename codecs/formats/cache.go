@@ -11,10 +11,13 @@ import (
 	"leat/internal/memory"
 )
 
+// minDecoderBytes is the memory for the parsed schemas of a decoder, if the cache has less.
+const minDecoderBytes = 16 << 20
+
 // Cache has parsed schemas for several libraries. The zero value has a fixed limit. It is safe for concurrent use.
 type Cache struct {
 	recent   memory.Cache[int, *schema] // by ID
-	inUse    weakSchemas                // finds evicted schemas that a decoder still has
+	inUse    weakByID[schema]           // finds evicted schemas that a decoder still has
 	compiler protocodec.Compiler
 	parsing  registry.ParseLimiter
 }
@@ -26,6 +29,9 @@ func NewCache(pool *memory.Pool) *Cache {
 	return c
 }
 
+// fits reports whether one decoder may keep parsed schemas of so many bytes.
+func (c *Cache) fits(bytes int64) bool { return bytes <= minDecoderBytes || bytes <= c.recent.Limit() }
+
 // parse returns a registered schema in parsed form.
 func (c *Cache) parse(source *registry.Schema) *schema {
 	if s := c.find(source); s != nil {
@@ -36,7 +42,7 @@ func (c *Cache) parse(source *registry.Schema) *schema {
 		return s
 	}
 	s := parseWith(&c.compiler, source)
-	c.inUse.put(s)
+	c.inUse.put(s.id, s)
 	c.recent.Put(s.id, s, s.bytes, s.shared...)
 	return s
 }
@@ -62,29 +68,29 @@ func isSame(a, b *registry.Schema) bool {
 		slices.Equal(a.References, b.References) && slices.Equal(a.Sources, b.Sources)
 }
 
-// weakSchemas has schemas by ID, without keeping them in memory. It is safe for concurrent use.
-type weakSchemas struct {
+// weakByID has schemas by ID, without keeping them in memory. It is safe for concurrent use.
+type weakByID[T any] struct {
 	mu      sync.Mutex
-	byID    map[int]weak.Pointer[schema]
+	byID    map[int]weak.Pointer[T]
 	pruneAt int // the number of entries at which those of collected schemas are deleted
 }
 
 // get returns nil if there is no such schema.
-func (w *weakSchemas) get(id int) *schema {
+func (w *weakByID[T]) get(id int) *T {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.byID[id].Value()
 }
 
-func (w *weakSchemas) put(s *schema) {
+func (w *weakByID[T]) put(id int, s *T) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.byID == nil {
-		w.byID = map[int]weak.Pointer[schema]{}
+		w.byID = map[int]weak.Pointer[T]{}
 	}
 	if len(w.byID) >= w.pruneAt {
-		maps.DeleteFunc(w.byID, func(_ int, p weak.Pointer[schema]) bool { return p.Value() == nil })
+		maps.DeleteFunc(w.byID, func(_ int, p weak.Pointer[T]) bool { return p.Value() == nil })
 		w.pruneAt = 2 * len(w.byID)
 	}
-	w.byID[s.id] = weak.Make(s)
+	w.byID[id] = weak.Make(s)
 }

@@ -11,17 +11,17 @@ import (
 	"leat/codecs"
 	"leat/codecs/avrocodec"
 	"leat/codecs/jsoncodec"
+	"leat/codecs/registry"
 )
 
-const (
-	// maxWriters is the maximum number of decoders that are kept from one batch to the next.
-	maxWriters = 64
-	// minWriterBytes is the memory for their schemas, if the cache of the library has less.
-	minWriterBytes = 16 << 20
-)
+// maxWriters is the maximum number of decoders that are kept from one batch to the next.
+const maxWriters = 64
 
 // decoder implements codecs.FramedDecoder. It has a decoder for each schema that a frame identifies, and one for
 // records without framing.
+//
+// Once its parsed schemas exceed their limit it is full, and adds no more. A batch that needs others is decoded in
+// rounds, each of which begins by dropping all schemas. So a batch parses each of its schemas at most once.
 type decoder struct {
 	format        *format
 	paths         []codecs.Path // without codecs.RecordType
@@ -34,6 +34,9 @@ type decoder struct {
 	batch         uint64 // number of batches so far
 	used          []*writer
 	bad           []codecs.RowError
+	// unparsed has the schemas that there was no room for since Prepare, so that Decode does not need the registry.
+	unparsed map[uint32]*registry.Schema
+	deferred []int // rows for the next round
 
 	misfits []string
 	union   codecs.Decoder // see checkFirstBranch
@@ -129,12 +132,21 @@ func (d *decoder) WrittenType(record []byte) *codecs.Type {
 	return w.written
 }
 
+type optionalKey struct{}
+
+// Optional returns a context for records that the caller can do without. The Prepare of a decoder fails in it if their
+// schemas do not fit in memory together, because decoding them would then take long.
+func Optional(ctx context.Context) context.Context {
+	return context.WithValue(ctx, optionalKey{}, true)
+}
+
 // Prepare implements codecs.FramedDecoder.
 func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 	library := d.format.library
 	if library.registry == nil {
 		return nil
 	}
+	d.unparsed = nil
 	asked := false
 	before := int64(-1) // the schema ID of the previous record
 	for _, v := range values {
@@ -155,7 +167,7 @@ func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 			continue
 		}
 		before = int64(id)
-		if d.byID[id] != nil {
+		if d.byID[id] != nil || d.unparsed[id] != nil {
 			continue
 		}
 		if before > library.last.Load() && !asked {
@@ -167,23 +179,31 @@ func (d *decoder) Prepare(ctx context.Context, values [][]byte) error {
 		if err := d.add(id); err != nil {
 			return err
 		}
+		if d.unparsed != nil && ctx.Value(optionalKey{}) != nil {
+			return errors.New("the schemas of the records do not fit in memory together")
+		}
 	}
 	return nil
 }
 
-// add creates the decoder for a schema ID. It does nothing if the ID is not registered.
+// add creates the decoder for a schema ID. It does nothing if the ID is not registered. If d is full, it adds the
+// schema to d.unparsed instead.
 func (d *decoder) add(id uint32) error {
 	if id == 0 && d.format.translated {
 		d.byID[id] = &writer{refused: "the schema id is 0: the source has found no usable schema in Kafka's registry"}
 		return nil
 	}
-	s, err := d.format.byID(id)
+	source, err := d.format.sourceByID(id)
 	switch {
 	case errors.Is(err, errUnknownID):
 		return nil
 	case err != nil:
 		return fmt.Errorf("look for the schema with the id %d: %w", id, err)
+	case d.isFull():
+		d.setAside(id, source)
+		return nil
 	}
+	s := d.format.library.cache.parse(source)
 	what := fmt.Sprintf("the schema with the id %d", id)
 	noted := len(d.misfits)
 	w := &writer{}
@@ -203,6 +223,28 @@ func (d *decoder) add(id uint32) error {
 	return nil
 }
 
+func (d *decoder) isFull() bool { return !d.format.library.cache.fits(d.schemaBytes) }
+
+func (d *decoder) setAside(id uint32, source *registry.Schema) {
+	if d.unparsed == nil {
+		d.unparsed = map[uint32]*registry.Schema{}
+	}
+	d.unparsed[id] = source
+}
+
+// dropSchemas removes the writers of all frames. Their cells stay valid.
+func (d *decoder) dropSchemas() {
+	for id, w := range d.byID {
+		if w.parsed != nil {
+			d.setAside(id, w.parsed.source)
+		}
+	}
+	clear(d.byID)
+	clear(d.byFingerprint)
+	clear(d.used[:cap(d.used)])
+	d.used, d.schemaBytes = d.used[:0], 0
+}
+
 // keep counts the schema of a new writer, and returns the writer.
 func (d *decoder) keep(w *writer, s *schema) *writer {
 	w.parsed = s
@@ -214,7 +256,7 @@ func (d *decoder) keep(w *writer, s *schema) *writer {
 // have been registered on another one.
 func (d *decoder) unknownFingerprint(v []byte) bool {
 	mark, _, framed := codecs.CutSingleObject(v)
-	return framed && d.format.subject != "" && d.byFingerprint[mark] == nil && d.format.byFingerprint(mark) == nil
+	return framed && d.format.subject != "" && d.byFingerprint[mark] == nil && !d.format.hasFingerprint(mark)
 }
 
 // Decode implements codecs.Decoder.
@@ -231,12 +273,15 @@ func (d *decoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowErro
 	}
 	d.deal(values)
 	d.bad = d.bad[:0]
-	if len(d.used) == 1 && d.used[0].decoder != nil {
+	if len(d.used) == 1 && d.used[0].decoder != nil && len(d.deferred) == 0 {
 		d.report(d.used[0], d.used[0].decoder.Decode(d.used[0].values, into))
 		d.forget()
 		return d.bad
 	}
 	into.Reset(len(values), len(d.paths)+len(d.typeColumns))
+	for len(d.deferred) > 0 {
+		d.nextRound(values, into)
+	}
 	for _, w := range d.used {
 		d.decode(w, into)
 	}
@@ -270,7 +315,31 @@ func (d *decoder) uniform(values [][]byte) *writer {
 	return w
 }
 
-// deal assigns each record to the decoder of its schema.
+// nextRound decodes the framed records that have been dealt, drops their schemas, and deals the deferred records.
+// Unframed records wait for the last round, because their decoder would overwrite its earlier cells.
+func (d *decoder) nextRound(values [][]byte, into *codecs.Columns) {
+	var waiting []*writer
+	for _, w := range d.used {
+		if w == d.bare {
+			waiting = append(waiting, w)
+		} else {
+			d.decode(w, into)
+		}
+	}
+	d.dropSchemas()
+	d.used = append(d.used, waiting...)
+	rows := d.deferred
+	d.deferred = d.deferred[:0]
+	for _, row := range rows {
+		if w, value := d.findWriter(values[row]); w != nil {
+			d.give(w, row, value)
+		} else {
+			d.deferred = append(d.deferred, row)
+		}
+	}
+}
+
+// deal assigns each record to the decoder of its schema, or defers it.
 func (d *decoder) deal(values [][]byte) {
 	d.used = d.used[:0]
 	var last *writer // the decoder of the previous record, if its schema ID alone determines it
@@ -281,7 +350,11 @@ func (d *decoder) deal(values [][]byte) {
 			d.give(last, row, rest)
 			continue
 		}
-		w, value := d.writerOf(v)
+		w, value := d.findWriter(v)
+		if w == nil {
+			d.deferred = append(d.deferred, row)
+			continue
+		}
 		d.give(w, row, value)
 		before = id
 		if framed && d.byID[id] == w && w.foreign == nil {
@@ -301,9 +374,18 @@ func (d *decoder) give(w *writer, row int, value []byte) {
 	w.rows, w.values = append(w.rows, row), append(w.values, value)
 }
 
-// writerOf returns the decoder of a record, and the record without its frame. If the schema of a frame is unknown, the
-// bytes count as part of a record without framing.
+// writerOf is like findWriter, but makes room for the schema. It must not be called during Decode.
 func (d *decoder) writerOf(v []byte) (w *writer, value []byte) {
+	if w, value = d.findWriter(v); w != nil {
+		return w, value
+	}
+	d.dropSchemas()
+	return d.findWriter(v)
+}
+
+// findWriter returns the decoder of a record, and the record without its frame. If the schema of a frame is unknown,
+// the bytes count as part of a record without framing. w is nil if d is too full for the schema.
+func (d *decoder) findWriter(v []byte) (w *writer, value []byte) {
 	if len(v) == 0 && d.tombstones != nil {
 		return d.tombstones, v
 	}
@@ -315,6 +397,8 @@ func (d *decoder) writerOf(v []byte) (w *writer, value []byte) {
 			_ = d.add(id) // Prepare returns the error; without Prepare, the record counts as unframed
 		}
 		switch w := d.byID[id]; {
+		case w == nil && d.unparsed[id] != nil && d.isFull():
+			return nil, nil
 		case w == nil, w.foreign != nil && d.isBare(w, v, value):
 			return d.bare, v
 		case w.messages != nil:
@@ -326,6 +410,9 @@ func (d *decoder) writerOf(v []byte) (w *writer, value []byte) {
 	}
 	if mark, value, framed := codecs.CutSingleObject(v); framed {
 		if d.byFingerprint[mark] == nil {
+			if d.isFull() && d.format.hasFingerprint(mark) {
+				return nil, nil
+			}
 			if s := d.format.byFingerprint(mark); s != nil {
 				w := d.newWriter(s, fmt.Sprintf("the schema with the fingerprint %016x", mark))
 				d.byFingerprint[mark] = d.keep(w, s)
@@ -399,8 +486,7 @@ func (d *decoder) forget() {
 			w.messages.forget(stale)
 		}
 	}
-	fit := d.schemaBytes <= minWriterBytes || d.schemaBytes <= d.format.library.cache.recent.Limit()
-	if fit && len(d.byID)+len(d.byFingerprint) <= maxWriters {
+	if !d.isFull() && len(d.byID)+len(d.byFingerprint) <= maxWriters {
 		return
 	}
 	drop := func(w *writer) bool {

@@ -104,14 +104,21 @@ func (s *schema) fieldsAmong(paths []codecs.Path) (found []int) {
 
 // messagesOf returns the different messages that the frames of records name, beginning with the last record.
 func (f *format) messagesOf(records [][]byte) (names []string) {
+	seen := map[string]bool{} // frames; the cache may be too small for their schemas
 	for _, record := range slices.Backward(records) {
 		id, rest, framed := codecs.CutConfluent(record)
-		index, _, indexed := protocodec.CutIndex(nil, rest)
-		if !framed || !indexed {
+		index, message, indexed := protocodec.CutIndex(nil, rest)
+		frame := record[:len(record)-len(message)]
+		if !framed || !indexed || seen[string(frame)] {
 			continue
 		}
-		s, err := f.byID(id)
-		if err != nil || s.proto == nil {
+		seen[string(frame)] = true
+		source, err := f.sourceByID(id)
+		if err != nil {
+			continue
+		}
+		s := f.library.cache.parse(source)
+		if s.proto == nil {
 			continue
 		}
 		if m, err := s.proto.MessageAt(index); err == nil && !slices.Contains(names, m.Name()) {

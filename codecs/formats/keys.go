@@ -47,8 +47,10 @@ type keyDecoder struct {
 	as06    bool
 	pinned  *pinnedKeys // nil = the present subjects count
 	origins map[uint32]keyOrigin
-	schemas map[uint32]*schema
+	schemas map[uint32]*registry.Schema
 	types   map[string]*keyType // by frame, including the message index
+	// typeBytes is the memory of the parsed schemas that types refer to.
+	typeBytes int64
 	// unpinned counts the schemas that have become key schemas of the topic since its subjects were pinned.
 	unpinned int
 
@@ -70,7 +72,7 @@ func (l *Library) newKeyDecoder(topic string, as06 bool) *keyDecoder {
 	f := &format{library: l, topic: topic, asWritten: true, omitsExtensions: as06}
 	return &keyDecoder{
 		format: f, frames: f.newDecoder([]codecs.Path{{}}), as06: as06,
-		origins: map[uint32]keyOrigin{}, schemas: map[uint32]*schema{}, types: map[string]*keyType{},
+		origins: map[uint32]keyOrigin{}, schemas: map[uint32]*registry.Schema{}, types: map[string]*keyType{},
 	}
 }
 
@@ -89,12 +91,12 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 		if d.origins[id] != unregistered {
 			continue
 		}
-		s, err := d.format.byID(id)
+		s, err := d.format.sourceByID(id)
 		if errors.Is(err, errUnknownID) {
 			continue
 		}
 		// A known schema may just have been added to the subject of the topic.
-		if err == nil && !asked && (d.pinned == nil || d.pinned.originOf(s.source) == otherKey) {
+		if err == nil && !asked && (d.pinned == nil || d.pinned.originOf(s) == otherKey) {
 			asked = true
 			err = d.format.library.catchUpWithRecords(ctx)
 		}
@@ -109,12 +111,12 @@ func (d *keyDecoder) Prepare(ctx context.Context, keys [][]byte) error {
 	return nil
 }
 
-func (d *keyDecoder) originOf(s *schema) (keyOrigin, error) {
-	present, err := d.format.library.keyOrigin(d.format.topic, s.id)
+func (d *keyDecoder) originOf(s *registry.Schema) (keyOrigin, error) {
+	present, err := d.format.library.keyOrigin(d.format.topic, s.ID)
 	if d.pinned == nil || err != nil {
 		return present, err
 	}
-	pinned := d.pinned.originOf(s.source)
+	pinned := d.pinned.originOf(s)
 	if pinned == otherKey && present == valueOnly { // both give a key the same name
 		return present, nil
 	}
@@ -145,7 +147,7 @@ func (d *keyDecoder) Decode(key []byte) (v codecs.Value, ambiguous bool) {
 	switch {
 	case origin == ownKey || !binary:
 		return v, false
-	case d.schemas[id].proto != nil && !d.encodesTo(key, v): // Protobuf takes most bytes for unknown fields
+	case d.schemas[id].Type == registry.Protobuf && !d.encodesTo(key, v): // Protobuf takes most bytes for unknown fields
 		return codecs.Value{}, false
 	}
 	return v, origin != recordName || v.Kind != codecs.Object
@@ -183,16 +185,20 @@ func (d *keyDecoder) encodesTo(key []byte, v codecs.Value) bool {
 // typeOf returns the type of a key that could be decoded, and the key without its frame.
 func (d *keyDecoder) typeOf(key []byte) (t *keyType, payload []byte) {
 	id, payload, _ := codecs.CutConfluent(key)
-	s := d.schemas[id]
-	if s.proto != nil {
+	source := d.schemas[id]
+	if source.Type == registry.Protobuf {
 		d.index, payload, _ = protocodec.CutIndex(d.index[:0], payload)
 	}
 	frame := key[:len(key)-len(payload)]
 	if t = d.types[string(frame)]; t == nil {
-		if len(d.types) >= maxWriters {
+		cache := d.format.library.cache
+		if len(d.types) >= maxWriters || !cache.fits(d.typeBytes) {
 			clear(d.types)
+			d.typeBytes = 0
 		}
+		s := cache.parse(source)
 		t = newKeyType(s, d.index, d.origins[id])
+		d.typeBytes += s.bytes
 		d.types[string(frame)] = t
 	}
 	return t, payload

@@ -36,7 +36,8 @@ type Library struct {
 	registry Schemas  // nil if there are no registered schemas
 	whole    Registry // the same without the limit of Within; nil if the library is read-only
 	last     atomic.Int64
-	known    weakSchemas // those that this library has found by ID
+	known    weakByID[schema]          // those that this library has found by ID
+	sources  weakByID[registry.Schema] // likewise; see sourceByID
 	cache    *Cache
 }
 
@@ -76,11 +77,23 @@ func (l *Library) byID(id int) (*schema, error) {
 	if known := l.known.get(id); known != nil {
 		return known, nil
 	}
-	registered, err := l.registry.ByID(id)
+	registered, err := l.sourceByID(id)
 	if err != nil {
 		return nil, err
 	}
 	s := l.cache.parse(registered)
-	l.known.put(s)
+	l.known.put(id, s)
 	return s, nil
+}
+
+// sourceByID is like byID, but does not parse the schema. While the result is in use, byID cannot fail for the ID.
+func (l *Library) sourceByID(id int) (*registry.Schema, error) {
+	if source := l.sources.get(id); source != nil {
+		return source, nil
+	}
+	source, err := l.registry.ByID(id)
+	if err == nil {
+		l.sources.put(id, source)
+	}
+	return source, err
 }

@@ -47,7 +47,7 @@ func (f *format) PrefilteredDecoder(paths []codecs.Path, p codecs.Prefilter) cod
 
 // Prepare implements codecs.FramedDecoder.
 func (d *prefilteredDecoder) Prepare(ctx context.Context, values [][]byte) error {
-	if err := d.decoder.Prepare(ctx, values); err != nil || d.direct > 0 {
+	if err := d.decoder.Prepare(ctx, values); err != nil || d.direct > 0 || d.unparsed != nil {
 		return err
 	}
 	return d.early.Prepare(ctx, values)
@@ -55,7 +55,8 @@ func (d *prefilteredDecoder) Prepare(ctx context.Context, values [][]byte) error
 
 // Decode implements codecs.Decoder.
 func (d *prefilteredDecoder) Decode(values [][]byte, into *codecs.Columns) []codecs.RowError {
-	if d.direct > 0 || len(d.byID)+len(d.byFingerprint) > maxWriters { // forget has to see which writers are in use
+	// With many schemas, forget has to see which writers are in use, and the filter would parse them a second time.
+	if d.direct > 0 || len(d.byID)+len(d.byFingerprint) > maxWriters || d.unparsed != nil {
 		d.direct = max(0, d.direct-len(values))
 		return d.decoder.Decode(values, into)
 	}
@@ -95,8 +96,8 @@ func (d *prefilteredDecoder) choose(values [][]byte, candidates []int32, bad []c
 
 // isSafe reports whether a record is valid if it is valid for the early columns.
 func (d *prefilteredDecoder) isSafe(record []byte) bool {
-	w, value := d.writerOf(record)
-	return w.safeBytes != nil && len(value) <= w.safeBytes()
+	w, value := d.findWriter(record)
+	return w != nil && w.safeBytes != nil && len(value) <= w.safeBytes()
 }
 
 // sample turns the filter off for a while if decoding twice costs more than it saves.

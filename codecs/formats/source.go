@@ -284,12 +284,31 @@ func (f *format) TypeAt(path codecs.Path) (*codecs.Type, error) {
 // byFingerprint returns the schema with a fingerprint, which is f.reader or a version of the subject; nil if there is
 // none.
 func (f *format) byFingerprint(mark uint64) *schema {
+	id, isReader := f.findFingerprint(mark)
+	switch {
+	case isReader:
+		return f.reader
+	case id == 0:
+		return nil
+	}
+	s, _ := f.library.byID(id) // nil if it has been deleted
+	return s
+}
+
+// hasFingerprint reports whether byFingerprint knows a fingerprint, without parsing its schema again.
+func (f *format) hasFingerprint(mark uint64) bool {
+	id, isReader := f.findFingerprint(mark)
+	return isReader || id != 0
+}
+
+// findFingerprint returns the ID of the subject's version with a fingerprint, or 0.
+func (f *format) findFingerprint(mark uint64) (id int, isReader bool) {
 	isAvro := f.reader != nil && f.reader.avro != nil
 	if isAvro && f.reader.avro.Fingerprint() == mark {
-		return f.reader
+		return 0, true
 	}
 	if f.subject == "" || !isAvro && !f.asWritten {
-		return nil
+		return 0, false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -298,12 +317,7 @@ func (f *format) byFingerprint(mark uint64) *schema {
 			f.readFingerprints(state)
 		}
 	}
-	id := f.fingerprints[mark]
-	if id == 0 {
-		return nil
-	}
-	s, _ := f.library.byID(id) // nil if it has been deleted
-	return s
+	return f.fingerprints[mark], false
 }
 
 func (f *format) readFingerprints(state uint64) {
@@ -336,12 +350,12 @@ func (f *format) owns(id uint32) bool {
 // errUnknownID is the error for an id that is not registered.
 var errUnknownID = errors.New("the id is not registered")
 
-// byID returns the schema with the ID of a frame. The error is errUnknownID if there is none.
-func (f *format) byID(id uint32) (*schema, error) {
+// sourceByID returns the unparsed schema with the ID of a frame. The error is errUnknownID if there is none.
+func (f *format) sourceByID(id uint32) (*registry.Schema, error) {
 	if f.library.registry == nil || int64(id) > f.library.last.Load() {
 		return nil, errUnknownID
 	}
-	s, err := f.library.byID(int(id))
+	s, err := f.library.sourceByID(int(id))
 	if fault.KindOf(err) == fault.NotFound {
 		return nil, errUnknownID
 	}

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"leat/codecs"
+	"leat/codecs/formats"
 	"leat/dataflow"
 	"leat/log"
 	"leat/queries/plan/advice"
@@ -107,7 +108,7 @@ func (l *Linter) RecordWarnings(ctx context.Context) spec.Warnings {
 	if l.Records == nil {
 		return l.CheckNewQuery(ctx)
 	}
-	return slices.Concat(l.CheckNewQuery(ctx), l.MissingRows(), l.delayWarnings(ctx))
+	return slices.Concat(l.CheckNewQuery(ctx), l.MissingRows(), l.delayWarnings(formats.Optional(ctx)))
 }
 
 // sourceWarnings warns if a stage reads an upstream query that never emits rows.

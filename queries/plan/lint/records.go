@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"leat/codecs/formats"
 	"leat/log"
 	"leat/queries/plan/rowformat"
 	"leat/queries/plan/sample"
@@ -63,6 +64,7 @@ func (l *Linter) sampledTopics(q *lower.Query) (list []*sample.Source) {
 // CheckNewQuery warns about likely mismatches between a new query and the records of its topics. It also warns if the
 // query treats a table's change events as the table's rows. If l.Records is nil, only this second check runs.
 func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
+	ctx = formats.Optional(ctx)
 	for _, q := range l.Query.All {
 		if text := q.ChangeStreamWarning(); text != "" && !slices.Contains(warnings, text) {
 			warnings = append(warnings, text)
@@ -88,6 +90,7 @@ func (l *Linter) CheckNewQuery(ctx context.Context) (warnings spec.Warnings) {
 // joins whose table has no valid rows at the stream's event times. It also warns about problems in the newest change
 // data capture events, such as a renamed column.
 func (l *Linter) CheckRunningQuery(ctx context.Context) (warnings spec.Warnings) {
+	ctx = formats.Optional(ctx)
 	for _, q := range l.Query.All {
 		for _, topic := range l.sampledTopics(q) {
 			warnings = append(warnings, topic.Changes(ctx, l.reader(ctx), false)...)
