@@ -131,7 +131,7 @@ func (n *node) await(name string) status.Status {
 	synctest.Wait()
 	s, err := n.Get(n.t.Context(), name)
 	n.check(err)
-	dead, err := n.DeadLetters(name, 0, 1)
+	dead, err := querytest.DeadLetters(n, name, 0, 1)
 	n.check(err)
 	if strings.Contains(name, "published") { // these statements sort their answers
 		s.Warnings = slices.DeleteFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, "ORDER BY without LIMIT") })

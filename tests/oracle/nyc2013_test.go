@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"leat/cluster"
+	"leat/internal/memory"
 	"leat/internal/testenv"
 	"leat/log"
 	"leat/log/bus"
@@ -20,7 +21,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
-	"leat/queries/results"
+	"leat/queries/results/output"
 )
 
 // flightQuery is a query over a year of flights, day by day and by origin.
@@ -299,8 +300,8 @@ func (f *flightTable) onNode(t *testing.T, n int) {
 		}
 	}
 	for _, q := range flightQueries() {
-		rows := collect(t, ctx, manager, q.name, manager.Results)
-		f.compare(t, q, n, rows, collect(t, ctx, manager, q.name, manager.Late))
+		rows := collect(t, ctx, manager, q.name, output.Results)
+		f.compare(t, q, n, rows, collect(t, ctx, manager, q.name, output.Late))
 	}
 }
 
@@ -333,7 +334,7 @@ func startNode(t *testing.T, ctx context.Context) *cluster.Node {
 }
 
 // collect reads one of a query's logs until it is complete.
-func collect(t *testing.T, ctx context.Context, m *queries.Manager, name string, read func(string, log.Offset, int) (results.Rows, error)) []string {
+func collect(t *testing.T, ctx context.Context, m *queries.Manager, name string, of output.Log) []string {
 	t.Helper()
 	var list []string
 	for at := log.Offset(0); ; {
@@ -341,7 +342,7 @@ func collect(t *testing.T, ctx context.Context, m *queries.Manager, name string,
 		if err != nil {
 			t.Fatal(err)
 		}
-		rows, err := read(name, at, 1000)
+		rows, err := m.Rows(name, of, at, 1000, memory.Unmetered)
 		if err != nil || rows.Stopped != nil {
 			t.Fatal(err, rows.Stopped)
 		}

@@ -61,7 +61,7 @@ func TestChangesEvery(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		rows, err := m.Results("q", 0, 100)
+		rows, err := querytest.Results(m, "q", 0, 100)
 		if err != nil {
 			t.Fatal(err)
 		}

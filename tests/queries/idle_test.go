@@ -91,7 +91,7 @@ func TestSemantics01IdlePartition(t *testing.T) {
 		m = startManager(t, b, "two")
 		synctest.Wait()
 		m.wantPartitions("25ms holds, 31ms")
-		late, err := m.Late("q", 0, 10)
+		late, err := querytest.Late(m, "q", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -107,7 +107,7 @@ func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, int
 	b.Interfere(nil)
 	time.Sleep(time.Minute)
 	counts = m.status("q").Rows
-	results, err := m.Results("q", 0, 1000)
+	results, err := querytest.Results(m, "q", 0, 1000)
 	if err != nil {
 		t.Fatal(err)
 	}

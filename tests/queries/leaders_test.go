@@ -266,7 +266,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 						if st := m.status("q"); st.State != "failed" || !strings.Contains(st.Error, tt.reason) {
 							t.Errorf("it is %s: %s", st.State, st.Error)
 						}
-						if rows, err := m.Results("q", 0, 10); err != nil || rows.Stopped == nil {
+						if rows, err := querytest.Results(m, "q", 0, 10); err != nil || rows.Stopped == nil {
 							t.Errorf("results: %+v, %v", rows, err)
 						}
 					}

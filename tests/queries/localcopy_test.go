@@ -91,7 +91,7 @@ func (d *onDisk) awaitTotals() {
 	d.t.Helper()
 	want := fmt.Sprintf(`{"n":%d,"total":%d,"text":%d}`, onDiskKeys, onDiskKeys*d.rounds, onDiskKeys*80)
 	d.await(want, func(s status.Status) bool {
-		rows, err := d.Results("q", 0, 1000)
+		rows, err := querytest.Results(d, "q", 0, 1000)
 		return err == nil && len(rows.Rows) > 0 && string(rows.Rows[len(rows.Rows)-1]) == want && s.Error == ""
 	})
 }

@@ -100,7 +100,7 @@ func (s *passScene) written(name string, n int) (records [][]byte) {
 }
 
 func (s *passScene) sortedResults(name string) (rows []string) {
-	page, err := s.Results(name, 0, 1000)
+	page, err := querytest.Results(s, name, 0, 1000)
 	if err != nil {
 		s.t.Fatal(err)
 	}

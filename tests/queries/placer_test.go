@@ -212,7 +212,7 @@ func TestRefusedRowsFollowAMovedQuery(t *testing.T) {
 		to.answer(http.StatusBadRequest)
 		time.Sleep(10 * time.Minute)
 		one.wantNode("q", "two")
-		if dead, err := one.DeadLetters("q", 0, 10); err != nil || len(dead.Rows) != 2 {
+		if dead, err := querytest.DeadLetters(one, "q", 0, 10); err != nil || len(dead.Rows) != 2 {
 			t.Errorf("there are %d dead letters, want one for each version: %v", len(dead.Rows), err)
 		}
 	})

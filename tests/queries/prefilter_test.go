@@ -36,7 +36,7 @@ func TestFilterFirstChangesNothing(t *testing.T) {
 		for i, filter := range []string{"n > 37", "n > 37 and offset() >= 0"} {
 			m.create(`{"name":"q","source":{"topic":"in"},"filter":"` + filter + `"}`)
 			m.wantResults(`{"n":38,"tags":["t38"]}`, `{"n":39,"tags":["t39"]}`, `{"n":39,"tags":["t39"]}`)
-			dead, err := m.DeadLetters("q", 0, 10)
+			dead, err := querytest.DeadLetters(m, "q", 0, 10)
 			if err != nil {
 				t.Fatal(err)
 			}

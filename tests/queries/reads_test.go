@@ -33,7 +33,7 @@ func settle() {
 func (m *managed) rowsOf(name string) (list []string) {
 	m.t.Helper()
 	settle()
-	rows, err := m.Results(name, 0, 1000)
+	rows, err := querytest.Results(m, name, 0, 1000)
 	if err != nil || rows.Stopped != nil {
 		m.t.Fatal(name, err, rows.Stopped)
 	}

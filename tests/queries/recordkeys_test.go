@@ -368,7 +368,7 @@ func TestTextOfBinaryKeys(t *testing.T) {
 			s.put("in", "\x00\xff", `{"v":1}`)
 			s.wantView(`{"v":1}`)
 			check(strings.Join(l.rowsIn(t, "q"), ""))
-			rows, _ := s.Results("q", 0, 1)
+			rows, _ := querytest.Results(s, "q", 0, 1)
 			rows.Mark()
 			check(string(rows.Rows[0]))
 			changes, err := s.FollowView(t.Context(), "q", view.Order{}, "")

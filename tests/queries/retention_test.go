@@ -64,7 +64,7 @@ func TestResultsAreBounded(t *testing.T) {
 		}
 		m.stop()
 		m = startManager(t, b, "two", node)
-		rows, err := m.Results("q", 3, 2)
+		rows, err := querytest.Results(m, "q", 3, 2)
 		if err != nil || rows.Skipped < 41 || rows.From != 3+log.Offset(rows.Skipped) || len(rows.Rows) != 2 || rows.Next != rows.From+2 {
 			t.Errorf("%+v, %v", rows, err)
 		}

@@ -67,7 +67,7 @@ func TestSpilledChangesAfterAnEdit(t *testing.T) {
 				t.Fatal(err)
 			}
 			settle()
-			got, err := m.Results("q", keys, keys)
+			got, err := querytest.Results(m, "q", keys, keys)
 			edited := map[string]bool{}
 			for _, row := range got.Rows {
 				if strings.Contains(string(row), `"n":7`) {

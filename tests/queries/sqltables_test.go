@@ -99,7 +99,7 @@ func TestSQLKeepsItsTables(t *testing.T) {
 		s.managed = startManager(t, s.bus, "two")
 		for range 2 {
 			s.wantTable("q", `{"k":"a","top":20,"n":3}`)
-			dead, err := s.DeadLetters("q", 0, 10)
+			dead, err := querytest.DeadLetters(s, "q", 0, 10)
 			s.wantError(fmt.Errorf("%s %v", dead.Rows, err), "20.5 is not a value of type bigint")
 			s.must(s.Restart)
 		}

@@ -54,7 +54,7 @@ func (m *managed) wantChained(eventTime string) {
 			}
 		}
 	}
-	rows, err := m.Results("q", 0, 3)
+	rows, err := querytest.Results(m, "q", 0, 3)
 	if err != nil {
 		m.t.Fatal(err)
 	}

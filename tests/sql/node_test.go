@@ -133,7 +133,7 @@ func (n *node) judgeView(name string, want answer) verdict {
 	if status, err := n.manager.Get(n.t.Context(), name); err == nil && status.Error != "" {
 		v.reason += "\nthe query has failed: " + status.Error
 	}
-	if letters, err := n.manager.DeadLetters(name, 0, 1); err == nil && len(letters.Rows) > 0 {
+	if letters, err := querytest.DeadLetters(n.manager, name, 0, 1); err == nil && len(letters.Rows) > 0 {
 		v.reason += fmt.Sprintf("\na dead letter: %.400s", letters.Rows[0])
 	}
 	return verdict{wrong, v.reason}

@@ -44,7 +44,7 @@ func move(k int) string {
 func (n *node) gapsOf() (gaps []string, rows int) {
 	n.t.Helper()
 	for offset := log.Offset(0); ; {
-		page, err := n.manager.Results("audit", offset, 1000)
+		page, err := querytest.Results(n.manager, "audit", offset, 1000)
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -41,21 +41,6 @@ type Fetcher struct{ config Config }
 // New returns a Fetcher.
 func New(c Config) *Fetcher { return &Fetcher{config: c} }
 
-// Results returns rows of a query's result log, whose memory does not count.
-func (f *Fetcher) Results(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return f.Rows(name, output.Results, offset, limit, memory.Unmetered)
-}
-
-// Late is like Results for the late-row log, which holds the input rows that arrived too late.
-func (f *Fetcher) Late(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return f.Rows(name, output.Late, offset, limit, memory.Unmetered)
-}
-
-// DeadLetters is like Results for the dead-letter log.
-func (f *Fetcher) DeadLetters(name string, offset log.Offset, limit int) (results.Rows, error) {
-	return f.Rows(name, output.Dead, offset, limit, memory.Unmetered)
-}
-
 // Rows returns rows of a query's results, late rows or dead letters. They count in meter, see results.ReadLog.
 func (f *Fetcher) Rows(
 	name string, of output.Log, offset log.Offset, limit int, meter memory.Meter,
