@@ -1,7 +1,7 @@
 import { useMemo, useRef } from 'preact/hooks'
 import { address, curl, isPassing, type QueryStatus } from '../api/client'
 import { inlineJson, isObject, type Json } from '../api/json'
-import { mostRows, viewPages } from '../api/logs'
+import { markedViewPages, mostRows, viewPages } from '../api/logs'
 import { useLive } from '../live'
 import { route, setParams } from '../route'
 import { Choice } from '../ui/choice'
@@ -29,10 +29,10 @@ const holds = (row: Json, wanted: string): boolean => (isObject(row) ? Object.va
 async function collect(name: string, order: string, wanted: string, most: number, signal: AbortSignal): Promise<{ rows: Json[]; looked: number; whole: boolean }> {
   const rows: Json[] = []
   let looked = 0
-  for await (const page of viewPages(name, order, signal)) {
+  for await (const { rows: page, last } of markedViewPages(name, order, signal)) {
     looked += page.length
     rows.push(...(wanted === '' ? page : page.filter((row) => holds(row, wanted))))
-    if (rows.length > most) return { rows, looked, whole: page.length < mostRows }
+    if (rows.length > most) return { rows, looked, whole: last }
   }
   return { rows, looked, whole: true }
 }

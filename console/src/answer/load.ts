@@ -1,6 +1,5 @@
-import { call, type QueryStatus } from '../api/client'
-import type { Json } from '../api/json'
-import { tailOf } from '../api/logs'
+import type { QueryStatus } from '../api/client'
+import { rangeOf, tailOf } from '../api/logs'
 import type { Shape } from './shape'
 import { addRows, type Windows } from './windows'
 
@@ -23,20 +22,20 @@ export class Closed {
       this.next = tail.first + 1
       this.first = this.next - tail.rows.length
     }
-    const page = (offset: number, limit: number) => call('get', '/queries/{query}/results', { path: { query: query.name }, query: { offset, limit }, signal })
+    const page = (offset: number, limit: number) => rangeOf('results', query.name, offset, limit, signal)
     for (let more = true; more; ) {
-      const { rows, next_offset } = await page(this.next, perPage)
-      addRows(this.windows, rows as Json[], this.shape)
-      this.next = Math.max(this.next, next_offset)
+      const { rows, next } = await page(this.next, perPage)
+      addRows(this.windows, rows, this.shape)
+      this.next = Math.max(this.next, next)
       more = rows.length === perPage
     }
     const least = query.results_from ?? 0 // older rows are of another spec
     while (this.windows.size < windows && this.first > least && this.next - this.first < mostRows) {
       const offset = Math.max(least, this.first - perPage)
-      const { rows, next_offset } = await page(offset, this.first - offset)
-      if (rows.length === 0 || next_offset > this.first) break // older rows have been deleted
+      const { rows, next } = await page(offset, this.first - offset)
+      if (rows.length === 0 || next > this.first) break // older rows have been deleted
       const older: Windows = new Map()
-      addRows(older, rows as Json[], this.shape)
+      addRows(older, rows, this.shape)
       for (const [start, groups] of older) this.windows.set(start, new Map([...groups, ...(this.windows.get(start) ?? [])]))
       this.first = offset
     }

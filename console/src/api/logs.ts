@@ -19,6 +19,19 @@ function lengthOf(log: LogName, query: QueryStatus): number {
 export const mostRows = 1000 // of an answer
 const ends = new Map<string, number>() // by log: its end when it was last read
 
+export type Range = { rows: Json[]; next: number; warnings?: string[] | undefined }
+
+/** Consecutive rows of a log from an offset on. There are fewer than `limit` only at its end. */
+export async function rangeOf(log: LogName, name: string, offset: number, limit: number, signal: AbortSignal): Promise<Range> {
+  let rows: Json[] = []
+  for (let next = offset; ; ) {
+    const page = await call('get', paths[log], { path: { query: name }, query: { offset: next, limit: limit - rows.length }, signal })
+    rows = (page.skipped ? [] : rows).concat(page.rows as Json[])
+    next = page.next_offset
+    if (!page.truncated) return { rows, next, warnings: page.warnings }
+  }
+}
+
 /** The newest rows of a log, newest first; `first` is the offset of the newest. */
 export async function tailOf(log: LogName, query: QueryStatus, limit: number, signal: AbortSignal): Promise<Tail> {
   const path = paths[log]
@@ -32,18 +45,19 @@ export async function tailOf(log: LogName, query: QueryStatus, limit: number, si
     offset = Math.max(0, guess - back)
     answer = await read(offset, mostRows)
   }
-  if (answer.rows.length === mostRows) {
-    // The log is longer than the counters say: they leave out the rows of earlier specs.
+  let tail: Range = { rows: answer.rows as Json[], next: answer.next_offset, warnings: answer.warnings }
+  if (answer.rows.length === mostRows || answer.truncated) {
+    // The page has ended early, or the log is longer than the counters say: they leave out the rows of earlier specs.
     let end = answer.next_offset
     for (let step = mostRows; step > 0; ) {
       const beyond = await read(end + step - 1, 1)
       if (beyond.rows.length > 0) end = beyond.next_offset
       step = beyond.rows.length > 0 ? 2 * step : Math.floor(step / 2)
     }
-    answer = await read(end - limit, mostRows)
+    tail = await rangeOf(log, query.name, Math.max(0, end - limit), limit, signal)
   }
-  ends.set(key, answer.next_offset)
-  return { rows: (answer.rows as Json[]).slice(-limit).reverse(), first: answer.next_offset - 1, path, warnings: answer.warnings }
+  ends.set(key, tail.next)
+  return { rows: tail.rows.slice(-limit).reverse(), first: tail.next - 1, path, warnings: tail.warnings }
 }
 
 /** All rows of the present spec, oldest first. If they are changes, they are marked as such. */
@@ -56,14 +70,18 @@ export async function* resultPages(query: QueryStatus, signal: AbortSignal): Asy
   }
 }
 
-/** The present rows of a query, in an order. */
-export async function* viewPages(name: string, order: string, signal: AbortSignal): AsyncGenerator<Json[]> {
+/** The present rows of a query, in an order. Any page may be short, so only `last` marks the end. */
+export async function* markedViewPages(name: string, order: string, signal: AbortSignal): AsyncGenerator<{ rows: Json[]; last: boolean }> {
   for (let after: string | undefined; ; ) {
     const answer = await call('get', '/queries/{query}/view', { path: { query: name }, query: { order, limit: mostRows, ...(after === undefined ? {} : { after }) }, signal })
-    yield (answer.rows ?? []) as Json[]
+    yield { rows: (answer.rows ?? []) as Json[], last: !answer.next }
     if (!answer.next) return
     after = answer.next
   }
+}
+
+export async function* viewPages(name: string, order: string, signal: AbortSignal): AsyncGenerator<Json[]> {
+  for await (const { rows } of markedViewPages(name, order, signal)) yield rows
 }
 
 /** Bytes as text, exactly as they are, or as hexadecimal numbers where they are no text. */

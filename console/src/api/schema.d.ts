@@ -2135,6 +2135,7 @@ export interface components {
             rows: unknown[];
             skipped?: number;
             stale?: components["schemas"]["Stale"];
+            truncated?: boolean;
             warnings?: string[];
         };
         SchemaError: {
