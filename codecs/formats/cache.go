@@ -2,8 +2,10 @@ package formats
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"weak"
 
 	"leat/codecs/protocodec"
@@ -11,8 +13,14 @@ import (
 	"leat/internal/memory"
 )
 
-// minDecoderBytes is the memory for the parsed schemas of a decoder, if the cache has less.
-const minDecoderBytes = 16 << 20
+const (
+	// minDecoderBytes is the memory for the parsed schemas of a decoder, if the cache has less.
+	minDecoderBytes = 16 << 20
+	// All parsed schemas together may take crowdedFactor times the memory of one decoder. Beyond that, a decoder keeps
+	// only crowdedDecoderBytes between batches.
+	crowdedFactor       = 3
+	crowdedDecoderBytes = 1 << 20
+)
 
 // Cache has parsed schemas for several libraries. The zero value has a fixed limit. It is safe for concurrent use.
 type Cache struct {
@@ -20,17 +28,23 @@ type Cache struct {
 	inUse    weakByID[schema]           // finds evicted schemas that a decoder still has
 	compiler protocodec.Compiler
 	parsing  registry.ParseLimiter
+	// live is the memory of the schemas that have not been garbage collected; nil if it is not counted. It is a separate
+	// object, so that their cleanups do not keep the cache alive.
+	live *atomic.Int64
 }
 
 // NewCache returns a cache that takes up to half of a pool, which may be nil.
 func NewCache(pool *memory.Pool) *Cache {
-	c := new(Cache)
+	c := &Cache{live: new(atomic.Int64)}
 	c.recent.CountIn(pool, 2)
 	return c
 }
 
 // fits reports whether one decoder may keep parsed schemas of so many bytes.
 func (c *Cache) fits(bytes int64) bool { return bytes <= minDecoderBytes || bytes <= c.recent.Limit() }
+
+// isCrowded reports whether the cache and all decoders together have too many parsed schemas.
+func (c *Cache) isCrowded() bool { return c.live != nil && !c.fits(c.live.Load()/crowdedFactor) }
 
 // parse returns a registered schema in parsed form.
 func (c *Cache) parse(source *registry.Schema) *schema {
@@ -42,6 +56,10 @@ func (c *Cache) parse(source *registry.Schema) *schema {
 		return s
 	}
 	s := parseWith(&c.compiler, source)
+	if live := c.live; live != nil {
+		live.Add(s.bytes)
+		runtime.AddCleanup(s, func(bytes int64) { live.Add(-bytes) }, s.bytes)
+	}
 	c.inUse.put(s.id, s)
 	c.recent.Put(s.id, s, s.bytes, s.shared...)
 	return s

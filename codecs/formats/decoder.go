@@ -36,6 +36,7 @@ type decoder struct {
 	bad           []codecs.RowError
 	// unparsed has the schemas that there was no room for since Prepare, so that Decode does not need the registry.
 	unparsed map[uint32]*registry.Schema
+	crowded  bool  // it has to make room for the schemas of other decoders
 	deferred []int // rows for the next round
 
 	misfits []string
@@ -220,10 +221,22 @@ func (d *decoder) add(id uint32) error {
 		d.misfits = d.misfits[:noted]
 	}
 	d.byID[id] = d.keep(w, s)
+	d.checkCrowded()
 	return nil
 }
 
-func (d *decoder) isFull() bool { return !d.format.library.cache.fits(d.schemaBytes) }
+func (d *decoder) isFull() bool { return d.crowded || !d.format.library.cache.fits(d.schemaBytes) }
+
+// checkCrowded sets d.crowded. The schema of the format does not count, because dropping it would free nothing.
+func (d *decoder) checkCrowded() {
+	bytes := d.schemaBytes
+	if bytes > crowdedDecoderBytes && d.format.reader != nil {
+		if w := d.byID[uint32(d.format.reader.id)]; w != nil && w.parsed != nil {
+			bytes -= w.parsed.bytes
+		}
+	}
+	d.crowded = bytes > crowdedDecoderBytes && d.format.library.cache.isCrowded()
+}
 
 func (d *decoder) setAside(id uint32, source *registry.Schema) {
 	if d.unparsed == nil {
@@ -242,7 +255,7 @@ func (d *decoder) dropSchemas() {
 	clear(d.byID)
 	clear(d.byFingerprint)
 	clear(d.used[:cap(d.used)])
-	d.used, d.schemaBytes = d.used[:0], 0
+	d.used, d.schemaBytes, d.crowded = d.used[:0], 0, false
 }
 
 // keep counts the schema of a new writer, and returns the writer.
@@ -416,6 +429,7 @@ func (d *decoder) findWriter(v []byte) (w *writer, value []byte) {
 			if s := d.format.byFingerprint(mark); s != nil {
 				w := d.newWriter(s, fmt.Sprintf("the schema with the fingerprint %016x", mark))
 				d.byFingerprint[mark] = d.keep(w, s)
+				d.checkCrowded()
 			}
 		}
 		if w := d.byFingerprint[mark]; w != nil {
@@ -474,8 +488,14 @@ func unknownFrame(v []byte) string {
 }
 
 // forget removes the decoders without records in this batch if there are more than maxWriters decoders, or if
-// their schemas take too much memory. It removes all decoders if this batch alone used more than maxWriters.
+// their schemas take too much memory. It removes all decoders if this batch alone used more than maxWriters, or
+// if the cache is crowded.
 func (d *decoder) forget() {
+	d.checkCrowded()
+	if d.crowded {
+		d.dropSchemas()
+		return
+	}
 	all := len(d.used) > maxWriters
 	if all {
 		d.used = nil // so that the decoders can be garbage-collected

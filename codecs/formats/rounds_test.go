@@ -97,3 +97,26 @@ func TestBatchWithMoreSchemasThanFit(t *testing.T) {
 		})
 	}
 }
+
+func TestIdleDecodersShareALimit(t *testing.T) {
+	t.Parallel()
+	r := &heavyRegistry{Registry: formatstest.New()}
+	library := formats.NewCache(memory.NewBudget(1 << 20).Pool(memory.Caches)).Library(r)
+	format := source(t, library, codecs.FormatSpec{Topic: "t"})
+	var decoders []codecs.FramedDecoder
+	for k := range 20 {
+		id := r.Put("other", "PROTOBUF", fmt.Sprintf(`syntax = "proto3"; message R%d { string v = 1; }`, k))
+		d := format.Decoder(codecstest.Paths(t, "v"))
+		want(t, decode(t, d, append(framed(id), 0, 0x0A, 1, 'a')), `"a"`)
+		decoders = append(decoders, d)
+	}
+	var total, limit int64
+	for _, d := range decoders {
+		var bytes int64
+		bytes, limit = formats.KeptBytes(d)
+		total += bytes
+	}
+	if total < limit || total > 3*limit {
+		t.Errorf("the decoders keep %d MiB of schemas", total>>20)
+	}
+}
