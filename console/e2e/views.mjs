@@ -169,6 +169,22 @@ check('the times of a view have no needless zeros, and are found as they are sho
   await becomes(times, ['2024-01-01 10:00Z'])
 })
 
+check('a page that has ended early is not taken for the last one', async () => {
+  const values = Array.from({ length: 30 }, (_, n) => `(${n + 100})`).join()
+  await sql(`CREATE TABLE ticks (n int); INSERT INTO ticks VALUES ${values};
+    CREATE MATERIALIZED VIEW ticked AS SELECT n FROM ticks; TABLE ticked`)
+  await page.route(/\/queries\/ticked\/results\?/, async (route) => {
+    const answer = await (await route.fetch()).json()
+    const cut = Math.max(0, answer.rows.length - 7)
+    const short = { rows: answer.rows.slice(0, 7), next_offset: answer.next_offset - cut, truncated: cut > 0 }
+    await route.fulfill({ json: { ...answer, ...short } })
+  })
+  await open('/queries/ticked')
+  const newest = Array.from({ length: 30 }, (_, n) => String(129 - n))
+  await becomes(texts('[aria-label="Newest rows"] td:last-child'), newest)
+  await page.unrouteAll({ behavior: 'ignoreErrors' })
+})
+
 /** The numbers in the first row of a table, of which a reader sees all digits, and those of which only some. */
 function visibleNumbers(region) {
   region.scrollIntoView()
