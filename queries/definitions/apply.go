@@ -147,7 +147,7 @@ func (s *Service) plan(ctx context.Context, r *run, cluster *site) (*trial, erro
 	case <-ctx.Done():
 		return t, fault.New(fault.Unavailable, "overloaded", "other definitions are being checked; try again")
 	}
-	steps, err := r.readFiles()
+	steps, err := r.readFiles(ctx, cluster)
 	if err == nil && r.Prune {
 		steps, err = r.withDrops(ctx, cluster, steps)
 	}

@@ -62,7 +62,7 @@ type reader struct {
 }
 
 // readFiles returns the steps for the objects in the scope. Their order depends only on the paths.
-func (r *run) readFiles() ([]*step, error) {
+func (r *run) readFiles(ctx context.Context, cluster *site) ([]*step, error) {
 	in := &reader{run: r}
 	files := slices.SortedFunc(slices.Values(r.Files), func(a, b File) int { return strings.Compare(a.Path, b.Path) })
 	for _, f := range files {
@@ -70,6 +70,7 @@ func (r *run) readFiles() ([]*step, error) {
 		in.read(&f)
 	}
 	in.readSchemas()
+	in.markUnreadEdits(ctx, cluster)
 	if in.steps == nil && in.problems == nil && in.outside == 0 {
 		return nil, refusal([]Problem{{Message: "none of the files has a definition; " + whereDefinitionsAre}})
 	}

@@ -38,6 +38,40 @@ func (t *trial) isRefusedEdit(ctx context.Context, s *step, failure error) bool 
 	return before != ""
 }
 
+// markUnreadEdits sets isEdit in the problems of files *.jsonc that could not be read. Such a file has no step, so it
+// counts as an edit if it has the name of an existing object that no other file defines.
+func (in *reader) markUnreadEdits(ctx context.Context, cluster *site) {
+	kinds := map[string]Kind{queryFolder: Query, topicFolder: Topic, subjectFolder: Subject, sourceFolder: Source}
+	for i, p := range in.problems {
+		f := &File{Path: p.File}
+		folder, _, _ := strings.Cut(f.Path, "/")
+		id := identity{kinds[folder], baseName(f)}
+		defines := func(s *step) bool {
+			return s.identity() == id || id.kind == Topic && s.identity() == identity{Table, id.name}
+		}
+		in.problems[i].isEdit = f.extension() == ".jsonc" && in.has(id.kind, id.name) &&
+			!slices.ContainsFunc(in.steps, defines) && cluster.exists(ctx, id)
+	}
+}
+
+// exists reports whether the client can see a query, a topic, a subject or a source.
+func (s *site) exists(ctx context.Context, id identity) bool {
+	var text string
+	var err error
+	switch id.kind {
+	case Query:
+		text, err = s.showQuery(ctx, id.name)
+	case Topic:
+		text, err = s.topicText(id.name)
+	case Subject:
+		text, err = s.showSubject(ctx, id.name)
+	case Source:
+		_, err = s.sources.Get(id.name)
+		return err == nil
+	}
+	return err == nil && text != ""
+}
+
 func problemsOf(refused error) []Problem {
 	problems, _ := fault.As(refused).Detail["problems"].([]Problem)
 	return problems

@@ -34,6 +34,8 @@ func TestApplyLeavesOutOptionalFiles(t *testing.T) {
 		{"queries/draft.jsonc", "\xff\xfe\x00\xd8"},
 		{"old/queries/draft.jsonc", "{}"},
 		{"topics/wide.jsonc", `{"partitions": 1}`},
+		{"topics/wide.jsonc", "{"},
+		{"subjects/valid.jsonc", "{"},
 	} {
 		d.write(c.path, c.text, "subjects/valid.avsc", `"int"`,
 			"a.sql", fmt.Sprintf("CREATE TABLE wide (v int) WITH (partitions = 2); CREATE TABLE t%d (v int)", i))
@@ -61,14 +63,14 @@ func TestApplyLeavesOutSchemasOfALargeFolder(t *testing.T) {
 func TestPruneKeepsTheQueryOfAnInvalidFile(t *testing.T) {
 	t.Parallel()
 	d := newDeployment(t)
-	d.write("a.sql", heatTable, "queries/q.jsonc", `{"name": "q", "source": {"topic": "heat"}}`)
+	d.write("a.sql", heatTable, "queries/q.jsonc", `{"name": "hot", "source": {"topic": "heat"}}`)
 	d.want(0, "applied 2", "apply", "DIR")
 	for _, text := range []string{"{", "\xff\xfe\x00\xd8", `{"name": "renamed"}`} {
 		d.write("queries/q.jsonc", text)
 		d.want(1, "DIR/queries/q.jsonc:1: ", "apply", "DIR", "--prune")
 		d.want(0, `"queries/q.jsonc" is left out`, "apply", "DIR")
 	}
-	d.want(0, "", "query", "show", "q")
+	d.want(0, "", "query", "show", "hot")
 }
 
 // TestApplyRefusesInvalidEdits: a pipeline must not succeed if it has failed to change an existing object.
@@ -79,6 +81,9 @@ func TestApplyRefusesInvalidEdits(t *testing.T) {
 		{"subjects/taken.avsc", `"int"`, `"boolean"`},
 		{"queries/q.jsonc", `{"name": "q", "source": {"topic": "heat"}}`, `{"name": "q", "source": {"topic": "missing"}}`},
 		{"topics/wide.jsonc", `{"partitions": 2}`, `{"partitions": 1}`},
+		{"queries/typo.jsonc", `{"name": "typo", "source": {"topic": "heat"}}`, `{"name": "typo" "source": {"topic": "heat"}}`},
+		{"topics/typo.jsonc", `{"partitions": 2}`, `{"partitions": 2, "tll_ms": 1000}`},
+		{"subjects/typo.jsonc", `{"versions": [{"schema": "\"int\""}]}`, "{"},
 	} {
 		d.write("a.sql", heatTable, c.path, c.text)
 		d.want(0, "applied", "apply", "DIR")
