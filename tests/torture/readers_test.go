@@ -38,12 +38,8 @@ func TestReadersOfLargeRows(t *testing.T) {
 		"--sql-port", sqlPort)
 	n.url = n.Ready(t)
 	c, web := dial(t, n.url), strings.TrimPrefix(n.url, "http://")
-	resume := storeLargeRows(t, c)
+	resume := storeLargeRows(t, c, largeRows)
 	get := func(path string) []byte { return []byte("GET " + path + " HTTP/1.1\r\nHost: localhost\r\n\r\n") }
-	subscribe, _ := (&pgproto3.StartupMessage{
-		ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "leat"},
-	}).Encode(nil)
-	subscribe, _ = (&pgproto3.Query{String: "SELECT * FROM subscribe(latest, '" + resume + "')"}).Encode(subscribe)
 	for _, r := range []struct {
 		name, address string
 		request       []byte
@@ -55,7 +51,7 @@ func TestReadersOfLargeRows(t *testing.T) {
 		{"changes of a view", web, get("/queries/latest/view?follow=1&offset=" + resume)},
 		{"filtered changes", web, get("/queries/latest/view?follow=1&filter=id>=0&offset=" + resume)},
 		{"CSV", web, get("/queries/latest/view?format=csv")},
-		{"subscribe()", "127.0.0.1:" + sqlPort, subscribe},
+		{"subscribe()", "127.0.0.1:" + sqlPort, loginAndQuery("SELECT * FROM subscribe(latest, '" + resume + "')")},
 	} {
 		var crowd []net.Conn
 		for range crowdOfReaders {
@@ -87,8 +83,42 @@ func TestReadersOfLargeRows(t *testing.T) {
 	}
 }
 
+// TestStatementsOverLargeRows: a crowd of sessions scans a view on disk, and the node stays within its memory.
+func TestStatementsOverLargeRows(t *testing.T) {
+	testenv.Slow(t)
+	sqlPort := strconv.Itoa(testenv.Ports(t, 1))
+	n := spawn(t, nil, []string{"GOGC="}, t.TempDir(), "--max-memory-bytes", strconv.Itoa(readersNodeBytes),
+		"--sql-port", sqlPort)
+	n.url = n.Ready(t)
+	storeLargeRows(t, dial(t, n.url), 3*largeRows) // so that a scan takes several turns
+	var readers sync.WaitGroup
+	for range 2 * crowdOfReaders {
+		conn := sendTo(t, "127.0.0.1:"+sqlPort, loginAndQuery("SELECT body FROM latest LIMIT 2"))
+		readers.Go(func() {
+			if err := readUntilRow(conn); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	readers.Wait()
+	peak := n.statusBytes(t, "VmHWM") - n.statusBytes(t, "RssFile")
+	t.Logf("%d MiB", peak>>20)
+	if peak > readersNodeBytes {
+		t.Errorf("the node has taken %d MiB besides its program", peak>>20)
+	}
+}
+
+// loginAndQuery returns the messages with which a client of Postgres logs in and sends a statement.
+func loginAndQuery(statement string) []byte {
+	messages, _ := (&pgproto3.StartupMessage{
+		ProtocolVersion: pgproto3.ProtocolVersionNumber, Parameters: map[string]string{"user": "leat"},
+	}).Encode(nil)
+	messages, _ = (&pgproto3.Query{String: statement}).Encode(messages)
+	return messages
+}
+
 // storeLargeRows fills the views "latest" and "short". It returns the offset of the first before it had large rows.
-func storeLargeRows(t *testing.T, c *client) (offset string) {
+func storeLargeRows(t *testing.T, c *client, rows int) (offset string) {
 	c.must(t, http.MethodPost, "/sql", nil, `CREATE TABLE pages (id int PRIMARY KEY, body text); CREATE TABLE notes (body text);
 		CREATE MATERIALIZED VIEW latest AS SELECT id, body FROM pages;
 		CREATE MATERIALIZED VIEW short AS SELECT body FROM notes;
@@ -98,7 +128,7 @@ func storeLargeRows(t *testing.T, c *client) (offset string) {
 		t.Fatal(err)
 	}
 	_ = response.Body.Close()
-	for id := range largeRows {
+	for id := range rows {
 		c.must(t, http.MethodPost, "/broker/topics/pages/produce", url.Values{"key": {strconv.Itoa(id)}},
 			fmt.Sprintf(`{"id":%d,"body":"%0*d%s"}`, id, largeRowBytes, id, rowEnd))
 	}

@@ -33,6 +33,10 @@ func (v *Views) Lookup(
 // scanPartBytes is the size of the rows that a Scan reads at once.
 const scanPartBytes = 256 << 10
 
+// scanCopies is how many times a row is in memory during a Scan: twice in a cursor on disk, which keeps its previous
+// entry, in a block, and in a frame.
+const scanCopies = 4
+
 // Scan has the rows of a view at one moment, numbered from 0 like the records of a partition. It is not safe for
 // concurrent use.
 type Scan struct {
@@ -46,7 +50,8 @@ type scanPart struct {
 	key        []byte // of the first row, without the prefix of the table
 }
 
-// Scan counts the rows of a view in a round. The caller has to close the result.
+// Scan counts the rows of a view in a round. It first waits until the task of ctx has the memory for the largest row,
+// because the cursor keeps a row while the task waits for its turn. The caller has to close the result.
 func (v *Views) Scan(ctx context.Context, q *catalogue.Query, at Round) (*Scan, error) {
 	rows, err := v.rowsAt(ctx, q, at, nil)
 	if hasNoLog(err) {
@@ -54,10 +59,16 @@ func (v *Views) Scan(ctx context.Context, q *catalogue.Query, at Round) (*Scan, 
 	} else if err != nil {
 		return nil, err
 	}
-	s, size := &Scan{rows: rows}, scanPartBytes
+	s, size, account := &Scan{rows: rows}, scanPartBytes, workload.NewAccount(ctx)
+	reserve := func() error { return account.Estimate(scanCopies * rows.table.largest.Load()) }
+	if err := reserve(); err != nil {
+		return nil, cmp.Or(rows.Close(), err)
+	}
 	for r := range rows.selected(ctx) {
+		rows.table.noteEntry(len(r.encoded))
 		if size >= scanPartBytes {
-			_ = workload.From(ctx).Step() // an error has ended ctx, which selected reports
+			// An error has ended ctx, which selected reports.
+			_ = cmp.Or(reserve(), workload.From(ctx).Step())
 			s.parts, size = append(s.parts, scanPart{first: s.Count, key: bytes.Clone(rows.cursor.Key()[prefixLen:])}), 0
 		}
 		s.Count, size = s.Count+1, size+len(r.row)
