@@ -85,7 +85,7 @@ func CreatorWarnings(q *catalogue.Query) (warnings []string) {
 	}
 	if hasForeignName && strings.Contains(q.Name, ".") {
 		warnings = append(warnings, "the token that created the query does not cover its name, and can no longer edit it; "+
-			"rename the query, or delete it")
+			"create the query under another name, and delete this one")
 	}
 	for i := range q.Sinks {
 		if name := q.Sinks[i].Database; name != "" && !creatorCovers(q, name+".") {
