@@ -244,6 +244,14 @@ groups:
           summary: Prometheus cannot scrape node {{ $labels.instance }}.
           description: If the node has stopped, the last line of its log says why. Otherwise check the network and the token for metrics.
 
+      - alert: LeatNodeKeepsRestarting
+        # A service manager restarts a node within seconds, which is too soon for LeatNodeIsDown.
+        expr: changes(process_start_time_seconds{job="leat"}[1h]) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: Node {{ $labels.instance }} has restarted {{ $value }} times in the last hour.
+          description: Its log says why it has ended. If the log has no reason, check whether the kernel has killed it for lack of memory.
+
       - alert: LeatClusterIsGone
         # Service discovery drops the target of a node that has died, and its series "up" with it.
         expr: >-

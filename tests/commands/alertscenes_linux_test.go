@@ -35,6 +35,7 @@ var alertScenes = []alertScene{
 	{"a lone node", playLoneNode, []string{
 		"LeatBackupIsOld", "LeatRecordsAreDamaged", "LeatNodeIsDown", "LeatClusterIsGone",
 	}},
+	{"restarts", playRestarts, []string{"LeatNodeKeepsRestarting"}},
 	{"a wrong clock", playWrongClock, []string{"LeatClockIsWrong"}},
 	{"a hanging disk", playHangingDisk, []string{"LeatDiskHangs"}},
 	{"a full disk", playFullDisk, []string{"LeatDiskFillsUp", "LeatDiskIsFull", "LeatQueryIsStuck", "LeatQueryFallsBehind"}},
@@ -166,6 +167,19 @@ func playLoneNode(s *alertStage) {
 	s.fires(nil, "LeatNodeIsDown"+instance(n.URL))
 	s.discover()
 	s.fires(nil, "LeatClusterIsGone")
+}
+
+func playRestarts(s *alertStage) {
+	dir, port := s.TempDir(), strconv.Itoa(testenv.Ports(s, 1))
+	n := start(s, dir, "--port", port)
+	s.watch(n.URL)
+	s.fires(func() { // a slow start can outlast the scaled range of the rule
+		n.Kill()
+		began := time.Now().Unix()
+		n = start(s, dir, "--port", port)
+		scraped := fmt.Sprintf("count_over_time((timestamp(leat_ready) > %d)[3s:1s]) >= 2", began+1)
+		s.until("the node is scraped", func() bool { return s.ask(scraped) != "[]" })
+	}, "LeatNodeKeepsRestarting"+instance(n.URL))
 }
 
 // settableClock is the clock of the machine with an error.

@@ -34,6 +34,7 @@ var scaledLimits = map[string][2]string{
 	"LeatGroupFallsBehind":     {"> 100000", "> 10"},
 	"LeatDiskFillsUp":          {"4 * 3600", fmt.Sprint("4 * 3600 / ", timeScale)},
 	"LeatReplicaFallsBehind":   {"> 10000", "> 10"},
+	"LeatNodeKeepsRestarting":  {"> 3", "> 0"},
 }
 
 // ruleFile is the content of deploy/alerts.yml.
