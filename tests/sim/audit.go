@@ -14,9 +14,6 @@ import (
 	"leat/log/crashfs"
 )
 
-// auditEvery is the average time between two audits of a node.
-const auditEvery = 2 * time.Second
-
 // replicas has the replicas that a process has opened.
 type replicas struct {
 	mu  sync.Mutex
@@ -66,9 +63,9 @@ type auditor struct {
 	rand    *rand.Rand
 }
 
-// run audits random replicas until ctx ends.
-func (a *auditor) run(ctx context.Context) {
-	for tick.Sleep(ctx, time.Duration(a.rand.Int64N(int64(2*auditEvery)))) == nil {
+// run audits random replicas until ctx ends, with pauses of about the given length.
+func (a *auditor) run(ctx context.Context, pause time.Duration) {
+	for tick.Sleep(ctx, time.Duration(a.rand.Int64N(int64(2*pause)))) == nil {
 		if all := a.process.replicas.list(); len(all) > 0 && a.process.isChecked() {
 			a.audit(ctx, all[a.rand.IntN(len(all))])
 		}
@@ -103,7 +100,7 @@ func (a *auditor) reachCrash(ctx context.Context, r *replicatest.Replica, crash 
 	case 0:
 		// A write to the raft log often comes with entries to apply, which then race with the first checkpoint. The second
 		// one relies on what the first has synced.
-		aims.await(RaftWrite, a.rand.IntN(4), auditEvery, ctx.Done(), func() {})
+		aims.await(RaftWrite, a.rand.IntN(4), momentLimit, ctx.Done(), func() {})
 		if ctx.Err() == nil && r.Machine.Sync() == nil && r.Machine.Sync() == nil {
 			crash()
 		}

@@ -35,13 +35,13 @@ type Cluster struct {
 	// CrashWithin is the number of operations on the disk among which Kill and CutPower choose their moment.
 	CrashWithin int64
 
-	configure []func(*server.Settings)
-	subnet    int // tells the addresses of clusters on one network apart
-	clients   int
-	workers   workers
-	audited   bool         // nodes start with an auditor
-	audits    atomic.Int64 // those that have compared a replica with its copy
-	ledger    replicatest.Ledger
+	configure  []func(*server.Settings)
+	subnet     int // tells the addresses of clusters on one network apart
+	clients    int
+	workers    workers
+	auditPause time.Duration // see Scenario.AuditPause; 0 = no audits
+	audits     atomic.Int64  // those that have compared a replica with its copy
+	ledger     replicatest.Ledger
 
 	mu    sync.Mutex
 	nodes []*Node

@@ -140,9 +140,9 @@ func (n *Node) watch(ctx context.Context, p *process, settings server.Settings) 
 	p.promises.process = p
 	p.host.Tap(p.tap)
 	p.disk.user.Store(p)
-	if n.cluster.audited {
+	if pause := n.cluster.auditPause; pause > 0 {
 		a := &auditor{process: p, rand: rand.New(rand.NewPCG(n.cluster.Rand.Uint64(), 0))}
-		p.helpers.Go(func() { a.run(ctx) })
+		p.helpers.Go(func() { a.run(ctx, pause) })
 	}
 }
 

@@ -43,12 +43,14 @@ type Scenario struct {
 	Balanced  bool
 	Workloads []Workload
 	Faults    []Fault
+	// AuditPause is the average pause between two crashes that are tried on copies of a node's disk, 10 s by default.
+	AuditPause time.Duration
 }
 
 // Run runs the scenario within Test.
 func (s Scenario) Run(t *testing.T, seed uint64) {
 	c := New(t, seed, cmp.Or(s.Nodes, 3), s.configure)
-	c.audited = true
+	c.auditPause = cmp.Or(s.AuditPause, 10*time.Second)
 	c.StartAll()
 	if s.Balanced {
 		c.Balance()

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"leat/internal/testenv"
 	"leat/tests/sim"
@@ -44,7 +45,7 @@ func TestEach(t *testing.T) {
 func TestAimed(t *testing.T) {
 	loads, kinds := workloads.All(), slices.Repeat(faults.Aimed(), testenv.Count(1, 3))
 	for i := 0; i < len(loads); i += testenv.Stride(3) {
-		s := sim.Scenario{Workloads: loads[i : i+1], Faults: kinds}
+		s := sim.Scenario{Workloads: loads[i : i+1], Faults: kinds, AuditPause: 2 * time.Second}
 		t.Run(loads[i].Name, func(t *testing.T) { sim.Test(t, s.Run) })
 	}
 }
