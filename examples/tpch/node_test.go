@@ -20,6 +20,7 @@ import (
 	"leat/queries"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/view"
 	"leat/queries/status"
 )
@@ -131,7 +132,7 @@ func (n *node) await(name string) status.Status {
 	synctest.Wait()
 	s, err := n.Get(n.t.Context(), name)
 	n.check(err)
-	dead, err := querytest.DeadLetters(n, name, 0, 1)
+	dead, err := fetchtest.DeadLetters(n, name, 0, 1)
 	n.check(err)
 	if strings.Contains(name, "published") { // these statements sort their answers
 		s.Warnings = slices.DeleteFunc(s.Warnings, func(w string) bool { return strings.HasPrefix(w, "ORDER BY without LIMIT") })

@@ -10,6 +10,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // TestChanges: a group's row is emitted in each epoch in which it has changed, and not again when its window closes.
@@ -61,7 +62,7 @@ func TestChangesEvery(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		rows, err := querytest.Results(m, "q", 0, 100)
+		rows, err := fetchtest.Results(m, "q", 0, 100)
 		if err != nil {
 			t.Fatal(err)
 		}

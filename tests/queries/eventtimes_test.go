@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // TestStatusHasNotices: the response and the status say how a bare number in the spec is interpreted.
@@ -52,7 +53,7 @@ func TestEpochSecondsAreNoticed(t *testing.T) {
 		if s := m.status("s"); len(s.Warnings) != 0 || s.Rows.Used != 2 {
 			t.Errorf("with the unit: %+v", s)
 		}
-		rows, err := querytest.Results(m, "s", 0, 10)
+		rows, err := fetchtest.Results(m, "s", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,12 +98,12 @@ func TestTimesWithoutAZone(t *testing.T) {
 		m := startManager(t, querytest.Bus(t, []string{`{"at":"2024-07-05 14:07"}`}), "one")
 		defer m.stop()
 		m.create(`{"name":"q","source":{"topic":"in","event_time":"at","until":"end"},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"}}`)
-		dead, err := querytest.DeadLetters(m, "q", 0, 10)
+		dead, err := fetchtest.DeadLetters(m, "q", 0, 10)
 		if err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), `has no time zone`) || !strings.Contains(string(dead.Rows[0]), `time_zone`) {
 			t.Errorf("dead letters %s, %v", dead.Rows, err)
 		}
 		m.create(`{"name":"z","source":{"topic":"in","event_time":"at","until":"end","time_zone":"Europe/Berlin"},"window":{"tumbling":"1m"},"aggregate":{"n":"count()"}}`)
-		rows, err := querytest.Results(m, "z", 0, 10)
+		rows, err := fetchtest.Results(m, "z", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -19,6 +19,7 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 	"leat/queries/status"
@@ -91,7 +92,7 @@ func TestSemantics01IdlePartition(t *testing.T) {
 		m = startManager(t, b, "two")
 		synctest.Wait()
 		m.wantPartitions("25ms holds, 31ms")
-		late, err := querytest.Late(m, "q", 0, 10)
+		late, err := fetchtest.Late(m, "q", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -17,6 +17,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // interruptible is a query whose results do not depend on the order of its filter conditions or of its selected fields.
@@ -107,7 +108,7 @@ func (q *interruptible) run(t *testing.T, r *rand.Rand, steps [][2][]string, int
 	b.Interfere(nil)
 	time.Sleep(time.Minute)
 	counts = m.status("q").Rows
-	results, err := querytest.Results(m, "q", 0, 1000)
+	results, err := fetchtest.Results(m, "q", 0, 1000)
 	if err != nil {
 		t.Fatal(err)
 	}

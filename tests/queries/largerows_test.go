@@ -14,6 +14,7 @@ import (
 	"leat/log/bus"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
 )
@@ -71,8 +72,8 @@ func TestEveryRowIsReadable(t *testing.T) {
 				if s := m.status("q"); s.State != stateCompleted {
 					t.Fatalf("the query is %s: %s", s.State, s.Error)
 				}
-				results, _ := querytest.Results(m, "q", 0, 10)
-				dead, _ := querytest.DeadLetters(m, "q", 0, 10)
+				results, _ := fetchtest.Results(m, "q", 0, 10)
+				dead, _ := fetchtest.DeadLetters(m, "q", 0, 10)
 				wantReadable(t, "the results", results.Rows)
 				if size := wantReadable(t, "the dead letters", dead.Rows); size > base64.StdEncoding.EncodedLen(5<<20) {
 					t.Errorf("the dead letters have %d bytes", size)

@@ -18,6 +18,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 )
 
@@ -266,7 +267,7 @@ func TestFailureIsKnownEverywhere(t *testing.T) {
 						if st := m.status("q"); st.State != "failed" || !strings.Contains(st.Error, tt.reason) {
 							t.Errorf("it is %s: %s", st.State, st.Error)
 						}
-						if rows, err := querytest.Results(m, "q", 0, 10); err != nil || rows.Stopped == nil {
+						if rows, err := fetchtest.Results(m, "q", 0, 10); err != nil || rows.Stopped == nil {
 							t.Errorf("results: %+v, %v", rows, err)
 						}
 					}

@@ -19,6 +19,7 @@ import (
 	"leat/queries/engine/statecopy"
 	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/status"
 )
 
@@ -91,7 +92,7 @@ func (d *onDisk) awaitTotals() {
 	d.t.Helper()
 	want := fmt.Sprintf(`{"n":%d,"total":%d,"text":%d}`, onDiskKeys, onDiskKeys*d.rounds, onDiskKeys*80)
 	d.await(want, func(s status.Status) bool {
-		rows, err := querytest.Results(d, "q", 0, 1000)
+		rows, err := fetchtest.Results(d, "q", 0, 1000)
 		return err == nil && len(rows.Rows) > 0 && string(rows.Rows[len(rows.Rows)-1]) == want && s.Error == ""
 	})
 }

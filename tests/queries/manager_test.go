@@ -21,6 +21,7 @@ import (
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
 	"leat/queries/results"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 	"leat/queries/status"
@@ -87,7 +88,7 @@ func (m *managed) asWriter(v *catalogue.Query) (spec.Writer, error) {
 func (m *managed) firstFailure() string {
 	m.t.Helper()
 	var letter output.Reject
-	dead, err := querytest.DeadLetters(m, "q", 0, 1)
+	dead, err := fetchtest.DeadLetters(m, "q", 0, 1)
 	if err != nil || len(dead.Rows) == 0 || json.Unmarshal(dead.Rows[0], &letter) != nil {
 		m.t.Fatalf("dead letters %s, %v", dead.Rows, err)
 	}
@@ -115,7 +116,7 @@ func (m *managed) status(name string) status.Status {
 func (m *managed) wantResults(want ...string) results.Rows {
 	m.t.Helper()
 	synctest.Wait()
-	rows, err := querytest.Results(m, "q", 0, 100)
+	rows, err := fetchtest.Results(m, "q", 0, 100)
 	if err != nil {
 		m.t.Fatal(err)
 	}
@@ -150,7 +151,7 @@ func TestManagerRunsAndRestarts(t *testing.T) {
 		querytest.Append(t, b, 0, `{"t":3,"k":"a"}`, `{"t":22,"k":"a"}`)
 		m = startManager(t, b, "two")
 		m.wantResults(firstRow, secondRow)
-		late, err := querytest.Late(m, "q", 0, 10)
+		late, err := fetchtest.Late(m, "q", 0, 10)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -288,7 +289,7 @@ func TestManagerFailsWithItsSource(t *testing.T) {
 		if s.State != "failed" || !strings.Contains(s.Error, `source topic "in" does not exist`) {
 			t.Errorf("status %+v", s)
 		}
-		rows, err := querytest.Results(m, "q", 0, 10)
+		rows, err := fetchtest.Results(m, "q", 0, 10)
 		if err != nil || rows.Stopped == nil {
 			t.Errorf("results of a failed query: %+v, %v", rows, err)
 		}
@@ -352,7 +353,7 @@ func TestSemantics10Complete(t *testing.T) {
 		if s := m.status("q"); s.State != "completed" || s.Rows.In != 2 || s.Partitions[0].Lag != 0 {
 			t.Errorf("status %+v", s)
 		}
-		if rows, err := querytest.Results(m, "q", 0, 0); err != nil || rows.Complete {
+		if rows, err := fetchtest.Results(m, "q", 0, 0); err != nil || rows.Complete {
 			t.Errorf("complete before the last row has been read: %+v, %v", rows, err)
 		}
 		m.stop()

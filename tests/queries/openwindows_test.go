@@ -10,6 +10,7 @@ import (
 	"leat/internal/fault"
 	"leat/internal/testenv"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // TestOpenWindows: the rows are those that the windows later emit if no records are added, and the call changes
@@ -33,7 +34,7 @@ func TestOpenWindows(t *testing.T) {
 					`"event_time":"t","max_out_of_orderness":25`, `"n":"count()"`, `"n":"count()","s":"sum(v)"`).Replace(liveSpec)
 				m.create(spec)
 				synctest.Wait()
-				closed, err := querytest.Results(m, "q", 0, 1000)
+				closed, err := fetchtest.Results(m, "q", 0, 1000)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -48,7 +49,7 @@ func TestOpenWindows(t *testing.T) {
 				querytest.Append(t, b, 0, `{"t":1000,"k":"end"}`)
 				querytest.Append(t, b, 1, `{"t":1000,"k":"end"}`)
 				synctest.Wait()
-				all, err := querytest.Results(m, "q", closed.Next, 1000)
+				all, err := fetchtest.Results(m, "q", closed.Next, 1000)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -16,6 +16,7 @@ import (
 	"leat/internal/testenv"
 	"leat/queries"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // randomSchema has the fields id and f0 to f5.
@@ -100,7 +101,7 @@ func (s *passScene) written(name string, n int) (records [][]byte) {
 }
 
 func (s *passScene) sortedResults(name string) (rows []string) {
-	page, err := querytest.Results(s, name, 0, 1000)
+	page, err := fetchtest.Results(s, name, 0, 1000)
 	if err != nil {
 		s.t.Fatal(err)
 	}

@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine/supervisor"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 	"leat/queries/spec"
 )
@@ -212,7 +213,7 @@ func TestRefusedRowsFollowAMovedQuery(t *testing.T) {
 		to.answer(http.StatusBadRequest)
 		time.Sleep(10 * time.Minute)
 		one.wantNode("q", "two")
-		if dead, err := querytest.DeadLetters(one, "q", 0, 10); err != nil || len(dead.Rows) != 2 {
+		if dead, err := fetchtest.DeadLetters(one, "q", 0, 10); err != nil || len(dead.Rows) != 2 {
 			t.Errorf("there are %d dead letters, want one for each version: %v", len(dead.Rows), err)
 		}
 	})

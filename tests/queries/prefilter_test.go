@@ -11,6 +11,7 @@ import (
 	"leat/codecs/formatstest"
 	"leat/queries"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // TestFilterFirstChangesNothing compares queries whose filter runs in the decoder with variants that also test the
@@ -36,7 +37,7 @@ func TestFilterFirstChangesNothing(t *testing.T) {
 		for i, filter := range []string{"n > 37", "n > 37 and offset() >= 0"} {
 			m.create(`{"name":"q","source":{"topic":"in"},"filter":"` + filter + `"}`)
 			m.wantResults(`{"n":38,"tags":["t38"]}`, `{"n":39,"tags":["t39"]}`, `{"n":39,"tags":["t39"]}`)
-			dead, err := querytest.DeadLetters(m, "q", 0, 10)
+			dead, err := fetchtest.DeadLetters(m, "q", 0, 10)
 			if err != nil {
 				t.Fatal(err)
 			}

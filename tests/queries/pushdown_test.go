@@ -14,8 +14,8 @@ import (
 	"leat/log"
 	"leat/log/bus"
 	"leat/queries/catalogue"
-	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/view"
 )
 
@@ -135,7 +135,7 @@ func (m *managed) outcome(name string) (list []string) {
 	for _, row := range page.Rows {
 		list = append(list, string(row))
 	}
-	dead, err := querytest.DeadLetters(m, name, 0, 10_000)
+	dead, err := fetchtest.DeadLetters(m, name, 0, 10_000)
 	if err != nil {
 		m.t.Fatal(err)
 	}

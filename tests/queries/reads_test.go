@@ -16,6 +16,7 @@ import (
 	"leat/queries"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 	"leat/queries/results/view"
 )
@@ -33,7 +34,7 @@ func settle() {
 func (m *managed) rowsOf(name string) (list []string) {
 	m.t.Helper()
 	settle()
-	rows, err := querytest.Results(m, name, 0, 1000)
+	rows, err := fetchtest.Results(m, name, 0, 1000)
 	if err != nil || rows.Stopped != nil {
 		m.t.Fatal(name, err, rows.Stopped)
 	}

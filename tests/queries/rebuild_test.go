@@ -21,6 +21,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 )
 
@@ -84,7 +85,7 @@ func TestSemantics13Rebuild(t *testing.T) {
 		m.stop()
 		m = sinkManager(t, b, sinks, "two")
 		m.wantResults(all...)
-		if middle, err := querytest.Results(m, "q", 1, 2); err != nil || len(middle.Rows) != 2 || string(middle.Rows[1]) != mended || middle.Next != 3 {
+		if middle, err := fetchtest.Results(m, "q", 1, 2); err != nil || len(middle.Rows) != 2 || string(middle.Rows[1]) != mended || middle.Next != 3 {
 			t.Errorf("%+v, %v", middle, err)
 		}
 		for i := range all {
@@ -266,7 +267,7 @@ func interruptRebuild(t *testing.T, n int, outcome fakebus.Outcome) (reached boo
 		`{"k":"a","n":1,"window_start":20,"window_end":30}`, `{"k":"a","n":1,"window_start":30,"window_end":40}`}
 	from := int(two.status("q").ResultsFrom)
 	want := old[:from:from]
-	fresh, err := querytest.Results(two, "fresh", 0, 100)
+	fresh, err := fetchtest.Results(two, "fresh", 0, 100)
 	if err != nil || len(fresh.Rows) != 3 || from < 2 {
 		t.Errorf("%d rows of the new spec from %d on, %v", len(fresh.Rows), from, err)
 	}
@@ -355,7 +356,7 @@ func TestRebuiltRowsAreTrimmed(t *testing.T) {
 			t.Fatal(err)
 		}
 		feed(t, b, 6, 26, record)
-		rows, err := querytest.Results(m, "q", 2, 1)
+		rows, err := fetchtest.Results(m, "q", 2, 1)
 		if err != nil || rows.Skipped != int64(rows.From)-2 || len(rows.Rows) != 1 || string(rows.Rows[0]) != fmt.Sprintf(`{"b":%d}`, rows.From-4) {
 			t.Errorf("%+v, %v, %s", rows, err, rows.Rows)
 		}
@@ -415,7 +416,7 @@ func TestRebuildWithRefusedRows(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		synctest.Wait()
-		if dead, err := querytest.DeadLetters(m, "q", 0, 10); err != nil || len(dead.Rows) != 6 {
+		if dead, err := fetchtest.DeadLetters(m, "q", 0, 10); err != nil || len(dead.Rows) != 6 {
 			t.Errorf("%d dead letters, %v", len(dead.Rows), err)
 		}
 		if !slices.Equal(ends, []string{"1 true", "2 true"}) {

@@ -17,6 +17,7 @@ import (
 	"leat/queries"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/view"
 )
 
@@ -368,7 +369,7 @@ func TestTextOfBinaryKeys(t *testing.T) {
 			s.put("in", "\x00\xff", `{"v":1}`)
 			s.wantView(`{"v":1}`)
 			check(strings.Join(l.rowsIn(t, "q"), ""))
-			rows, _ := querytest.Results(s, "q", 0, 1)
+			rows, _ := fetchtest.Results(s, "q", 0, 1)
 			rows.Mark()
 			check(string(rows.Rows[0]))
 			changes, err := s.FollowView(t.Context(), "q", view.Order{}, "")

@@ -16,6 +16,7 @@ import (
 	"leat/queries/plan"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/output"
 )
 
@@ -64,7 +65,7 @@ func TestResultsAreBounded(t *testing.T) {
 		}
 		m.stop()
 		m = startManager(t, b, "two", node)
-		rows, err := querytest.Results(m, "q", 3, 2)
+		rows, err := fetchtest.Results(m, "q", 3, 2)
 		if err != nil || rows.Skipped < 41 || rows.From != 3+log.Offset(rows.Skipped) || len(rows.Rows) != 2 || rows.Next != rows.From+2 {
 			t.Errorf("%+v, %v", rows, err)
 		}

@@ -7,6 +7,7 @@ import (
 
 	"leat/queries"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // TestOpenWindowsOfSpilledState: each group appears once, whether it is on disk or has been loaded again, in every emit
@@ -67,7 +68,7 @@ func TestSpilledChangesAfterAnEdit(t *testing.T) {
 				t.Fatal(err)
 			}
 			settle()
-			got, err := querytest.Results(m, "q", keys, keys)
+			got, err := fetchtest.Results(m, "q", keys, keys)
 			edited := map[string]bool{}
 			for _, row := range got.Rows {
 				if strings.Contains(string(row), `"n":7`) {

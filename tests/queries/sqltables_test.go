@@ -19,6 +19,7 @@ import (
 	"leat/queries/authz"
 	"leat/queries/change"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/source/store"
 	"leat/queries/spec"
 	"leat/queries/sql/sqltable"
@@ -99,7 +100,7 @@ func TestSQLKeepsItsTables(t *testing.T) {
 		s.managed = startManager(t, s.bus, "two")
 		for range 2 {
 			s.wantTable("q", `{"k":"a","top":20,"n":3}`)
-			dead, err := querytest.DeadLetters(s, "q", 0, 10)
+			dead, err := fetchtest.DeadLetters(s, "q", 0, 10)
 			s.wantError(fmt.Errorf("%s %v", dead.Rows, err), "20.5 is not a value of type bigint")
 			s.must(s.Restart)
 		}

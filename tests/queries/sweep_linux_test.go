@@ -12,6 +12,7 @@ import (
 	"leat/internal/testenv"
 	"leat/queries"
 	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // TestTableEqualsTheView runs the cases of TestKeyedSinkEqualsTheView for a Postgres sink, plus cases that are specific
@@ -109,7 +110,7 @@ func testConstraints(t *testing.T, database *testenv.Postgres, start func(t *tes
 		database.Query(t, "create table lines (id bigint references "+table+"); insert into lines values (2)")
 		s.send(true, below(15), `"id"`)
 		s.wantView(1, `{"id":2,"v":20}`)
-		if dead, err := querytest.DeadLetters(s, "q", 0, 10); err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), "foreign key") {
+		if dead, err := fetchtest.DeadLetters(s, "q", 0, 10); err != nil || len(dead.Rows) != 1 || !strings.Contains(string(dead.Rows[0]), "foreign key") {
 			t.Errorf("the dead letters are %s, %v", dead.Rows, err)
 		}
 		database.Query(t, "delete from lines")

@@ -19,6 +19,7 @@ import (
 	"leat/queries/engine/checkpoint"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/results/view"
 	"leat/queries/status"
 )
@@ -376,7 +377,7 @@ func TestSweepSurvives(t *testing.T) {
 			s.wantView(6, foreignRow)
 			s.put(6, 61)
 			time.Sleep(time.Second)
-			if rows, err := querytest.Results(s, "q", 0, 100); err != nil || rows.Skipped < 12 {
+			if rows, err := fetchtest.Results(s, "q", 0, 100); err != nil || rows.Skipped < 12 {
 				s.t.Fatalf("the results are not trimmed: %+v, %v", rows, err)
 			}
 			s.send(true, below(35)+`,"results":{"max_bytes":1}`, `"id"`)

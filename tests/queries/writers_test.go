@@ -12,6 +12,7 @@ import (
 	"leat/queries/engine"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 const (
@@ -54,7 +55,7 @@ func (m *managed) wantChained(eventTime string) {
 			}
 		}
 	}
-	rows, err := querytest.Results(m, "q", 0, 3)
+	rows, err := fetchtest.Results(m, "q", 0, 3)
 	if err != nil {
 		m.t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 	"leat/queries/adhoc/statements"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // node is Leat in the process of the test, over a log in memory.
@@ -133,7 +134,7 @@ func (n *node) judgeView(name string, want answer) verdict {
 	if status, err := n.manager.Get(n.t.Context(), name); err == nil && status.Error != "" {
 		v.reason += "\nthe query has failed: " + status.Error
 	}
-	if letters, err := querytest.DeadLetters(n.manager, name, 0, 1); err == nil && len(letters.Rows) > 0 {
+	if letters, err := fetchtest.DeadLetters(n.manager, name, 0, 1); err == nil && len(letters.Rows) > 0 {
 		v.reason += fmt.Sprintf("\na dead letter: %.400s", letters.Rows[0])
 	}
 	return verdict{wrong, v.reason}

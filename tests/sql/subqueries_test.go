@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 
 	"leat/internal/testenv"
-	"leat/queries/querytest"
+	"leat/queries/results/fetch/fetchtest"
 	"leat/queries/sql/sqlstate"
 )
 
@@ -58,7 +58,7 @@ func follow(t *testing.T, statements, scripts []string, check func(leat *node, v
 }
 
 func (n *node) deadLetters(view string) string {
-	letters, err := querytest.DeadLetters(n.manager, view, 0, 1)
+	letters, err := fetchtest.DeadLetters(n.manager, view, 0, 1)
 	if err != nil {
 		n.t.Fatal(err)
 	}

@@ -14,6 +14,7 @@ import (
 	"leat/queries"
 	"leat/queries/querytest"
 	"leat/queries/querytest/fakebus"
+	"leat/queries/results/fetch/fetchtest"
 )
 
 // books creates a table whose amounts always add up to 800, and views that show this sum and that of its moves. The
@@ -44,7 +45,7 @@ func move(k int) string {
 func (n *node) gapsOf() (gaps []string, rows int) {
 	n.t.Helper()
 	for offset := log.Offset(0); ; {
-		page, err := querytest.Results(n.manager, "audit", offset, 1000)
+		page, err := fetchtest.Results(n.manager, "audit", offset, 1000)
 		if err != nil {
 			n.t.Fatal(err)
 		}

@@ -1,4 +1,5 @@
-package querytest
+// Package fetchtest reads the results, late rows and dead letters of queries in tests.
+package fetchtest
 
 import (
 	"leat/internal/memory"
