@@ -18,6 +18,7 @@ func transactionScenarios() []scenario {
 		{"transactions end", compareTransactionEnds},
 		{"transactions add partitions", compareAddedPartitions},
 		{"transactional batches", compareTransactionalBatches},
+		{"transactions reuse sequence numbers", compareReusedSequence},
 		{"transactions are fenced", compareFencing},
 		{"transactions time out", compareTransactionTimeout},
 		{"transactions and fetches", compareIsolation},
@@ -125,6 +126,14 @@ func compareTransactionalBatches(c *conversation) {
 	p.begin(small, 0, batchOf("a"))
 	c.note("a batch that is too large, and the next one",
 		p.appendBatch(small, 1, batchOf(strings.Repeat("x", 500))), p.appendBatch(small, 2, batchOf("b")))
+}
+
+func compareReusedSequence(c *conversation) {
+	topic, p := c.topic("t", 1), c.transactor("p").started()
+	p.must(p.begin(topic, 0, batchOf("dropped")).abort())
+	p.must(p.addPartitions(topic, 0))
+	c.differs("reuses sequence numbers", "a batch numbered like the aborted one", p.appendBatch(topic, 0, batchOf("kept")))
+	c.note("neither batch is stored", p.commit(), c.visible(topic, 0))
 }
 
 func compareFencing(c *conversation) {
