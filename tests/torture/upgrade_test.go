@@ -146,7 +146,8 @@ func (a *auditor) wantRefusal(t *testing.T, release string) {
 	a.launch(t, 2)
 	testenv.Succeeds(t, "the node does not start", func() error {
 		logs := a.nodes[2].Logs.String()
-		if !regexp.MustCompile(`open node in .*the version of the cluster is`).MatchString(logs) {
+		// The node finds the version in its own data, or hears it from the others if it has not applied the raise.
+		if !regexp.MustCompile(`open node in .*(a cluster whose version|the version of the cluster) is`).MatchString(logs) {
 			return errors.New(logs)
 		}
 		return nil
