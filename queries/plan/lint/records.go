@@ -142,7 +142,7 @@ func (l *Linter) checkValueKinds(
 ) (warnings spec.Warnings, settled bool) {
 	settled = true
 	for _, q := range l.Query.All {
-		v := q.Expected
+		v := sample.Values{Expected: q.Expected}
 		for i := range q.Inputs {
 			v.Sources = append(v.Sources, l.sampled(q, i))
 		}

@@ -13,6 +13,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/plan/advice"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltable"
 )
@@ -196,7 +197,7 @@ func (s *Source) noticeUntyped(newest changes) (warnings spec.Warnings) {
 	hasUnit := s.Unit != codecs.UnstatedUnit || s.Table != nil && s.Table.Option("event_time_unit") != ""
 	for k, path := range s.Paths {
 		isTime := k == s.EventTime && !hasUnit ||
-			slices.ContainsFunc(s.Ambiguities, func(a Ambiguity) bool { return a.Milliseconds && a.InRecord.Equal(path) })
+			slices.ContainsFunc(s.Ambiguities, func(a lower.Ambiguity) bool { return a.Milliseconds && a.InRecord.Equal(path) })
 		isWritten := slices.ContainsFunc(s.Copied, path.Equal)
 		at := slices.IndexFunc(newest.rows, func(row int) bool { return newest.columns.Cols[1+k].Kinds[row] == codecs.Int })
 		if at < 0 {

@@ -15,6 +15,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/plan/advice"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 	"leat/queries/sql/scalar"
 	"leat/queries/sql/sqltable"
 )
@@ -33,7 +34,7 @@ type Source struct {
 	Copied      []codecs.Path // those that "select" passes on as they are
 	EventTime   int           // index in Paths; any other number if the event time is not a field
 	Unit        codecs.TimeUnit
-	Ambiguities []Ambiguity
+	Ambiguities []lower.Ambiguity
 	Needs       []Need
 	Members     []string // of the output rows, if these are whole records of a known type
 
@@ -41,12 +42,6 @@ type Source struct {
 	Decode func(ctx context.Context, paths []codecs.Path, records [][]byte) *codecs.Columns
 	// Converter returns a decoder for records with an envelope that converts their values, even if Options is nil.
 	Converter func(paths []codecs.Path) *debezium.Decoder
-}
-
-// Ambiguity is a part of an expression that the records may show to be a mistake.
-type Ambiguity struct {
-	expr.Ambiguity
-	InRecord codecs.Path // its field without the name of a side
 }
 
 // Need is a member of whole records that a sink names.

@@ -8,48 +8,13 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/spec"
+	"leat/queries/spec/lower"
 )
 
-// Values has what one stage of a query expects of the kinds of values.
+// Values compares what one stage expects of the kinds of values with the records of its sources.
 type Values struct {
-	Sources    []*Source // nil for one that reads stages, which have no records to look at
-	Keys       []Comparison
-	ArrayCalls []ArrayCall
-	Equalities []Comparison
-}
-
-// Field is a field in the records of one of Values.Sources.
-type Field struct {
-	Source int
-	Path   codecs.Path
-}
-
-// Comparison is a test for equality in a join.
-type Comparison struct {
-	Kinds  [2]expr.Kinds // of its sides, as far as the spec and the schemas say; see ComparableKinds
-	Fields [2]*Field     // by side: the field that tells more; nil if there is none
-	// Warning describes the comparison if its sides have these kinds, which are never equal. It may return "".
-	Warning func(kinds [2]expr.Kinds) string
-}
-
-// ArrayCall is an expr.AggregateLike with the fields that its argument comes from.
-type ArrayCall struct {
-	Text   string
-	Fields []Field
-	Nested bool // it is in the argument of an aggregate, or takes the result of one
-}
-
-// ComparableKinds returns the kinds of the values that may be equal to a value of some kinds in a join.
-func ComparableKinds(kinds expr.Kinds) expr.Kinds {
-	if kinds &^= expr.KindNull; kinds&expr.KindNumber != 0 {
-		kinds |= expr.KindNumber // 1 and 1.0 are equal
-	}
-	return kinds
-}
-
-// NeverEqual reports whether no values of two sets of comparable kinds are equal. An empty set is an unknown one.
-func NeverEqual(kinds [2]expr.Kinds) bool {
-	return kinds[0] != 0 && kinds[1] != 0 && kinds[0]&kinds[1] == 0
+	lower.Expected
+	Sources []*Source // nil for one that reads stages, which have no records to look at
 }
 
 // Notice returns warnings about the kinds of the values in some records of each topic. With isNew, it also warns about
@@ -58,7 +23,7 @@ func (v *Values) Notice(
 	ctx context.Context, records func(topic string) [][]byte, isNew bool,
 ) (warnings spec.Warnings, settled bool) {
 	samples := map[string][][]byte{}
-	seen := func(f Field) expr.Kinds {
+	seen := func(f lower.Field) expr.Kinds {
 		s := v.Sources[f.Source]
 		if s == nil {
 			return expr.KindAny
@@ -81,16 +46,18 @@ func (v *Values) Notice(
 	return slices.Concat(keys, calls, equal), keysSettled && callsSettled && equalSettled
 }
 
-func noticeComparisons(list []Comparison, seen func(Field) expr.Kinds) (warnings spec.Warnings, settled bool) {
+func noticeComparisons(
+	list []lower.Comparison, seen func(lower.Field) expr.Kinds,
+) (warnings spec.Warnings, settled bool) {
 	settled = true
 	for _, c := range list {
 		for side, f := range c.Fields {
 			if f != nil {
-				c.Kinds[side] = ComparableKinds(seen(*f))
+				c.Kinds[side] = lower.ComparableKinds(seen(*f))
 			}
 		}
 		settled = settled && c.Kinds[0]&c.Kinds[1] != 0
-		if !NeverEqual(c.Kinds) {
+		if !lower.NeverEqual(c.Kinds) {
 			continue
 		}
 		if text := c.Warning(c.Kinds); text != "" {
@@ -102,7 +69,9 @@ func noticeComparisons(list []Comparison, seen func(Field) expr.Kinds) (warnings
 
 // noticeArrayCalls warns about calls whose arguments are no arrays in sampled records. With unseen, it also warns about
 // nested ones of which the records tell nothing. settled is true if further records cannot lead to another warning.
-func (v *Values) noticeArrayCalls(seen func(Field) expr.Kinds, unseen bool) (warnings spec.Warnings, settled bool) {
+func (v *Values) noticeArrayCalls(
+	seen func(lower.Field) expr.Kinds, unseen bool,
+) (warnings spec.Warnings, settled bool) {
 	settled = true
 	for _, call := range v.ArrayCalls {
 		var kinds expr.Kinds

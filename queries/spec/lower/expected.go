@@ -8,7 +8,6 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
-	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 
@@ -19,15 +18,15 @@ const maxExpected = 50
 
 // inRecord resolves a path to a field in the records of a source. ok is false if the path names something else, such
 // as a column that a lookup or "lag" adds.
-func (b *binder) inRecord(rows *relation.Node, path codecs.Path) (f sample.Field, ok bool) {
+func (b *binder) inRecord(rows *relation.Node, path codecs.Path) (f Field, ok bool) {
 	return b.recordField(rows.Resolve(path))
 }
 
 // recordField is like inRecord for an ID.
-func (b *binder) recordField(id relation.ColumnID) (f sample.Field, ok bool) {
+func (b *binder) recordField(id relation.ColumnID) (f Field, ok bool) {
 	record, within := id.Split()
 	source := slices.IndexFunc(b.stage.Inputs, func(in *Input) bool { return in.record == record })
-	return sample.Field{Source: source, Path: within}, source >= 0 && len(within.Steps()) > 0
+	return Field{Source: source, Path: within}, source >= 0 && len(within.Steps()) > 0
 }
 
 // noteAmbiguities records the ambiguities of an expression.
@@ -41,7 +40,7 @@ func (b *binder) noteAmbiguities(rows *relation.Node, found []expr.Ambiguity) {
 			d.Field = codecs.MemberPath(b.stage.Sides()[f.Source]).Concat(f.Path)
 		}
 		in := b.stage.Inputs[f.Source]
-		in.Ambiguities = append(in.Ambiguities, sample.Ambiguity{Ambiguity: d, InRecord: f.Path})
+		in.Ambiguities = append(in.Ambiguities, Ambiguity{Ambiguity: d, InRecord: f.Path})
 	}
 }
 
@@ -51,13 +50,13 @@ func (b *binder) noteAmbiguities(rows *relation.Node, found []expr.Ambiguity) {
 func (b *binder) noteArrayCalls(rows *relation.Node, e *expr.Expr, inAggregate bool) {
 	calls := &b.stage.Expected.ArrayCalls
 	for _, found := range e.AggregateLikes() {
-		call := sample.ArrayCall{Text: found.Text, Nested: inAggregate || rows.Grouped}
+		call := ArrayCall{Text: found.Text, Nested: inAggregate || rows.Grouped}
 		for _, path := range found.Fields {
 			if f, ok := b.inRecord(ungrouped(rows), origin(rows, path)); ok && !expr.IsMeta(f.Path) {
 				call.Fields = append(call.Fields, f)
 			}
 		}
-		if i := slices.IndexFunc(*calls, func(other sample.ArrayCall) bool { return other.Text == call.Text }); i >= 0 {
+		if i := slices.IndexFunc(*calls, func(other ArrayCall) bool { return other.Text == call.Text }); i >= 0 {
 			(*calls)[i].Nested = (*calls)[i].Nested || call.Nested
 		} else if len(*calls) < maxExpected {
 			*calls = append(*calls, call)
@@ -85,7 +84,7 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 	if source == 1 {
 		names[0] = relation.SideText("left", names[0], pair[0].Expr != "")
 	}
-	c := sample.Comparison{Warning: func(kinds [2]expr.Kinds) string {
+	c := Comparison{Warning: func(kinds [2]expr.Kinds) string {
 		return keyWarning(pair, names, kinds, " in the records that were looked at")
 	}}
 	for side, key := range keys {
@@ -94,9 +93,9 @@ func (b *binder) comparePair(source int, as string, pair [2]spec.Field, values [
 		if f, ok := b.recordField(id); ok && key == trees[side] && !expr.IsMeta(f.Path) {
 			c.Fields[side] = &f
 		}
-		c.Kinds[side] = sample.ComparableKinds(key.Kinds())
+		c.Kinds[side] = ComparableKinds(key.Kinds())
 	}
-	if sample.NeverEqual(c.Kinds) {
+	if NeverEqual(c.Kinds) {
 		b.stage.Unequal = append(b.stage.Unequal, keyWarning(pair, names, c.Kinds, ""))
 	} else if areTimes || !b.warnUnlikeKeys(keys[0], keys[1]) {
 		b.stage.Expected.Keys = append(b.stage.Expected.Keys, c)
@@ -127,7 +126,7 @@ func (b *binder) noteEqualities(rows *relation.Node, e *expr.Expr) {
 		return
 	}
 	for _, pair := range e.Equalities() {
-		c := sample.Comparison{Warning: func(kinds [2]expr.Kinds) string {
+		c := Comparison{Warning: func(kinds [2]expr.Kinds) string {
 			number := slices.Index(kinds[:], expr.KindNumber)
 			if number < 0 || kinds[1-number] != expr.KindText {
 				return ""
@@ -137,7 +136,7 @@ func (b *binder) noteEqualities(rows *relation.Node, e *expr.Expr) {
 		}}
 		hasField := false
 		for i, side := range pair {
-			c.Kinds[i] = sample.ComparableKinds(side.Kinds())
+			c.Kinds[i] = ComparableKinds(side.Kinds())
 			// A time in the table of a source is text in the records, and can be compared with numbers too.
 			if c.Kinds[i]&expr.KindText == 0 || c.Kinds[i]&expr.KindNumber == 0 || timeName(side.Type()) != "" {
 				continue

@@ -11,7 +11,6 @@ import (
 	"leat/internal/feature"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
-	"leat/queries/plan/sample"
 	"leat/queries/spec"
 	"leat/queries/sql"
 )
@@ -33,10 +32,10 @@ type Query struct {
 	Traits
 
 	// The remaining fields are for warnings. They are complete only in a result of WithTypes.
-	Inputs   []*Input          // by source
-	Notices  spec.Warnings     // about expressions that have another meaning in other languages
-	Unequal  spec.Warnings     // about pairs in "on" that are never equal
-	Expected sample.Values     // its Sources are not set
+	Inputs   []*Input      // by source
+	Notices  spec.Warnings // about expressions that have another meaning in other languages
+	Unequal  spec.Warnings // about pairs in "on" that are never equal
+	Expected Expected
 	Divides  bool              // the stage has a quotient or an average of decimals
 	ByValue  string            // its first expression in which release 0.4 treats times differently; "" if there is none
 	Features []feature.Feature // that the cluster needs for the stage

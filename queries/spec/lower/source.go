@@ -6,14 +6,13 @@ import (
 	"leat/codecs"
 	"leat/queries/expr"
 	"leat/queries/plan/relation"
-	"leat/queries/plan/sample"
 	"leat/queries/spec"
 )
 
 // Input is a source of a stage.
 type Input struct {
 	From        any // see Catalog; nil if the source reads stages
-	Ambiguities []sample.Ambiguity
+	Ambiguities []Ambiguity
 	Copied      []codecs.Path // the fields of the records that "select" passes on as they are
 
 	rows   *relation.Node // the relation.Source
