@@ -51,7 +51,7 @@ func (s *status) report(phase activity.Phase) {
 		return
 	}
 	s.settled.update(s.saved.Epoch, phase == activity.Resting && !s.held())
-	a := activity.Activity{Phase: phase, Settled: s.settled.last, Unsaved: s.skipped()}
+	a := activity.Activity{Phase: phase, Live: checkpoint.Live{Settled: s.settled.last, Unsaved: s.skipped()}}
 	if phase > activity.Restoring {
 		a.Hold, a.Cut = s.hold(), s.cutWait()
 	}
@@ -64,7 +64,9 @@ func (s *status) report(phase activity.Phase) {
 // reportChange reports that the job has ended its run, and waits because its tables differ from those of the plan.
 func (s *status) reportChange(change string) {
 	if s.send != nil {
-		s.send(activity.Activity{Phase: activity.Resting, Settled: s.settled.last, Cut: activity.CutWait{Change: change}})
+		s.send(activity.Activity{
+			Phase: activity.Resting, Live: checkpoint.Live{Settled: s.settled.last}, Cut: activity.CutWait{Change: change},
+		})
 	}
 }
 

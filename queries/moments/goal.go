@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"leat/log"
-	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/results/output"
 	"leat/queries/spec"
@@ -96,7 +95,7 @@ func (g *Goal) Share(inputs []*spec.Source, byTopic map[string][]log.Offset) {
 }
 
 // Try looks at the query without waiting. job is what its job has last reported, if that runs on this node.
-func (g *Goal) Try(job *activity.Activity, local bool) (Progress, error) {
+func (g *Goal) Try(job *checkpoint.Live, local bool) (Progress, error) {
 	f := g.seeker.Finder
 	saved, err := f.Checkpoints.Load(f.Docs, g.query.Shard, g.query.ID)
 	if saved == nil {

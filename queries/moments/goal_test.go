@@ -11,7 +11,6 @@ import (
 	"leat/internal/fault"
 	"leat/log"
 	"leat/log/bus"
-	"leat/queries/engine/activity"
 	"leat/queries/engine/checkpoint"
 	"leat/queries/spec"
 )
@@ -89,7 +88,7 @@ func TestProgressTowardsAGoal(t *testing.T) {
 		s.ends["clicks"][0] = 100 // later records are no part of the goal
 		saved := fmt.Sprintf(`{"epoch":1,"sources":[{"partitions":[{"offset":%d}]}]%s}`, c.offset, c.more)
 		s.put(checkpoint.Key("q"), saved)
-		if got, err := goal.Try(&activity.Activity{}, true); got != c.want || err != nil {
+		if got, err := goal.Try(&checkpoint.Live{}, true); got != c.want || err != nil {
 			t.Errorf("%s: got %d, %v; want %d", saved, got, err, c.want)
 		}
 	}

@@ -255,7 +255,7 @@ func (w *waiting) isInStep(q *catalogue.Query) bool {
 func (w *waiting) awaitGoal(ctx context.Context, q *catalogue.Query, goal *moments.Goal) error {
 	for {
 		job, local := w.config.Jobs.Activity(q)
-		progress, err := goal.Try(&job, local)
+		progress, err := goal.Try(&job.Live, local)
 		if progress == moments.Ending || progress == moments.Ended {
 			w.notices.add("view %q lacks the newest changes, because a rebuild is replacing its query", q.Name)
 			w.gaveUp = true

@@ -28,20 +28,7 @@ type Activity struct {
 	Hold  Hold    // zero if there is none
 	Lull  Lull    // zero if there is none
 	Cut   CutWait // zero if there is none
-	// Settled is the last durable epoch after which the operators held back no changes and no closed windows: up to there,
-	// the results follow from all records that had been read. It is nil before the job has reached such an epoch.
-	Settled *uint64
-	// Unsaved is the checkpoint after records that had no effect and have not been committed yet; nil if there are none.
-	// It has the Epoch of the stored checkpoint that it continues, and must not be changed.
-	Unsaved *checkpoint.Checkpoint
-}
-
-// Latest returns a stored checkpoint, or the progress that the job has made since.
-func (a *Activity) Latest(stored *checkpoint.Checkpoint) *checkpoint.Checkpoint {
-	if u := a.Unsaved; u != nil && u.Generation == stored.Generation && u.Epoch >= stored.Epoch {
-		return u
-	}
-	return stored
+	checkpoint.Live
 }
 
 // Lull describes a job that has read all records of all partitions, while rows wait for a watermark that only another
