@@ -80,9 +80,6 @@ func (s *stage) closeText() string {
 	return spec.FormatDuration(lateness) + " behind the watermark"
 }
 
-// stepResults is the ID of the last step.
-const stepResults = "results"
-
 // SinkStep returns the ID of the step that copies one of the query's logs to its sink. The graph has no such step.
 func SinkStep(of output.Log) string { return "sink_" + string(of) }
 
@@ -91,7 +88,7 @@ func (p *Plan) Nodes() []explain.Node {
 	nodes := p.stepNodes()
 	for _, s := range p.Sinks {
 		nodes = append(nodes, explain.Node{
-			ID: SinkStep(s.Log), Kind: "sink", Text: s.Text(), Inputs: []string{stepResults}, Detail: s.Detail(),
+			ID: SinkStep(s.Log), Kind: "sink", Text: s.Text(), Inputs: []string{output.ResultsStep}, Detail: s.Detail(),
 		})
 	}
 	for i := range nodes {
@@ -151,5 +148,5 @@ func (p *Plan) stepNodes() []explain.Node {
 			}
 		}
 	}
-	return explain.Sorted(all, stepResults)
+	return explain.Sorted(all, output.ResultsStep)
 }

@@ -12,6 +12,7 @@ import (
 	"leat/queries/expr"
 	"leat/queries/plan/explain"
 	"leat/queries/plan/relation"
+	"leat/queries/results/output"
 	"leat/queries/spec"
 )
 
@@ -132,7 +133,7 @@ func (o *resultStep) build(b *builder) error {
 }
 
 func (o *resultStep) nodes(s *stage) []explain.Node {
-	return append(s.selectNodes(), explain.Node{ID: stepResults, Kind: "results", Text: "emit " + s.emitText()})
+	return append(s.selectNodes(), explain.Node{ID: output.ResultsStep, Kind: "results", Text: "emit " + s.emitText()})
 }
 
 // selectNodes returns the node of "select", if the stage has one.

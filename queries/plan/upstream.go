@@ -28,9 +28,6 @@ type Upstream struct {
 	time   timeOrigin // with ByPartition: how the event time is computed from the writer's source records
 }
 
-// SinkInput is the ID of the step whose rows the result sink writes.
-const SinkInput = stepResults
-
 // boundKind selects the lower bound for the event times of the rows that a writer has yet to write.
 type boundKind uint8
 

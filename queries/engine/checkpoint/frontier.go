@@ -3,7 +3,7 @@ package checkpoint
 import (
 	"leat/dataflow"
 	"leat/log"
-	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // Frontier says how far the results of a query are at one of its checkpoints. The jobs that read these results take
@@ -44,7 +44,7 @@ func (c *Checkpoint) OutputWatermark() dataflow.Time {
 	if c.Advanced == nil {
 		return dataflow.MinTime
 	}
-	if w := c.Steps[plan.SinkInput].Watermark; w != nil && !c.Completed { // joins hold it back
+	if w := c.Steps[output.ResultsStep].Watermark; w != nil && !c.Completed { // joins hold it back
 		return dataflow.Time(min(*c.Advanced, *w))
 	}
 	return dataflow.Time(*c.Advanced)

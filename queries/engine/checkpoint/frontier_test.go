@@ -5,13 +5,13 @@ import (
 
 	"leat/dataflow"
 	"leat/log/bus"
-	"leat/queries/plan"
+	"leat/queries/results/output"
 )
 
 // TestFrontier: see TestCompleteTimeOfAWriter for the time.
 func TestFrontier(t *testing.T) {
 	t.Parallel()
-	const none, joined = dataflow.MinTime, `"advanced":50,"steps":{"` + plan.SinkInput + `":{"watermark":30}}`
+	const none, joined = dataflow.MinTime, `"advanced":50,"steps":{"` + output.ResultsStep + `":{"watermark":30}}`
 	for _, c := range []struct {
 		members   string
 		watermark dataflow.Time

@@ -30,6 +30,9 @@ const (
 	View Log = "view"
 )
 
+// ResultsStep is the ID of the last step of every plan, which writes Results. Checkpoints store it.
+const ResultsStep = "results"
+
 // Topic returns the internal topic with the log of a query. It has one partition.
 func (l Log) Topic(id string) string { return "$" + string(l) + "/" + id }
 
